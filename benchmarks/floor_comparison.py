@@ -24,8 +24,8 @@ from gangsched.bench.cases import find
 from gangsched.bench.outcome import Outcome, Trial
 from gangsched.bench.workload import Workload
 from gangsched.collector import calm_collector
-from gangsched.engine.decisions import Bind, Decision, RecordEvent, SetCondition, SetGroupCondition
-from gangsched.engine.report import CycleReport, GroupVerdict, PodVerdict, Refused
+from gangsched.engine.model.decisions import Bind, Decision, RecordEvent, SetCondition, SetGroupCondition
+from gangsched.engine.model.report import CycleReport, GroupVerdict, PodVerdict, Refused
 from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.objects import Condition, EntityKey, Group, Pod, PodStatus
 from gangsched_framework.status import SUCCESS, Code, Status

@@ -18,8 +18,8 @@ from statistics import median
 
 import yaml
 
+from gangsched.documents.strict_yaml import EVENT_LOADER
 from gangsched.manifests import read_files
-from gangsched_framework.strict_yaml import EVENT_LOADER
 
 POD = """\
 ---

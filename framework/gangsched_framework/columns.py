@@ -15,10 +15,10 @@ from attrs import frozen
 from numpy.typing import NDArray
 
 from gangsched_framework.interface import Plugin
-from gangsched_framework.node_classes import NodeClass
-from gangsched_framework.node_table import NodeTable
 from gangsched_framework.objects import Node, Pod
 from gangsched_framework.refusals import Rows
+from gangsched_framework.state.node_classes import NodeClass
+from gangsched_framework.state.node_table import NodeTable
 from gangsched_framework.status import Status
 from gangsched_framework.values import value
 

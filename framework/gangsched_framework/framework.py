@@ -7,7 +7,6 @@ from typing import Any, cast
 
 from attrs import frozen
 
-from gangsched_framework import run_binding, run_pod, run_podgroup, run_queueing
 from gangsched_framework.columns import ColumnarPlugin
 from gangsched_framework.cycle_state import CycleState, PlacementCycleState, PodGroupCycleState
 from gangsched_framework.errors import ConfigurationError
@@ -24,13 +23,14 @@ from gangsched_framework.interface import (
     ScorePlugin,
     Sortable,
 )
-from gangsched_framework.node_info import NodeInfo
 from gangsched_framework.objects import Pod
 from gangsched_framework.placement import Placement, Progress
 from gangsched_framework.profile import Profile
 from gangsched_framework.registry import Registry
-from gangsched_framework.run_pod import PreFilterOutcome, ScoreTable, Unprepared
-from gangsched_framework.run_podgroup import Candidate
+from gangsched_framework.runtime import run_binding, run_pod, run_podgroup, run_queueing
+from gangsched_framework.runtime.run_pod import PreFilterOutcome, ScoreTable, Unprepared
+from gangsched_framework.runtime.run_podgroup import Candidate
+from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.status import Code, Status, error
 
 _WAIT = Code.WAIT  # as in status.py

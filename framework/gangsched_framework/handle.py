@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING, Protocol
 from gangsched_framework.objects import EntityKey, Namespace, Pod, PodDisruptionBudget, SelectorOwner
 
 if TYPE_CHECKING:
-    from gangsched_framework.accounts import Accounts
+    from gangsched_framework.accounting.accounts import Accounts
     from gangsched_framework.framework import Framework
-    from gangsched_framework.hierarchy import Forest
-    from gangsched_framework.snapshot import Snapshot
+    from gangsched_framework.state.hierarchy import Forest
+    from gangsched_framework.state.snapshot import Snapshot
 
 
 class Clock(Protocol):

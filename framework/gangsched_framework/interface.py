@@ -18,9 +18,9 @@ from gangsched_framework.cycle_state import CycleState, PlacementCycleState, Pod
 from gangsched_framework.events import ClusterEvent, ClusterEventWithHint
 from gangsched_framework.handle import Handle
 from gangsched_framework.infos import PodGroupInfo, PoppedPodGroupInfo
-from gangsched_framework.node_info import NodeInfo
 from gangsched_framework.objects import Pod
 from gangsched_framework.placement import Assignment, Placement, Progress
+from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.status import Status
 
 MAX_NODE_SCORE = 100

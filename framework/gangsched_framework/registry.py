@@ -10,10 +10,10 @@ from typing import Any
 
 from gangsched_framework.errors import ConfigurationError
 from gangsched_framework.fair_order import DYNAMIC_SORT
-from gangsched_framework.guards import CONTRACT, Guard
 from gangsched_framework.handle import Handle
 from gangsched_framework.interface import Plugin
 from gangsched_framework.profile import POINTS
+from gangsched_framework.runtime.guards import CONTRACT, Guard
 
 ENTRY_POINT_GROUP = "gangsched.plugins"
 

@@ -13,10 +13,10 @@ from typing import Any
 from gangsched_framework.cycle_state import PlacementCycleState
 from gangsched_framework.events import Action, ClusterEvent, ClusterEventWithHint, Hint, HintFunction, Resource
 from gangsched_framework.handle import Handle
-from gangsched_framework.hierarchy import HierarchyError
 from gangsched_framework.infos import PodGroupInfo
 from gangsched_framework.objects import CompositePodGroup, EntityKey, Pod, PodGroup
 from gangsched_framework.placement import Progress
+from gangsched_framework.state.hierarchy import HierarchyError
 from gangsched_framework.status import Code, Status, unresolvable, unschedulable
 from gangsched_plugins import names
 

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from gangsched_framework.account import TenantAccount
+from gangsched_framework.accounting.account import TenantAccount
+from gangsched_framework.accounting.moved import Branch
+from gangsched_framework.accounting.vectors import Vector
 from gangsched_framework.fair_order import Job, Key
 from gangsched_framework.handle import Handle
-from gangsched_framework.moved import Branch
-from gangsched_framework.vectors import Vector
 from gangsched_plugins import names
 from gangsched_plugins.fairshare.dominant_book import DominantBook
 from gangsched_plugins.fairshare.hdrf_book import HdrfBook

@@ -11,10 +11,10 @@ from gangsched_framework.columns import SILENT, Columns, ScoreColumn
 from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.handle import Handle
 from gangsched_framework.interface import MAX_NODE_SCORE
-from gangsched_framework.node_info import NodeInfo
-from gangsched_framework.node_table import NodeTable
 from gangsched_framework.objects import Pod
 from gangsched_framework.pod_spec import PodSpec
+from gangsched_framework.state.node_info import NodeInfo
+from gangsched_framework.state.node_table import NodeTable
 from gangsched_framework.status import Status
 from gangsched_plugins.names import IMAGE_LOCALITY
 

@@ -12,11 +12,11 @@ from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.errors import ConfigurationError
 from gangsched_framework.events import Action, ClusterEvent, ClusterEventWithHint, Hint, Resource
 from gangsched_framework.handle import Handle
-from gangsched_framework.node_info import NodeInfo
-from gangsched_framework.node_table import NodeTable
 from gangsched_framework.objects import Node, Pod
 from gangsched_framework.pod_spec import NodeAffinity as NodeAffinityRules
 from gangsched_framework.pod_spec import NodeSelectorTerm, PodSpec, PreferredNodeTerm, Requirement
+from gangsched_framework.state.node_info import NodeInfo
+from gangsched_framework.state.node_table import NodeTable
 from gangsched_framework.status import Code, Status, error, skip, unresolvable
 from gangsched_plugins.common.labels import joined
 from gangsched_plugins.common.normalize import normalize_by_maximum

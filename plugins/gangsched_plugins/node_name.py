@@ -9,9 +9,9 @@ from gangsched_framework.columns import SILENT, Columns
 from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.events import Action, ClusterEvent, ClusterEventWithHint, Resource
 from gangsched_framework.handle import Handle
-from gangsched_framework.node_info import NodeInfo
-from gangsched_framework.node_table import NodeTable
 from gangsched_framework.objects import Pod
+from gangsched_framework.state.node_info import NodeInfo
+from gangsched_framework.state.node_table import NodeTable
 from gangsched_framework.status import Status, unresolvable
 from gangsched_plugins.names import NODE_NAME
 

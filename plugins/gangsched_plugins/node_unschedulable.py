@@ -9,9 +9,9 @@ from gangsched_framework.columns import Columns, filter_by_class
 from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.events import Action, ClusterEvent, ClusterEventWithHint, Hint, Resource
 from gangsched_framework.handle import Handle
-from gangsched_framework.node_info import NodeInfo
-from gangsched_framework.node_table import NodeTable
 from gangsched_framework.objects import Node, Pod, Taint
+from gangsched_framework.state.node_info import NodeInfo
+from gangsched_framework.state.node_table import NodeTable
 from gangsched_framework.status import Status, unresolvable
 from gangsched_plugins.common.tolerations import comparison_operators, tolerated
 from gangsched_plugins.names import NODE_UNSCHEDULABLE

@@ -16,9 +16,9 @@ from gangsched_framework.events import Action, ClusterEvent, ClusterEventWithHin
 from gangsched_framework.handle import Handle
 from gangsched_framework.infos import PoppedPodGroupInfo
 from gangsched_framework.interface import PodGroupPostFilterResult, PostFilterResult, SchedulingFunction
-from gangsched_framework.node_info import NodeInfo
-from gangsched_framework.node_table import NodeTable
 from gangsched_framework.objects import Node, Pod
+from gangsched_framework.state.node_info import NodeInfo
+from gangsched_framework.state.node_table import NodeTable
 from gangsched_framework.status import Status, error, skip, unresolvable, unschedulable
 from gangsched_plugins.common.normalize import normalize_by_maximum
 from gangsched_plugins.names import (

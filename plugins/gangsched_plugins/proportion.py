@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from gangsched_framework.account import TenantAccount
+from gangsched_framework.accounting.account import TenantAccount
 from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.fair_order import Key
 from gangsched_framework.handle import Handle
-from gangsched_framework.node_info import NodeInfo
 from gangsched_framework.objects import Pod
+from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.status import Status
 from gangsched_plugins import names
 from gangsched_plugins.fairshare.gate import TenantGate

@@ -9,11 +9,11 @@ import numpy as np
 
 from gangsched_framework.cycle_state import PodGroupCycleState
 from gangsched_framework.handle import Handle
-from gangsched_framework.hierarchy import MAX_PARENT_LINKS
 from gangsched_framework.infos import PodGroupInfo
-from gangsched_framework.node_classes import NodeClasses
 from gangsched_framework.objects import EntityKey, Pod
 from gangsched_framework.placement import Placement
+from gangsched_framework.state.hierarchy import MAX_PARENT_LINKS
+from gangsched_framework.state.node_classes import NodeClasses
 from gangsched_framework.status import Status, error
 from gangsched_plugins import names
 

@@ -5,19 +5,19 @@ from __future__ import annotations
 from attrs import define
 
 from gangsched_framework.handle import Clock
-from gangsched_framework.hierarchy import Forest
 from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.objects import EntityKey
+from gangsched_framework.state.hierarchy import Forest
 from gangsched_queue.entities import QueuedPodGroupInfo
-from gangsched_queue.in_flight import InFlight
-from gangsched_queue.incomplete_pods import IncompletePods
 from gangsched_queue.member_gates import Kind
 from gangsched_queue.nominator import Nominator
-from gangsched_queue.pending_pods import PendingPods
-from gangsched_queue.registrations import Registrations
-from gangsched_queue.requeue import IMMEDIATELY
 from gangsched_queue.settings import QueueSettings
+from gangsched_queue.stores.in_flight import InFlight
+from gangsched_queue.stores.incomplete_pods import IncompletePods
+from gangsched_queue.stores.pending_pods import PendingPods
 from gangsched_queue.waiting import ACTIVE, PARKED, Place, WaitingEntities
+from gangsched_queue.wakeup.registrations import Registrations
+from gangsched_queue.wakeup.requeue import IMMEDIATELY
 
 
 @define(eq=False, kw_only=True)

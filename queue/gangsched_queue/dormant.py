@@ -15,8 +15,8 @@ from collections.abc import Hashable, Iterable
 
 from attrs import frozen
 
-from gangsched_framework.hierarchy import Forest
 from gangsched_framework.objects import EntityKey, Pod
+from gangsched_framework.state.hierarchy import Forest
 from gangsched_queue.buckets import LAST, Bucket, Kind, Stretch
 from gangsched_queue.entities import QueuedPodGroupInfo
 from gangsched_queue.settings import SECOND

@@ -7,9 +7,9 @@ from collections.abc import Iterator
 
 from attrs import define, field
 
-from gangsched_framework.hierarchy import Forest
 from gangsched_framework.infos import PodGroupInfo, QueuedPodInfo, QueueingParams
 from gangsched_framework.objects import EntityKey, Group, Pod
+from gangsched_framework.state.hierarchy import Forest
 from gangsched_queue.member_gates import Kind, MemberGates, are_in_order, member_order
 
 

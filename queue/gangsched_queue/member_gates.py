@@ -14,7 +14,7 @@ from attrs import Factory, define, field, frozen
 
 from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.interface import PreEnqueuePlugin
-from gangsched_framework.run_queueing import Question, questions_of
+from gangsched_framework.runtime.run_queueing import Question, questions_of
 from gangsched_framework.status import Status
 
 MemberOrder = tuple[int, int, int, str]

@@ -7,7 +7,7 @@ from gangsched_framework.infos import PoppedPodGroupInfo, QueuedPodInfo
 from gangsched_framework.status import Code, Status
 from gangsched_queue.containers import Containers
 from gangsched_queue.entities import QueuedPodGroupInfo
-from gangsched_queue.requeue import AFTER_BACKOFF, IMMEDIATELY, strategy_of_missed
+from gangsched_queue.wakeup.requeue import AFTER_BACKOFF, IMMEDIATELY, strategy_of_missed
 
 
 def pop(queue: Containers) -> QueuedPodInfo | PoppedPodGroupInfo | None:

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from gangsched_framework.hierarchy import Forest
 from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.objects import EntityKey
-from gangsched_framework.run_queueing import run_pre_enqueue
+from gangsched_framework.runtime.run_queueing import run_pre_enqueue
+from gangsched_framework.state.hierarchy import Forest
 from gangsched_framework.status import Status
 from gangsched_queue.entities import Entity, QueuedPodGroupInfo
 from gangsched_queue.member_gates import Cohort, CohortKey, Gatekeepers, Kind, MemberOrder, member_order
-from gangsched_queue.registrations import Frameworks, QueueFramework
+from gangsched_queue.wakeup.registrations import Frameworks, QueueFramework
 
 _NOBODY = Gatekeepers()
 

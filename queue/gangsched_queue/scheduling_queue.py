@@ -5,20 +5,21 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterable
 
 from gangsched_framework.handle import Clock
-from gangsched_framework.hierarchy import Forest
 from gangsched_framework.infos import PoppedPodGroupInfo, QueuedPodInfo
 from gangsched_framework.objects import EntityKey
 from gangsched_framework.queue_state import QueueState
-from gangsched_queue import operations_cycle, operations_events, operations_groups, operations_pods, views
+from gangsched_framework.state.hierarchy import Forest
+from gangsched_queue import operations_cycle, operations_groups, operations_pods, views
 from gangsched_queue.containers import Containers
 from gangsched_queue.dormant import DormantTrees
-from gangsched_queue.in_flight import InFlight
-from gangsched_queue.incomplete_pods import IncompletePods
 from gangsched_queue.nominator import Nominator
-from gangsched_queue.pending_pods import PendingPods
-from gangsched_queue.registrations import Frameworks, Registrations
 from gangsched_queue.settings import QueueSettings
+from gangsched_queue.stores.in_flight import InFlight
+from gangsched_queue.stores.incomplete_pods import IncompletePods
+from gangsched_queue.stores.pending_pods import PendingPods
 from gangsched_queue.waiting import WaitingEntities
+from gangsched_queue.wakeup import wake as operations_events
+from gangsched_queue.wakeup.registrations import Frameworks, Registrations
 
 
 class SchedulingQueue(Containers):

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from gangsched_framework.hierarchy import Forest
 from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.queue_state import EntityState, QueueState
+from gangsched_framework.state.hierarchy import Forest
 from gangsched_queue.containers import Containers
 from gangsched_queue.entities import Entity
-from gangsched_queue.entity_heap import EntityHeap
+from gangsched_queue.stores.entity_heap import EntityHeap
 
 
 def queue_state(queue: Containers) -> QueueState:

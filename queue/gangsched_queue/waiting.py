@@ -7,21 +7,21 @@ from enum import Enum
 from typing import Protocol
 
 from gangsched_framework.handle import Clock
-from gangsched_framework.hierarchy import Forest
 from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.objects import EntityKey, Pod
-from gangsched_queue.active_queue import ActiveQueue, ReadyEntities
-from gangsched_queue.backoff import backoff_duration, expiration, release_time
-from gangsched_queue.backoff_queue import BackoffQueue
+from gangsched_framework.state.hierarchy import Forest
 from gangsched_queue.dormant import DormantTrees
 from gangsched_queue.entities import Entity, QueuedPodGroupInfo
-from gangsched_queue.fair_backoff import FairBackoffQueue
-from gangsched_queue.fair_tenants import FairTenants, Shares
+from gangsched_queue.fair.fair_backoff import FairBackoffQueue
+from gangsched_queue.fair.fair_tenants import FairTenants, Shares
 from gangsched_queue.pre_enqueue import PreEnqueue
-from gangsched_queue.registrations import Frameworks
-from gangsched_queue.requeue import AFTER_BACKOFF, IMMEDIATELY, SKIP, Strategy
 from gangsched_queue.settings import SECOND, QueueSettings
-from gangsched_queue.unschedulable_entities import UnschedulableEntities
+from gangsched_queue.stores.active_queue import ActiveQueue, ReadyEntities
+from gangsched_queue.stores.backoff import backoff_duration, expiration, release_time
+from gangsched_queue.stores.backoff_queue import BackoffQueue
+from gangsched_queue.stores.unschedulable_entities import UnschedulableEntities
+from gangsched_queue.wakeup.registrations import Frameworks
+from gangsched_queue.wakeup.requeue import AFTER_BACKOFF, IMMEDIATELY, SKIP, Strategy
 
 
 class Place(Enum):

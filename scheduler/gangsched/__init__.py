@@ -5,10 +5,18 @@ The names below are the documented ones; everything else may move.
 
 from gangsched.api import Engine
 from gangsched.config import FeatureGates, SchedulerConfig, default_config, load_config
-from gangsched.engine.decisions import Bind, Decision, Evict, Nominate, RecordEvent, SetCondition, SetGroupCondition
-from gangsched.engine.report import CycleReport, GroupVerdict, PodVerdict, Refused
+from gangsched.engine.model.decisions import (
+    Bind,
+    Decision,
+    Evict,
+    Nominate,
+    RecordEvent,
+    SetCondition,
+    SetGroupCondition,
+)
+from gangsched.engine.model.report import CycleReport, GroupVerdict, PodVerdict, Refused
+from gangsched.engine.model.settings import Settings
 from gangsched.engine.scheduler import Scheduler
-from gangsched.engine.settings import Settings
 from gangsched.host import Host
 from gangsched_framework.errors import GangschedError
 

@@ -7,20 +7,20 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Literal, get_args
 
 from gangsched.config import FeatureGates, SchedulerConfig, check_choices, default_config, load_config, override
-from gangsched.engine.decisions import Bind, Decision, Evict
 from gangsched.engine.explain import Explanation, explain
-from gangsched.engine.report import CycleReport, changes
+from gangsched.engine.model.decisions import Bind, Decision, Evict
+from gangsched.engine.model.report import CycleReport, changes
+from gangsched.engine.model.settings import SECOND, Settings
 from gangsched.engine.scheduler import Scheduler
-from gangsched.engine.settings import SECOND, Settings
 from gangsched.host import Host
 from gangsched.manifests import Decoder, read_files
 from gangsched.manifests.context import GROUPS
 from gangsched.updates import merged
+from gangsched_framework.accounting.shares import SharesView
 from gangsched_framework.errors import GangschedError, did_you_mean, whole
 from gangsched_framework.objects import ClusterObject, CompositePodGroup, EntityKey, Pod, PodGroup
 from gangsched_framework.queue_state import QueueState
 from gangsched_framework.registry import Registry
-from gangsched_framework.shares import SharesView
 from gangsched_plugins.default_registry import default_registry
 from gangsched_plugins.fairshare.view import ShareWatch
 

@@ -10,7 +10,15 @@ from bisect import bisect_left
 from collections.abc import Callable, Iterable, Sequence
 from operator import attrgetter
 
-from gangsched.engine.decisions import Bind, Decision, Evict, Nominate, RecordEvent, SetCondition, SetGroupCondition
+from gangsched.engine.model.decisions import (
+    Bind,
+    Decision,
+    Evict,
+    Nominate,
+    RecordEvent,
+    SetCondition,
+    SetGroupCondition,
+)
 from gangsched.engine.scheduler import Scheduler
 from gangsched_framework.errors import GangschedError, PluginError
 from gangsched_framework.objects import POD_GROUP, Condition, EntityKey, PodStatus, replace_condition

@@ -8,14 +8,13 @@ from typing import Any, Literal
 from attrs import evolve
 
 from gangsched.config import FeatureGates, default_config
-from gangsched.engine.decisions import Bind, Evict, RecordEvent, SetGroupCondition
-from gangsched.engine.report import CycleReport
+from gangsched.engine.model.decisions import Bind, Evict, RecordEvent, SetGroupCondition
+from gangsched.engine.model.report import CycleReport
+from gangsched.engine.model.settings import SECOND, GroupScheduling, Settings
 from gangsched.engine.scheduler import Scheduler
-from gangsched.engine.settings import SECOND, GroupScheduling, Settings
 from gangsched.host import Host
 from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.handle import Handle
-from gangsched_framework.node_info import NodeInfo
 from gangsched_framework.objects import (
     ClusterObject,
     CompositePodGroup,
@@ -28,6 +27,7 @@ from gangsched_framework.objects import (
 )
 from gangsched_framework.profile import PluginRef
 from gangsched_framework.queue_state import EntityState
+from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.status import Status
 from gangsched_framework.testing import make_composite_pod_group, make_node, make_pod, make_pod_group
 from gangsched_plugins.default_registry import default_registry

@@ -10,8 +10,8 @@ from attrs import evolve
 from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.errors import PluginError
 from gangsched_framework.events import Action, ClusterEvent, ClusterEventWithHint, Hint, Resource
-from gangsched_framework.node_info import NodeInfo
 from gangsched_framework.objects import Pod
+from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.status import Status, unschedulable
 from gangsched_framework.testing import make_pod
 from tests.cycles.harness import Cluster, FilterByPod, asked, binds, inner, leaf, messages, node, pod, pods, tried

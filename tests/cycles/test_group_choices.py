@@ -7,7 +7,7 @@ from collections.abc import Sequence
 import pytest
 from attrs import evolve
 
-from gangsched.engine.settings import ChildOrder, GroupScheduling
+from gangsched.engine.model.settings import ChildOrder, GroupScheduling
 from gangsched_framework.objects import ClusterObject, CompositePodGroup, PodGroup
 from gangsched_framework.status import error
 from tests.cycles.harness import (

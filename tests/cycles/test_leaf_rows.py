@@ -9,7 +9,7 @@ import pytest
 from attrs import evolve
 
 from gangsched import Engine
-from gangsched.engine.decisions import Bind
+from gangsched.engine.model.decisions import Bind
 from gangsched_framework.cycle_state import PlacementCycleState
 from gangsched_framework.handle import Handle
 from gangsched_framework.infos import PodGroupInfo

@@ -12,8 +12,8 @@ from attrs import evolve
 from gangsched.conform.kube import KubePlayer
 from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.handle import Handle
-from gangsched_framework.node_info import NodeInfo
 from gangsched_framework.objects import Pod, PodStatus
+from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.status import Status, unschedulable
 from gangsched_framework.testing import make_pod
 from tests.cycles.harness import Cluster, groups, inner, leaf, messages, node, pod, pods, victims

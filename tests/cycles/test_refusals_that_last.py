@@ -8,8 +8,8 @@ import pytest
 from attrs import evolve
 
 from gangsched.config import default_config
+from gangsched.engine.model.settings import Settings
 from gangsched.engine.scheduler import Scheduler
-from gangsched.engine.settings import Settings
 from gangsched.host import Host
 from gangsched_framework.objects import Group, Namespace, Queue
 from gangsched_plugins.default_registry import default_registry

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from attrs import evolve
 
-from gangsched.engine.report import CycleReport
+from gangsched.engine.model.report import CycleReport
 from gangsched_framework.objects import ClusterObject, Pod, PodDisruptionBudget
 from gangsched_framework.pod_spec import LabelSelector
 from tests.cycles.harness import Cluster, leaf, node, pod, pods

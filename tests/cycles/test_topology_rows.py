@@ -8,13 +8,13 @@ from typing import Any
 import pytest
 from attrs import evolve
 
-from gangsched.engine import placement_board
+from gangsched.engine.accel.placements import placement_board
 from gangsched_framework.cycle_state import CycleState, PlacementCycleState
 from gangsched_framework.handle import Handle
 from gangsched_framework.infos import PodGroupInfo
-from gangsched_framework.node_info import NodeInfo
 from gangsched_framework.objects import Group, Node, Pod
 from gangsched_framework.placement import Assignment, Placement
+from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.status import Status, error, unschedulable
 from gangsched_framework.testing import ScriptedPlacementFeasible
 from tests.cycles.harness import (

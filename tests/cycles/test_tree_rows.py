@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 from attrs import evolve
 
-from gangsched.engine.decisions import SetGroupCondition
-from gangsched.engine.report import CycleReport
+from gangsched.engine.model.decisions import SetGroupCondition
+from gangsched.engine.model.report import CycleReport
 from gangsched_framework.objects import PodGroup
 from gangsched_framework.status import error
 from gangsched_framework.testing import ScriptedPlacementFeasible

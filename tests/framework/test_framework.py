@@ -19,8 +19,8 @@ from gangsched_framework.objects import Group, Pod
 from gangsched_framework.placement import Placement, Progress
 from gangsched_framework.profile import PluginRef, Profile
 from gangsched_framework.registry import Registry
-from gangsched_framework.run_pod import ScoreTable
-from gangsched_framework.snapshot import ALL_NODES
+from gangsched_framework.runtime.run_pod import ScoreTable
+from gangsched_framework.state.snapshot import ALL_NODES
 from gangsched_framework.status import SUCCESS, Code, Status, error, skip, unresolvable, unschedulable
 from gangsched_framework.testing import (
     FakeHandle,

@@ -18,7 +18,6 @@ from gangsched_framework.columns import (
 )
 from gangsched_framework.errors import ConfigurationError, GangschedError, InvariantError, PluginError
 from gangsched_framework.events import Action, ClusterEvent, ClusterEventWithHint, Hint, Resource
-from gangsched_framework.guards import CONTRACT
 from gangsched_framework.handle import Handle
 from gangsched_framework.interface import (
     EnqueueExtensions,
@@ -29,6 +28,7 @@ from gangsched_framework.interface import (
 )
 from gangsched_framework.profile import POINTS
 from gangsched_framework.registry import Registry
+from gangsched_framework.runtime.guards import CONTRACT
 from gangsched_framework.status import Status, unschedulable
 from gangsched_framework.testing import FakeHandle, make_pod
 

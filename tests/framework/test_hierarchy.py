@@ -11,8 +11,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule
 
-from gangsched_framework.hierarchy import Forest, HierarchyError
 from gangsched_framework.objects import COMPOSITE_POD_GROUP, POD_GROUP, EntityKey, Group, Pod, PodGroup
+from gangsched_framework.state.hierarchy import Forest, HierarchyError
 from gangsched_framework.testing import make_composite_pod_group, make_pod, make_pod_group
 
 

@@ -10,11 +10,11 @@ from attrs import evolve
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from gangsched_framework import node_sums
-from gangsched_framework.node_info import NodeInfo
-from gangsched_framework.node_table import NodeTable
 from gangsched_framework.objects import Pod
 from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, MEMORY, PODS, StatusAmounts
+from gangsched_framework.state import node_sums
+from gangsched_framework.state.node_info import NodeInfo
+from gangsched_framework.state.node_table import NodeTable
 from gangsched_framework.testing import make_node, make_pod
 
 GPU = "nvidia.com/gpu"

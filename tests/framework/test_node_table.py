@@ -10,14 +10,14 @@ from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule
 
-from gangsched_framework.alike_pods import add_alike
 from gangsched_framework.errors import GangschedError, InvariantError
-from gangsched_framework.node_info import NodeInfo
-from gangsched_framework.node_order import by_name, upstream, zone_of
-from gangsched_framework.node_table import NodeTable
 from gangsched_framework.objects import Condition, Node, Pod
 from gangsched_framework.resources import StatusAmounts
-from gangsched_framework.snapshot import Step
+from gangsched_framework.state.alike_pods import add_alike
+from gangsched_framework.state.node_info import NodeInfo
+from gangsched_framework.state.node_order import by_name, upstream, zone_of
+from gangsched_framework.state.node_table import NodeTable
+from gangsched_framework.state.snapshot import Step
 from gangsched_framework.testing import make_node, make_pod
 
 GPU = "nvidia.com/gpu"

@@ -11,12 +11,12 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
 
 from gangsched_framework.errors import GangschedError
-from gangsched_framework.hierarchy import Forest
-from gangsched_framework.node_order import upstream
-from gangsched_framework.node_table import NodeTable
 from gangsched_framework.objects import Pod
 from gangsched_framework.placement import Placement
-from gangsched_framework.snapshot import ALL_NODES, Snapshot
+from gangsched_framework.state.hierarchy import Forest
+from gangsched_framework.state.node_order import upstream
+from gangsched_framework.state.node_table import NodeTable
+from gangsched_framework.state.snapshot import ALL_NODES, Snapshot
 from gangsched_framework.testing import make_node, make_pod, make_pod_group, make_snapshot
 
 GPU = "nvidia.com/gpu"

@@ -11,9 +11,9 @@ import yaml
 from hypothesis import given
 from hypothesis import strategies as st
 
+from gangsched.documents.strict_yaml import MAX_DEPTH, decode, parse, parse_json, read_text
+from gangsched.documents.yaml_lines import line_of, lines
 from gangsched_framework.errors import InputError, did_you_mean
-from gangsched_framework.strict_yaml import MAX_DEPTH, decode, parse, parse_json, read_text
-from gangsched_framework.yaml_lines import line_of, lines
 
 VALUES: dict[str, tuple[str, Any]] = {
     "a whole number": ("12", 12),

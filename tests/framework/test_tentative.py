@@ -5,10 +5,10 @@ from __future__ import annotations
 from hypothesis import given
 from hypothesis import strategies as st
 
-from gangsched_framework.accounts import Accounts
+from gangsched_framework.accounting.accounts import Accounts
+from gangsched_framework.accounting.vectors import Vector, minus, plus
 from gangsched_framework.objects import QUEUE_NAME, Pod
 from gangsched_framework.testing import make_node, make_pod, make_snapshot
-from gangsched_framework.vectors import Vector, minus, plus
 
 NODES = [make_node(name).capacity(cpu=8).obj() for name in ("n1", "n2")]
 TENANTS = ("a", "b")

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Any
 
-from gangsched.engine.pod_algorithm import PodAlgorithm
-from gangsched.engine.podgroup_algorithm import PodGroupAlgorithm
-from gangsched.engine.session import Session
-from gangsched.engine.settings import GroupScheduling
-from gangsched.engine.trace import Tracer
+from gangsched.engine.kube.podgroup_algorithm import PodGroupAlgorithm
+from gangsched.engine.model.settings import GroupScheduling
+from gangsched.engine.model.trace import Tracer
+from gangsched.engine.placing.pod_algorithm import PodAlgorithm
+from gangsched.engine.placing.transaction import Session
 from gangsched_framework.cycle_state import CycleState, PodGroupCycleState
 from gangsched_framework.framework import Framework
 from gangsched_framework.infos import PoppedPodGroupInfo, QueuedPodInfo

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any
 
-from gangsched_framework.hierarchy import Forest
 from gangsched_framework.objects import CompositePodGroup, Group, Node, Pod, PodGroup
 from gangsched_framework.resources import Resources
-from gangsched_framework.snapshot import Snapshot
+from gangsched_framework.state.hierarchy import Forest
+from gangsched_framework.state.snapshot import Snapshot
 from gangsched_framework.testing import FakeHandle, make_snapshot
 
 GROUP_GATES = ("GenericWorkload", "TopologyAwareWorkloadScheduling", "CompositePodGroup")

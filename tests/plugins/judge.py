@@ -14,10 +14,10 @@ from attrs import evolve, field, frozen
 from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.events import Hint
 from gangsched_framework.handle import Handle
-from gangsched_framework.node_info import NodeInfo
 from gangsched_framework.objects import Node, Pod
 from gangsched_framework.pod_spec import Container, PodSpec
 from gangsched_framework.quantity import parse_amount
+from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.status import Code, Status
 from gangsched_framework.testing import FakeHandle, NodeBuilder, PodBuilder, make_node, make_pod, make_snapshot
 

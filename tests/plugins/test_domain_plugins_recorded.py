@@ -17,8 +17,8 @@ from gangsched.manifests.context import Defaults
 from gangsched.manifests.decoder import Decoder
 from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.events import ClusterEventWithHint
-from gangsched_framework.node_info import NodeInfo
 from gangsched_framework.objects import ClusterObject, Namespace, Node, Pod, SelectorOwner
+from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.status import Code, Status
 from gangsched_framework.testing import FakeHandle, FakeNominations, make_snapshot
 from gangsched_plugins.inter_pod_affinity import InterPodAffinity

@@ -12,8 +12,8 @@ from hypothesis import strategies as st
 
 from gangsched_framework.columns import ScoreColumn
 from gangsched_framework.cycle_state import CycleState
-from gangsched_framework.node_table import NodeTable
 from gangsched_framework.objects import Node, Pod
+from gangsched_framework.state.node_table import NodeTable
 from gangsched_framework.testing import FakeHandle, make_node, make_pod
 from gangsched_plugins.common.float_columns import MANY, FloatColumns
 from gangsched_plugins.node_resources_balanced_allocation import NodeResourcesBalancedAllocation

@@ -10,9 +10,9 @@ from attrs import evolve
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from gangsched_framework import node_table
-from gangsched_framework.node_table import NodeTable
 from gangsched_framework.objects import Pod
+from gangsched_framework.state import node_table
+from gangsched_framework.state.node_table import NodeTable
 from gangsched_framework.testing import make_node, make_pod
 from gangsched_plugins.common.row_counts import RowCounts
 

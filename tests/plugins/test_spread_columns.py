@@ -9,7 +9,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from gangsched_framework.columns import View
-from gangsched_framework.node_table import NodeTable
+from gangsched_framework.state.node_table import NodeTable
 from gangsched_framework.testing import make_node, make_pod
 from gangsched_plugins.pod_topology_spread.columnar import SpreadSums, score_column
 from gangsched_plugins.pod_topology_spread.constraints import HOSTNAME, SOFT, NodeInclusion, compile_constraints

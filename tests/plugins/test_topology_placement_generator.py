@@ -7,7 +7,7 @@ import pytest
 from gangsched_framework.cycle_state import PodGroupCycleState
 from gangsched_framework.objects import EntityKey, Group, Pod
 from gangsched_framework.placement import Placement
-from gangsched_framework.snapshot import ALL_NODES
+from gangsched_framework.state.snapshot import ALL_NODES
 from gangsched_framework.status import Code
 from gangsched_plugins.topology_placement_generator import TopologyPlacementGenerator
 from tests.plugins.group_world import handle_over, inner, leaf, node, pod

@@ -12,26 +12,21 @@ from typing import Any, get_args
 from attrs import evolve
 
 from gangsched.config import FeatureGates, SchedulerConfig, load_config
-from gangsched.engine import (
-    columns,
-    domain_choice,
-    placement_board,
-    planned_run,
-    run_ahead,
-    signature_column,
-    submit,
-)
-from gangsched.engine.column_search import ColumnSearch
+from gangsched.engine.accel.columns import columns, domain_choice, signature_column
+from gangsched.engine.accel.columns.column_search import ColumnSearch
+from gangsched.engine.accel.columns.signature_column import SignatureColumn
+from gangsched.engine.accel.placements import placement_board
+from gangsched.engine.accel.plans import planned_run, run_ahead
+from gangsched.engine.kube import submit
+from gangsched.engine.model.settings import ChildOrder, Evaluation, ExtraPodPreemption, GroupScheduling, Settings
 from gangsched.engine.scheduler import Scheduler
-from gangsched.engine.settings import ChildOrder, Evaluation, ExtraPodPreemption, GroupScheduling, Settings
-from gangsched.engine.signature_column import SignatureColumn
-from gangsched_framework import node_table
 from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.framework import Framework
 from gangsched_framework.handle import Handle
 from gangsched_framework.objects import Condition, EntityKey, Pod, PodStatus
 from gangsched_framework.placement import Placement
 from gangsched_framework.registry import Registry
+from gangsched_framework.state import node_table
 from gangsched_framework.status import Status, unschedulable
 from gangsched_plugins import topology_placement_generator
 from gangsched_plugins.default_preemption import row_memo

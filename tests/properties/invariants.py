@@ -12,15 +12,15 @@ from typing import TYPE_CHECKING
 
 from attrs import evolve, frozen
 
-from gangsched.engine.decisions import Bind, Evict, SetGroupCondition
-from gangsched.engine.report import CycleReport
+from gangsched.engine.model.decisions import Bind, Evict, SetGroupCondition
+from gangsched.engine.model.report import CycleReport
+from gangsched.engine.model.settings import SECOND
 from gangsched.engine.scheduler import Scheduler
-from gangsched.engine.settings import SECOND
-from gangsched_framework.hierarchy import MAX_PARENT_LINKS
 from gangsched_framework.infos import PoppedPodGroupInfo, QueuedPodInfo
 from gangsched_framework.objects import POD, EntityKey, Group, Node, Pod
 from gangsched_framework.queue_state import EntityState, QueueState
 from gangsched_framework.resources import PODS
+from gangsched_framework.state.hierarchy import MAX_PARENT_LINKS
 from gangsched_framework.status import Status
 
 if TYPE_CHECKING:

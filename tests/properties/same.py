@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from gangsched.engine.report import CycleReport, PodVerdict
+from gangsched.engine.model.report import CycleReport, PodVerdict
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host import Host
 from gangsched_framework.status import Status

@@ -9,12 +9,12 @@ from typing import Any
 import pytest
 from attrs import evolve
 
-from gangsched.engine.world import World
-from gangsched_framework.accounts import Accounts
+from gangsched.engine.cluster.world import World
+from gangsched_framework.accounting.accounts import Accounts
+from gangsched_framework.accounting.moved import Moved
 from gangsched_framework.fair_order import FairOrder, Key
-from gangsched_framework.hierarchy import Forest
-from gangsched_framework.moved import Moved
 from gangsched_framework.objects import QUEUE_NAME, EntityKey, Pod, PodGroup, Queue
+from gangsched_framework.state.hierarchy import Forest
 from gangsched_framework.testing import FakeHandle, make_node, make_pod, make_pod_group, make_snapshot
 from gangsched_plugins.default_registry import default_registry
 from tests.properties.fair_story import ARGS, TIERS, _books

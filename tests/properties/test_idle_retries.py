@@ -12,8 +12,8 @@ from typing import Any
 import pytest
 
 from gangsched.api import Engine, plugin_registry
+from gangsched.engine.model.settings import Settings
 from gangsched.engine.scheduler import Scheduler
-from gangsched.engine.settings import Settings
 from gangsched.host import Host
 from gangsched.replay.complaints import Complaints
 from gangsched.replay.decision_log import OutcomeLog

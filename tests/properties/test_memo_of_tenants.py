@@ -7,8 +7,8 @@ from random import Random
 
 import pytest
 
+from gangsched.engine.model.settings import SECOND, Settings
 from gangsched.engine.scheduler import Scheduler
-from gangsched.engine.settings import SECOND, Settings
 from gangsched.host import Host
 from gangsched_framework.objects import QUEUE_NAME, ClusterObject, Queue
 from gangsched_framework.testing import make_node, make_pod, make_pod_group

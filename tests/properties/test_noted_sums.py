@@ -10,14 +10,14 @@ import numpy as np
 import pytest
 
 from gangsched.config import default_config
-from gangsched.engine import run_ahead
+from gangsched.engine.accel.plans import run_ahead
 from gangsched.engine.explain import explain
+from gangsched.engine.model.settings import Settings
 from gangsched.engine.scheduler import Scheduler
-from gangsched.engine.settings import Settings
 from gangsched.host import Host
-from gangsched_framework import node_sums
-from gangsched_framework.node_sums import NodeSums
 from gangsched_framework.objects import ClusterObject
+from gangsched_framework.state import node_sums
+from gangsched_framework.state.node_sums import NodeSums
 from gangsched_framework.testing import make_node, make_pod_group, make_pods
 from gangsched_plugins.default_registry import default_registry
 from tests.properties.objects import one_in, some

@@ -8,10 +8,10 @@ import pytest
 from attrs import evolve
 
 from gangsched.config import default_config
-from gangsched.engine import planned_run
-from gangsched.engine.planned_run import PlannedRun
+from gangsched.engine.accel.plans import planned_run
+from gangsched.engine.accel.plans.planned_run import PlannedRun
+from gangsched.engine.model.settings import Settings
 from gangsched.engine.scheduler import Scheduler
-from gangsched.engine.settings import Settings
 from gangsched.host import Host
 from gangsched_framework.objects import ClusterObject, Pod
 from gangsched_framework.testing import make_node, make_pod, make_pod_group
@@ -138,7 +138,7 @@ def test_runs_go_on_and_break_off_here(early_plans: list[int]) -> None:
 
 def test_a_pod_that_takes_the_row_of_a_run_ends_it() -> None:
     """As often touched as by the gang, but by others."""
-    from gangsched_framework.node_table import NodeTable
+    from gangsched_framework.state.node_table import NodeTable
 
     table = NodeTable()
     for name in ("a", "b"):

@@ -9,8 +9,8 @@ from attrs import evolve
 
 from gangsched import Engine
 from gangsched.config import default_config
-from gangsched.engine.decisions import Bind, Evict
-from gangsched.engine.report import CycleReport
+from gangsched.engine.model.decisions import Bind, Evict
+from gangsched.engine.model.report import CycleReport
 from gangsched_framework.objects import ClusterObject, EntityKey, Pod, PodStatus
 from gangsched_framework.testing import make_composite_pod_group, make_node, make_pod, make_pod_group
 from tests.properties.cores import draw_groups

@@ -14,9 +14,9 @@ import pytest
 from attrs import evolve
 
 from gangsched.config import default_config
-from gangsched.engine import planned_run, run_ahead
+from gangsched.engine.accel.plans import planned_run, run_ahead
+from gangsched.engine.model.settings import SECOND, Settings
 from gangsched.engine.scheduler import Scheduler
-from gangsched.engine.settings import SECOND, Settings
 from gangsched.host import Host
 from gangsched_framework.objects import ClusterObject
 from gangsched_framework.profile import Profile

@@ -7,8 +7,8 @@ from random import Random
 
 from attrs import evolve, frozen
 
+from gangsched.engine.model.settings import Settings
 from gangsched.engine.scheduler import Scheduler
-from gangsched.engine.settings import Settings
 from gangsched.host import Host
 from gangsched_framework.objects import ClusterObject, Namespace, Node, Pod, PodGroup, SelectorOwner
 from gangsched_framework.pod_spec import PodSpec, TopologySpreadConstraint

@@ -8,9 +8,9 @@ from typing import Any
 from attrs import define, field
 
 from gangsched_framework.events import Action, ClusterEvent, ClusterEventWithHint, Hint, Resource
-from gangsched_framework.hierarchy import Forest, HierarchyError
 from gangsched_framework.interface import Sortable
 from gangsched_framework.objects import EntityKey, Group, Node, Pod
+from gangsched_framework.state.hierarchy import Forest, HierarchyError
 from gangsched_framework.status import Status, unresolvable
 
 GATES, PREEMPTION, GANG = "SchedulingGates", "DefaultPreemption", "GangScheduling"

@@ -9,8 +9,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from gangsched_framework.infos import QueuedPodInfo
-from gangsched_queue.backoff import backoff_count, backoff_duration, expiration, is_served, release_time
 from gangsched_queue.settings import SECOND, QueueSettings
+from gangsched_queue.stores.backoff import backoff_count, backoff_duration, expiration, is_served, release_time
 from tests.queue_room.cluster import pod
 
 DEFAULT = QueueSettings()

@@ -14,7 +14,7 @@ from gangsched_framework.interface import DeclaresPreEnqueueScope
 from gangsched_framework.status import unschedulable
 from gangsched_framework.testing import FakeHandle
 from gangsched_plugins.default_registry import default_registry
-from gangsched_queue.entity_heap import EntityHeap
+from gangsched_queue.stores.entity_heap import EntityHeap
 from tests.queue_room.cluster import Cluster, group, key, pod, rejected
 from tests.queue_room.fakes import FIT, GANG, GATES, NODE_ADD, NODE_LABEL, NODE_TAINT, PREEMPTION
 

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from gangsched_framework.hierarchy import Forest
 from gangsched_framework.infos import QueuedPodInfo
+from gangsched_framework.state.hierarchy import Forest
 from gangsched_framework.testing import make_pod, make_pod_group
 from gangsched_queue.dormant import DormantTrees
 from gangsched_queue.entities import QueuedPodGroupInfo

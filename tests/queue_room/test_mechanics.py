@@ -12,8 +12,8 @@ from gangsched_framework.events import WILDCARD_EVENT
 from gangsched_framework.infos import PoppedPodGroupInfo, QueuedPodInfo
 from gangsched_framework.objects import Pod, PodStatus
 from gangsched_framework.status import SUCCESS, Status, error, unschedulable
-from gangsched_queue.requeue import Occurrence, Strategy, strategy_of_pod
 from gangsched_queue.settings import SECOND, QueueSettings
+from gangsched_queue.wakeup.requeue import Occurrence, Strategy, strategy_of_pod
 from tests.queue_room.cluster import BIND, BINDING, ERROR, Cluster, group, key, pod, rejected
 from tests.queue_room.fakes import (
     ASSIGNED_DELETE,

@@ -9,8 +9,8 @@ from gangsched_framework.events import WILDCARD_EVENT, ClusterEvent
 from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.objects import Node
 from gangsched_queue.entities import QueuedPodGroupInfo
-from gangsched_queue.in_flight import MissedEvent
-from gangsched_queue.requeue import Occurrence, Strategy, strategy_of, strategy_of_missed, strategy_of_update
+from gangsched_queue.stores.in_flight import MissedEvent
+from gangsched_queue.wakeup.requeue import Occurrence, Strategy, strategy_of, strategy_of_missed, strategy_of_update
 from tests.queue_room.cluster import Cluster, group, key, pod
 from tests.queue_room.fakes import (
     ASSIGNED_DELETE,

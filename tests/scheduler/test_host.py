@@ -8,7 +8,7 @@ import pytest
 from attrs import evolve
 
 from gangsched import Engine
-from gangsched.engine.decisions import Nominate, RecordEvent
+from gangsched.engine.model.decisions import Nominate, RecordEvent
 from gangsched.engine.scheduler import Scheduler
 from gangsched_framework.objects import Condition, Pod, PodStatus
 from gangsched_framework.testing import make_node, make_pod, make_pod_group

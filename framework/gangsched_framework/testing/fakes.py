@@ -7,18 +7,18 @@ from typing import Any
 
 from attrs import define, field
 
-from gangsched_framework.accounts import Accounts
+from gangsched_framework.accounting.accounts import Accounts
 from gangsched_framework.cycle_state import CycleState, PlacementCycleState
 from gangsched_framework.framework import Framework
 from gangsched_framework.handle import NO_PRIORITY, Handle
-from gangsched_framework.hierarchy import Forest
 from gangsched_framework.infos import PodGroupInfo
 from gangsched_framework.interface import Sortable
-from gangsched_framework.node_info import NodeInfo
-from gangsched_framework.node_table import NodeTable
 from gangsched_framework.objects import EntityKey, Group, Namespace, Node, Pod, PodDisruptionBudget, SelectorOwner
 from gangsched_framework.placement import Progress
-from gangsched_framework.snapshot import Snapshot
+from gangsched_framework.state.hierarchy import Forest
+from gangsched_framework.state.node_info import NodeInfo
+from gangsched_framework.state.node_table import NodeTable
+from gangsched_framework.state.snapshot import Snapshot
 from gangsched_framework.status import Status, unschedulable
 
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Hashable
 from typing import Generic, TypeVar
 
-from gangsched_framework.node_classes import NodeClasses
-from gangsched_framework.node_table import NodeTable
+from gangsched_framework.state.node_classes import NodeClasses
+from gangsched_framework.state.node_table import NodeTable
 
 Key = TypeVar("Key", bound=Hashable)
 Derived = TypeVar("Derived")

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 import numpy as np
 from numpy.typing import NDArray
 
-from gangsched_framework.node_table import NodeTable
+from gangsched_framework.state.node_table import NodeTable
 
 MANY = 50
 """Touched rows from which converting whole columns is cheaper."""

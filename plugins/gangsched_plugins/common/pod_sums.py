@@ -14,9 +14,9 @@ import numpy as np
 from attrs import define, frozen
 from numpy.typing import NDArray
 
-from gangsched_framework.node_classes import NodeClasses
-from gangsched_framework.node_table import Move, NodeTable
 from gangsched_framework.objects import Pod
+from gangsched_framework.state.node_classes import NodeClasses
+from gangsched_framework.state.node_table import Move, NodeTable
 
 Measure = Callable[[Pod], int]
 Totals = NDArray[np.int64]

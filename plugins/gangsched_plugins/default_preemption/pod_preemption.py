@@ -11,9 +11,9 @@ from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.framework import Framework
 from gangsched_framework.handle import Handle
 from gangsched_framework.interface import PostFilterResult
-from gangsched_framework.node_info import NodeInfo
 from gangsched_framework.objects import Pod
 from gangsched_framework.refusals import GroupedRefusals
+from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.status import Code, FitError, Status, error, unresolvable, unschedulable
 from gangsched_plugins.default_preemption.candidates import Candidate
 from gangsched_plugins.default_preemption.disruption import Budgets

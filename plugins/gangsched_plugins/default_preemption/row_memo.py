@@ -7,8 +7,8 @@ from collections.abc import Hashable
 from typing import Generic, TypeVar
 
 from gangsched_framework.handle import Handle
-from gangsched_framework.node_classes import NodeClasses
-from gangsched_framework.node_table import Move
+from gangsched_framework.state.node_classes import NodeClasses
+from gangsched_framework.state.node_table import Move
 
 MAX_KINDS = 64
 MAX_STALE = 256

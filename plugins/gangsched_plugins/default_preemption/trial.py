@@ -9,8 +9,8 @@ from attrs import frozen
 from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.framework import Framework
 from gangsched_framework.handle import Handle
-from gangsched_framework.node_info import NodeInfo
 from gangsched_framework.objects import Pod
+from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.status import Status, error
 from gangsched_plugins.default_preemption.units import Unit
 

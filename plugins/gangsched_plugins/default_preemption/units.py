@@ -7,10 +7,10 @@ from functools import cached_property
 
 from attrs import frozen
 
-from gangsched_framework.hierarchy import MAX_PARENT_LINKS, Forest
-from gangsched_framework.node_info import NodeInfo
 from gangsched_framework.objects import COMPOSITE_POD_GROUP, POD, POD_GROUP, EntityKey, Group, Pod
-from gangsched_framework.snapshot import Snapshot
+from gangsched_framework.state.hierarchy import MAX_PARENT_LINKS, Forest
+from gangsched_framework.state.node_info import NodeInfo
+from gangsched_framework.state.snapshot import Snapshot
 from gangsched_framework.status import Status, error
 
 NOT_STARTED = 2**63 - 1

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from gangsched_framework.accounts import Accounts
+from gangsched_framework.accounting.accounts import Accounts
+from gangsched_framework.accounting.vectors import Vector
 from gangsched_framework.objects import EntityKey
 from gangsched_framework.resources import MEMORY, PODS
-from gangsched_framework.vectors import Vector
 from gangsched_plugins.fairshare.amounts import Amounts
 
 

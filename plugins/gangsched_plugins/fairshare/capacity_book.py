@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Hashable
 
-from gangsched_framework.account import JobAccount, TenantAccount
-from gangsched_framework.accounts import Accounts
+from gangsched_framework.accounting.account import JobAccount, TenantAccount
+from gangsched_framework.accounting.accounts import Accounts
+from gangsched_framework.accounting.vectors import Vector, plus
 from gangsched_framework.fair_order import Key
 from gangsched_framework.resources import CPU, MEMORY, PODS
-from gangsched_framework.vectors import Vector, plus
 from gangsched_plugins.fairshare.amounts import EPSILON, NO_AMOUNTS, Amounts
 from gangsched_plugins.fairshare.book import Book, readable
 from gangsched_plugins.fairshare.capacity import quota

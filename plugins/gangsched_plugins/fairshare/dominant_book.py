@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from gangsched_framework.accounts import Accounts
+from gangsched_framework.accounting.accounts import Accounts
 from gangsched_framework.objects import EntityKey
 from gangsched_plugins.fairshare.amounts import EPSILON
 from gangsched_plugins.fairshare.book import Book

@@ -7,13 +7,13 @@ from typing import Protocol
 
 from attrs import define
 
-from gangsched_framework.account import JobAccount, TenantAccount
-from gangsched_framework.accounts import Accounts
+from gangsched_framework.accounting.account import JobAccount, TenantAccount
+from gangsched_framework.accounting.accounts import Accounts
+from gangsched_framework.accounting.vectors import Vector, minus, plus
 from gangsched_framework.events import Action, ClusterEvent, ClusterEventWithHint, Hint, Resource
 from gangsched_framework.fair_order import queue_refusal
 from gangsched_framework.objects import Pod
 from gangsched_framework.status import Status, unschedulable
-from gangsched_framework.vectors import Vector, minus, plus
 
 _MAY_LEAVE_ROOM = (
     (Resource.ASSIGNED_POD, Action.DELETE),

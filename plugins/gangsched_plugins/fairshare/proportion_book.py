@@ -6,10 +6,10 @@ from collections.abc import Hashable
 from math import inf
 from operator import le, truediv
 
-from gangsched_framework.account import JobAccount, TenantAccount
-from gangsched_framework.accounts import Accounts
+from gangsched_framework.accounting.account import JobAccount, TenantAccount
+from gangsched_framework.accounting.accounts import Accounts
+from gangsched_framework.accounting.vectors import Vector, plus
 from gangsched_framework.resources import PODS
-from gangsched_framework.vectors import Vector, plus
 from gangsched_plugins.fairshare.amounts import EPSILON, NO_AMOUNTS, Amounts
 from gangsched_plugins.fairshare.book import Book, readable
 from gangsched_plugins.fairshare.deserved import Claim, Division, divide

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 
-from gangsched_framework.account import TenantAccount
-from gangsched_framework.accounts import Accounts
+from gangsched_framework.accounting.account import TenantAccount
+from gangsched_framework.accounting.accounts import Accounts
+from gangsched_framework.accounting.shares import JobShare, Natural, QueueShare, ShareRound, SharesView, TreeShare
+from gangsched_framework.accounting.vectors import Vector
 from gangsched_framework.fair_order import queue_refusal
 from gangsched_framework.objects import Queue
 from gangsched_framework.resources import CPU, MEMORY, PODS
-from gangsched_framework.shares import JobShare, Natural, QueueShare, ShareRound, SharesView, TreeShare
-from gangsched_framework.vectors import Vector
 from gangsched_plugins.fairshare.amounts import EPSILON, NO_AMOUNTS, UNLIMITED, Amounts
 from gangsched_plugins.fairshare.capacity_book import CapacityBook
 from gangsched_plugins.fairshare.capacity_tree import UNLIMITED_SCALAR

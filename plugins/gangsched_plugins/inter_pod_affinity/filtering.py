@@ -6,9 +6,9 @@ from collections.abc import Sequence
 
 from attrs import define
 
-from gangsched_framework.node_info import NodeInfo
-from gangsched_framework.node_table import NodeTable
 from gangsched_framework.objects import Pod
+from gangsched_framework.state.node_info import NodeInfo
+from gangsched_framework.state.node_table import NodeTable
 from gangsched_plugins.common.selectors import Labels
 from gangsched_plugins.inter_pod_affinity.terms import NO_LABELS, MatchCounts, PodTerms, TermCache, Terms, matches_all
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from gangsched_framework.interface import MAX_NODE_SCORE
-from gangsched_framework.node_info import NodeInfo
-from gangsched_framework.node_table import NodeTable
 from gangsched_framework.objects import Pod
+from gangsched_framework.state.node_info import NodeInfo
+from gangsched_framework.state.node_table import NodeTable
 from gangsched_plugins.common.selectors import Labels
 from gangsched_plugins.inter_pod_affinity.terms import MatchCounts, PodTerms, TermCache, preferences
 

@@ -7,9 +7,9 @@ from weakref import WeakKeyDictionary
 
 from attrs import evolve, frozen
 
-from gangsched_framework.node_table import NodeTable
 from gangsched_framework.objects import Namespace, Pod
 from gangsched_framework.pod_spec import PodAffinityTerm, PodSpec, WeightedPodAffinityTerm
+from gangsched_framework.state.node_table import NodeTable
 from gangsched_plugins.common.labels import joined
 from gangsched_plugins.common.row_counts import RowCounts
 from gangsched_plugins.common.selectors import LabelMatcher, Labels, SelectorError, compile_label_selector

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import lru_cache
 
-from gangsched_framework.node_info import NodeInfo
 from gangsched_framework.objects import Node
 from gangsched_framework.resources import Resources
+from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.status import Status, unresolvable, unschedulable
 from gangsched_framework.values import value
 from gangsched_plugins.names import NODE_RESOURCES_FIT

@@ -8,10 +8,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 
 from gangsched_framework.interface import MAX_NODE_SCORE
-from gangsched_framework.node_info import NodeInfo
 from gangsched_framework.objects import Pod
 from gangsched_framework.pod_spec import PodSpec
 from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, MEMORY
+from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.values import value
 from gangsched_plugins.common.arithmetic import round_half_away, truncating_division
 

@@ -7,9 +7,9 @@ from typing import Any
 
 from attrs import frozen
 
-from gangsched_framework.node_table import NodeTable
 from gangsched_framework.objects import Node, Pod, SelectorOwner
 from gangsched_framework.pod_spec import PodSpec, TopologySpreadConstraint
+from gangsched_framework.state.node_table import NodeTable
 from gangsched_plugins.common.row_counts import RowCounts
 from gangsched_plugins.common.selectors import (
     EVERYTHING,

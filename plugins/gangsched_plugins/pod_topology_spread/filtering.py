@@ -6,8 +6,8 @@ from collections.abc import Sequence
 
 from attrs import define
 
-from gangsched_framework.node_info import NodeInfo
 from gangsched_framework.objects import Node, Pod
+from gangsched_framework.state.node_info import NodeInfo
 from gangsched_plugins.pod_topology_spread.constraints import Constraint, NodeInclusion, has_keys
 
 

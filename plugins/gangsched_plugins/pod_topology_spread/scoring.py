@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from attrs import define
 
 from gangsched_framework.interface import MAX_NODE_SCORE
-from gangsched_framework.node_info import NodeInfo
+from gangsched_framework.state.node_info import NodeInfo
 from gangsched_plugins.common.arithmetic import round_half_away
 from gangsched_plugins.pod_topology_spread.constraints import HOSTNAME, Constraint, NodeInclusion, has_keys
 

@@ -8,8 +8,8 @@ from gangsched.api import plugin_registry
 from gangsched.bench.outcome import Outcome, Stopwatch
 from gangsched.bench.tiers import profile_of
 from gangsched.bench.workload import Step, Workload
+from gangsched.engine.model.settings import Settings
 from gangsched.engine.scheduler import Scheduler
-from gangsched.engine.settings import Settings
 from gangsched.host import Host
 
 LOOK_EVERY = 32

@@ -9,7 +9,7 @@ import click
 import yaml
 
 from gangsched.api import Engine
-from gangsched.engine.report import CycleReport
+from gangsched.engine.model.report import CycleReport
 from gangsched.report.cycle_text import cycle_text
 
 

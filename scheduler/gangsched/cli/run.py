@@ -10,7 +10,7 @@ from gangsched.cli.logs import configure_logging
 from gangsched.cli.options import Words, config_option, gates_option, groups_option, nodes_option, verbose_option
 from gangsched.cli.output import print_document, show_cycles
 from gangsched.config import FeatureGates, parse_choices
-from gangsched.engine.report import CycleReport
+from gangsched.engine.model.report import CycleReport
 from gangsched.report.run_text import run_text
 from gangsched.report.run_view import view_run
 

@@ -12,7 +12,7 @@ from gangsched.config import affinity_argument
 from gangsched.config.durations import canonical, nanoseconds
 from gangsched.config.problems import Problem, duplicate, forbidden, invalid, required, unsupported
 from gangsched.config.schema import Bool, Fields, Int, ListOf, Text, TextMap
-from gangsched_framework.yaml_lines import ValuePath
+from gangsched.documents.yaml_lines import ValuePath
 from gangsched_plugins import names
 from gangsched_plugins.common.labels import label_key_errors
 

@@ -12,10 +12,10 @@ from gangsched.config.group_scheduling import GROUP_SCHEDULING, SECTION
 from gangsched.config.model import NodeOrder
 from gangsched.config.problems import ConfigFileError, Problem, Source, dotted, shown
 from gangsched.config.schema import Bool, Fields, FreeMap, Int, ListOf, Number, OneOf, Shape, Text, read
+from gangsched.documents.strict_yaml import parse
+from gangsched.documents.yaml_lines import ValuePath, line_of
 from gangsched_framework.errors import InputError
 from gangsched_framework.profile import POINTS
-from gangsched_framework.strict_yaml import parse
-from gangsched_framework.yaml_lines import ValuePath, line_of
 
 GROUP = "kubescheduler.config.k8s.io"
 API_VERSION = f"{GROUP}/v1"

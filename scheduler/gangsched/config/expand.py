@@ -6,11 +6,11 @@ from collections.abc import Mapping, Sequence
 
 from gangsched.config.document import Entry, PluginSet
 from gangsched.config.problems import Problem
+from gangsched.documents.yaml_lines import ValuePath
 from gangsched_framework.errors import did_you_mean
 from gangsched_framework.interface import MAX_NODE_SCORE
 from gangsched_framework.profile import POINTS
 from gangsched_framework.registry import Registry
-from gangsched_framework.yaml_lines import ValuePath
 
 WEIGHTED = ("score", "placementScore")
 """Points whose plugins have weights."""

@@ -13,7 +13,7 @@ from attrs import evolve
 from gangsched.config.model import SchedulerConfig
 from gangsched.config.problems import Problem
 from gangsched.config.schema import Bool, Fields, OneOf, Shape, read
-from gangsched.engine.settings import ChildOrder, Evaluation, ExtraPodPreemption, GroupScheduling
+from gangsched.engine.model.settings import ChildOrder, Evaluation, ExtraPodPreemption, GroupScheduling
 from gangsched_framework.errors import ConfigurationError, on_one_line
 
 SECTION = "groupScheduling"

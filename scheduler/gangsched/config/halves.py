@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 
 from gangsched.config.document import Entry, PluginSet
+from gangsched.documents.yaml_lines import ValuePath
 from gangsched_framework.profile import PluginRef
-from gangsched_framework.yaml_lines import ValuePath
 from gangsched_plugins import names
 
 _FILTERS = (names.INTER_POD_AFFINITY, names.NODE_PORTS, names.NODE_RESOURCES_FIT, names.POD_TOPOLOGY_SPREAD)

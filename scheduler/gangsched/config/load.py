@@ -17,12 +17,12 @@ from gangsched.config.halves import halved
 from gangsched.config.model import NodeOrder, SchedulerConfig
 from gangsched.config.problems import ConfigFileError, Problem, Source, dotted
 from gangsched.config.validate import problems
-from gangsched.engine.settings import GroupScheduling
+from gangsched.documents.strict_yaml import read_text
+from gangsched.documents.yaml_lines import ValuePath, lines
+from gangsched.engine.model.settings import GroupScheduling
 from gangsched_framework.errors import ConfigurationError, InputError, did_you_mean
 from gangsched_framework.profile import PluginRef, Profile
 from gangsched_framework.registry import Registry
-from gangsched_framework.strict_yaml import read_text
-from gangsched_framework.yaml_lines import ValuePath, lines
 from gangsched_plugins import names
 from gangsched_plugins.default_registry import default_registry
 

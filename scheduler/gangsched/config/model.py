@@ -8,7 +8,7 @@ from typing import Literal
 from attrs import frozen
 
 from gangsched.config.gates import FeatureGates
-from gangsched.engine.settings import GroupScheduling
+from gangsched.engine.model.settings import GroupScheduling
 from gangsched_framework.profile import Profile
 
 NodeOrder = Literal["name", "upstream"]

@@ -8,8 +8,8 @@ from typing import Literal
 
 from attrs import evolve, frozen
 
+from gangsched.documents.yaml_lines import ValuePath, line_of
 from gangsched_framework.errors import ConfigurationError, did_you_mean, on_one_line
-from gangsched_framework.yaml_lines import ValuePath, line_of
 
 Stage = Literal["decode", "validate", "build"]
 """Where the real scheduler would stop: reading the file, checking its values, building the profiles."""

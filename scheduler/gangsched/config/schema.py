@@ -8,8 +8,8 @@ from typing import Any
 from attrs import frozen
 
 from gangsched.config.problems import Problem, dotted, shown
+from gangsched.documents.yaml_lines import ValuePath
 from gangsched_framework.errors import did_you_mean
-from gangsched_framework.yaml_lines import ValuePath
 
 
 @frozen

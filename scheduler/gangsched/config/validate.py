@@ -11,8 +11,8 @@ from gangsched.config.arguments import ARGUMENTS
 from gangsched.config.defaults import REMOVED_PLUGINS
 from gangsched.config.document import API_VERSION, Document, Entry, PluginSet, WrittenProfile
 from gangsched.config.problems import Problem, duplicate, invalid, required
+from gangsched.documents.yaml_lines import ValuePath
 from gangsched_framework.registry import Registry
-from gangsched_framework.yaml_lines import ValuePath
 
 MAX_SECONDS = (2**63 - 1) // 10**9
 """Longest time of 64 bits of nanoseconds."""

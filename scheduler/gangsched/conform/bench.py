@@ -9,11 +9,11 @@ from attrs import evolve
 
 from gangsched.conform.core import Setup
 from gangsched.conform.records import Record
-from gangsched.engine.pod_algorithm import PodAlgorithm
+from gangsched.engine.placing.pod_algorithm import PodAlgorithm
 from gangsched.manifests import Decoder, Defaults
 from gangsched_framework.cycle_state import CycleState
-from gangsched_framework.node_info import NodeInfo
 from gangsched_framework.objects import ClusterObject, Node, Pod
+from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.status import FitError, Status
 
 _OTHERS = {

@@ -10,8 +10,8 @@ from attrs import frozen
 
 from gangsched.config import ConfigFileError, FeatureGates, SchedulerConfig, default_config, load_config
 from gangsched.conform.errors import NotBuilt
+from gangsched.engine.model.settings import Settings
 from gangsched.engine.scheduler import Scheduler
-from gangsched.engine.settings import Settings
 from gangsched_framework.registry import Registry
 from gangsched_plugins.default_registry import default_registry
 

@@ -13,7 +13,15 @@ from gangsched.conform.core import Setup
 from gangsched.conform.errors import ConformError, NotBuilt
 from gangsched.conform.records import Record
 from gangsched.conform.scenario import Difference, Options, Scenario
-from gangsched.engine.decisions import Bind, Decision, Evict, Nominate, RecordEvent, SetCondition, SetGroupCondition
+from gangsched.engine.model.decisions import (
+    Bind,
+    Decision,
+    Evict,
+    Nominate,
+    RecordEvent,
+    SetCondition,
+    SetGroupCondition,
+)
 from gangsched.manifests import Decoder
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.objects import EntityKey, Pod

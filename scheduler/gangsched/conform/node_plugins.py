@@ -12,11 +12,11 @@ from gangsched.conform.errors import ConformError
 from gangsched.conform.hints import hint_records
 from gangsched.conform.records import Record, without_empty
 from gangsched.conform.scenario import Difference, Options, Scenario
-from gangsched.engine.pod_algorithm import score_nodes
+from gangsched.engine.placing.pod_algorithm import score_nodes
 from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.errors import ConfigurationError, GangschedError
-from gangsched_framework.node_info import NodeInfo
-from gangsched_framework.run_pod import PreFilterOutcome
+from gangsched_framework.runtime.run_pod import PreFilterOutcome
+from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.status import FitError, Status
 
 NOT_BUILT_FIELDS = ("signature",)

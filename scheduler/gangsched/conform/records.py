@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from gangsched.conform.api_server import ApiServer, Manifest
-from gangsched.engine.report import CycleReport
+from gangsched.engine.model.report import CycleReport
 from gangsched_framework.objects import EntityKey
 from gangsched_framework.queue_state import EntityState, QueueState
 from gangsched_framework.status import Status

@@ -7,7 +7,7 @@ from typing import Any
 
 from attrs import frozen
 
-from gangsched_framework.strict_yaml import parse
+from gangsched.documents.strict_yaml import parse
 
 _ACTIONS = ("enqueue", "allocate", "backfill", "preempt", "reclaim", "gangpreempt", "gangreclaim")
 _OFF_BY_DEFAULT = ("enableHierarchy", "enabledClusterOrder")

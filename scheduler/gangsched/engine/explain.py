@@ -6,16 +6,16 @@ from collections.abc import Iterator, Sequence
 
 from attrs import evolve, frozen
 
-from gangsched.engine.pod_algorithm import NO_NODES, PodAlgorithm, score_nodes
+from gangsched.engine.model.trace import TraceStep
+from gangsched.engine.placing.pod_algorithm import NO_NODES, PodAlgorithm, score_nodes
 from gangsched.engine.scheduler import Scheduler
-from gangsched.engine.trace import TraceStep
-from gangsched.engine.waiting import Waiting, entity_of, waiting
+from gangsched.engine.why_waiting import Waiting, entity_of, waiting
 from gangsched_framework.columns import ColumnarPlugin, ParticularColumns
 from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.framework import Framework
-from gangsched_framework.node_info import NodeInfo
 from gangsched_framework.objects import EntityKey, Pod
-from gangsched_framework.run_pod import PreFilterOutcome, ScoreTable
+from gangsched_framework.runtime.run_pod import PreFilterOutcome, ScoreTable
+from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.status import Code, Status, unresolvable
 
 

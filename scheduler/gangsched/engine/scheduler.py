@@ -7,37 +7,37 @@ from functools import partial
 
 from attrs import evolve
 
-from gangsched.engine.column_search import ColumnSearch
-from gangsched.engine.columns import ColumnCache
-from gangsched.engine.complete import NOMINATION_CLEARED, Failure
-from gangsched.engine.cycle import CYCLES, AnyCycle, Cycle, rehearse
-from gangsched.engine.decisions import Decision, RecordEvent
-from gangsched.engine.event_handlers import EventHandlers
+from gangsched.engine.accel.columns.column_search import ColumnSearch
+from gangsched.engine.accel.columns.columns import ColumnCache
+from gangsched.engine.accel.placements.placement_board import PlacementBoards
+from gangsched.engine.accel.plans.run_ahead import RunAhead
+from gangsched.engine.accel.retries.idle import IdleRetries
+from gangsched.engine.accel.retries.memo import Memo
+from gangsched.engine.cluster.handle import EngineClock, EngineHandle
+from gangsched.engine.cluster.world import World
 from gangsched.engine.given_up import give_up
-from gangsched.engine.handle import EngineClock, EngineHandle
-from gangsched.engine.idle import IdleRetries
-from gangsched.engine.memo import Memo
-from gangsched.engine.outbox import Outbox
-from gangsched.engine.placement_board import PlacementBoards
-from gangsched.engine.pod_algorithm import PodAlgorithm
-from gangsched.engine.report import CycleReport, MadeUp
-from gangsched.engine.run_ahead import RunAhead
-from gangsched.engine.settings import BASE_GATES, SECOND, Settings
-from gangsched.engine.stage_log import StageLog
-from gangsched.engine.submit import Submitter
-from gangsched.engine.tools import Tools
-from gangsched.engine.trace import Tracer, TraceStep
-from gangsched.engine.world import World
-from gangsched_framework import node_order
+from gangsched.engine.kube.complete import NOMINATION_CLEARED, Failure
+from gangsched.engine.kube.cycle import CYCLES, AnyCycle, Cycle, rehearse
+from gangsched.engine.kube.event_handlers import EventHandlers
+from gangsched.engine.kube.submit import Submitter
+from gangsched.engine.kube.tools import Tools
+from gangsched.engine.model.decisions import Decision, RecordEvent
+from gangsched.engine.model.outbox import Outbox
+from gangsched.engine.model.report import CycleReport, MadeUp
+from gangsched.engine.model.settings import BASE_GATES, SECOND, Settings
+from gangsched.engine.model.stage_log import StageLog
+from gangsched.engine.model.trace import Tracer, TraceStep
+from gangsched.engine.placing.pod_algorithm import PodAlgorithm
 from gangsched_framework.errors import GangschedError, whole
 from gangsched_framework.events import Action, ClusterEvent, Resource
 from gangsched_framework.framework import Framework
-from gangsched_framework.hierarchy import Forest
 from gangsched_framework.objects import ClusterObject, Condition, EntityKey, Node, Pod, PodStatus
 from gangsched_framework.profile import Profile
 from gangsched_framework.queue_state import QueueState
 from gangsched_framework.registry import Registry
-from gangsched_framework.snapshot import Snapshot
+from gangsched_framework.state import node_order
+from gangsched_framework.state.hierarchy import Forest
+from gangsched_framework.state.snapshot import Snapshot
 from gangsched_framework.status import error
 from gangsched_queue.nominator import Nominator
 from gangsched_queue.scheduling_queue import SchedulingQueue

@@ -13,9 +13,10 @@ from typing import IO, BinaryIO
 
 from attrs import frozen
 
+from gangsched.documents import strict_yaml, yaml_lines
 from gangsched.manifests.errors import InputError, Step, found
 from gangsched.manifests.json_documents import json_documents, json_line
-from gangsched_framework import errors, strict_yaml, yaml_lines
+from gangsched_framework import errors
 
 STDIN = "-"
 MAX_BYTES = 2**30

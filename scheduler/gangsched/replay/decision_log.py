@@ -8,8 +8,8 @@ from typing import Any, TextIO
 
 from attrs import define, field
 
-from gangsched.engine.decisions import Bind, Decision, Evict, Nominate, SetCondition, SetGroupCondition
-from gangsched.engine.report import CycleReport, Refused
+from gangsched.engine.model.decisions import Bind, Decision, Evict, Nominate, SetCondition, SetGroupCondition
+from gangsched.engine.model.report import CycleReport, Refused
 from gangsched.replay.times import seconds
 from gangsched_framework.entity_key import key_of_pod
 from gangsched_framework.objects import Condition, EntityKey

@@ -7,11 +7,11 @@ from typing import Literal
 from attrs import define, evolve, field, frozen
 
 from gangsched.api import Engine
-from gangsched.engine.decisions import Evict
+from gangsched.engine.model.decisions import Evict
 from gangsched.replay.departures import Departures
 from gangsched.replay.ledger import Ledger, PodRecord, requested
-from gangsched_framework.hierarchy import Forest, HierarchyError
 from gangsched_framework.objects import Pod, PodStatus
+from gangsched_framework.state.hierarchy import Forest, HierarchyError
 
 Fate = Literal["restart", "lost"]
 """``restart``: a new pod of the name runs from the beginning. ``lost``: the pod never comes back."""

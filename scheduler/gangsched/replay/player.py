@@ -7,8 +7,8 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from attrs import define, field, frozen
 
 from gangsched.api import Engine
-from gangsched.engine.decisions import Bind, Evict
-from gangsched.engine.report import CycleReport, GroupVerdict, PodVerdict
+from gangsched.engine.model.decisions import Bind, Evict
+from gangsched.engine.model.report import CycleReport, GroupVerdict, PodVerdict
 from gangsched.manifests.errors import found
 from gangsched.replay.annotations import at, check_group, duration_of, tidied
 from gangsched.replay.check import check_bindings

@@ -11,13 +11,13 @@ from collections.abc import Iterator
 from attrs import define, field
 
 from gangsched.api import Engine
-from gangsched.engine.decisions import Bind
-from gangsched.engine.report import CycleReport
+from gangsched.engine.model.decisions import Bind
+from gangsched.engine.model.report import CycleReport
 from gangsched.replay.player import Player
 from gangsched.replay.times import seconds
-from gangsched_framework.account import TenantAccount
-from gangsched_framework.shares import Natural
-from gangsched_framework.vectors import Vector
+from gangsched_framework.accounting.account import TenantAccount
+from gangsched_framework.accounting.shares import Natural
+from gangsched_framework.accounting.vectors import Vector
 
 MOST_SAMPLES = 2000
 

@@ -9,10 +9,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Any
 
-from gangsched.engine.decisions import Bind
-from gangsched.engine.report import CycleReport, GroupVerdict, PodVerdict
-from gangsched.engine.settings import SECOND
-from gangsched.engine.trace import TraceStep
+from gangsched.engine.model.decisions import Bind
+from gangsched.engine.model.report import CycleReport, GroupVerdict, PodVerdict
+from gangsched.engine.model.settings import SECOND
+from gangsched.engine.model.trace import TraceStep
 from gangsched.report.columns import duration
 from gangsched_framework.objects import EntityKey
 from gangsched_framework.queue_state import EntityState, QueueState

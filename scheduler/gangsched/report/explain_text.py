@@ -6,8 +6,8 @@ from collections.abc import Iterable, Iterator
 from typing import Any
 
 from gangsched.engine.explain import Explanation, NodeExplanation
-from gangsched.engine.settings import SECOND
-from gangsched.engine.waiting import Waiting
+from gangsched.engine.model.settings import SECOND
+from gangsched.engine.why_waiting import Waiting
 from gangsched.replay.explained import Moment
 from gangsched.replay.times import seconds
 from gangsched.report.columns import columns, duration

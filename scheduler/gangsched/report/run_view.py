@@ -8,13 +8,13 @@ from typing import Any
 from attrs import define, field, frozen
 
 from gangsched.api import Engine
-from gangsched.engine.conditions import INITIALLY_SCHEDULED
-from gangsched.engine.report import CycleReport, GroupVerdict, PodVerdict
-from gangsched.engine.settings import SECOND
-from gangsched.engine.waiting import why_not_queued
+from gangsched.engine.model.conditions import INITIALLY_SCHEDULED
+from gangsched.engine.model.report import CycleReport, GroupVerdict, PodVerdict
+from gangsched.engine.model.settings import SECOND
+from gangsched.engine.why_waiting import why_not_queued
 from gangsched_framework.objects import EntityKey, Group, Pod
 from gangsched_framework.queue_state import EntityState, QueueState
-from gangsched_queue.backoff import release_time
+from gangsched_queue.stores.backoff import release_time
 
 SUCCESS = "Success"
 PENDING = "Pending"

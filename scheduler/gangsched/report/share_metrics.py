@@ -11,10 +11,10 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from importlib import import_module
 from typing import Any
 
+from gangsched_framework.accounting.shares import JobShare, Natural, QueueShare, SharesView
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.objects import EntityKey
 from gangsched_framework.resources import CPU, MEMORY, PODS
-from gangsched_framework.shares import JobShare, Natural, QueueShare, SharesView
 
 Family = Any
 """``prometheus_client.core.GaugeMetricFamily``; the package is an extra, often absent."""

@@ -8,8 +8,8 @@ from typing import Any
 from attrs import asdict
 
 from gangsched.report.columns import columns
+from gangsched_framework.accounting.shares import JobShare, Natural, QueueShare, ShareRound, SharesView, TreeShare
 from gangsched_framework.resources import MEMORY
-from gangsched_framework.shares import JobShare, Natural, QueueShare, ShareRound, SharesView, TreeShare
 
 _NONE = "-"
 

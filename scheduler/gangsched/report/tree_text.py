@@ -8,8 +8,8 @@ from typing import Any
 from attrs import evolve, frozen
 
 from gangsched.api import Engine
-from gangsched.engine.report import CycleReport
-from gangsched.engine.trace import TraceStep
+from gangsched.engine.model.report import CycleReport
+from gangsched.engine.model.trace import TraceStep
 from gangsched.report.cycle_text import step_document, step_lines
 from gangsched.report.run_text import run_text
 from gangsched.report.run_view import RunView, view_run

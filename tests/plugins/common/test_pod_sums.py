@@ -9,8 +9,8 @@ from attrs import evolve
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from gangsched_framework.node_table import NodeTable
 from gangsched_framework.objects import Node, Pod
+from gangsched_framework.state.node_table import NodeTable
 from gangsched_framework.testing import make_node, make_pod
 from gangsched_plugins.common.pod_sums import Mask, RowSums, SumsCache, domains_of
 

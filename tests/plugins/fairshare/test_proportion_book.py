@@ -5,10 +5,10 @@ from __future__ import annotations
 from hypothesis import given
 from hypothesis import strategies as st
 
-from gangsched_framework.account import TenantAccount
-from gangsched_framework.accounts import Accounts
-from gangsched_framework.hierarchy import Forest
+from gangsched_framework.accounting.account import TenantAccount
+from gangsched_framework.accounting.accounts import Accounts
 from gangsched_framework.resources import CPU, MEMORY, PODS
+from gangsched_framework.state.hierarchy import Forest
 from gangsched_plugins.fairshare.entitlement import beyond, is_overused, share_of_deserved
 from gangsched_plugins.fairshare.proportion_book import ProportionBook
 

@@ -15,7 +15,7 @@ from typing import Any
 import pytest
 from click.testing import Result
 
-from gangsched_framework import strict_yaml
+from gangsched.documents import strict_yaml
 from tests.scheduler.cli.command import gangsched
 from tests.scheduler.config.test_bad_input import FILES
 from tests.scheduler.manifests.test_bad_input import OBJECTS, TEXTS, Case

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from gangsched import api
-from gangsched.engine.report import CycleReport
+from gangsched.engine.model.report import CycleReport
 from gangsched.replay.converters.philly import HEADER
 from gangsched_framework.queue_state import QueueState
 from tests.scheduler.cli.command import gangsched, gangsched_json

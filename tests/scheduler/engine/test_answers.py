@@ -6,8 +6,8 @@ from collections.abc import Callable, Iterable
 
 import pytest
 
-from gangsched.engine.cycle import Cycle
-from gangsched.engine.decisions import Bind, Decision, RecordEvent, SetCondition, SetGroupCondition
+from gangsched.engine.kube.cycle import Cycle
+from gangsched.engine.model.decisions import Bind, Decision, RecordEvent, SetCondition, SetGroupCondition
 from gangsched.engine.scheduler import Scheduler
 from tests.cycles.harness import Cluster, leaf, node, pod, pods
 

@@ -10,7 +10,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from numpy.typing import NDArray
 
-from gangsched.engine.bulk_plan import can_plan, plan
+from gangsched.engine.accel.plans.bulk_plan import can_plan, plan
 from gangsched_framework.columns import FilterColumn, Refusals, ScoreColumn
 from gangsched_framework.refusals import Rows
 

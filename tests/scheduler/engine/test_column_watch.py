@@ -7,9 +7,9 @@ from collections.abc import Callable
 import pytest
 
 from gangsched.config import default_config
-from gangsched.engine.column_watch import ColumnWatch
+from gangsched.engine.accel.columns.signature_column import SignatureColumn
+from gangsched.engine.accel.retries.column_watch import ColumnWatch
 from gangsched.engine.scheduler import Scheduler
-from gangsched.engine.signature_column import SignatureColumn
 from gangsched_framework.testing import make_node, make_pod
 from gangsched_plugins.default_registry import default_registry
 

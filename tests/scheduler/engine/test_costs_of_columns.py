@@ -12,10 +12,10 @@ from gangsched.bench.scheduling import SchedulingTrial
 from gangsched.bench.sizes import Sizes
 from gangsched.bench.workload import Workload
 from gangsched.config import default_config
-from gangsched.engine import columns as kinds
+from gangsched.engine.accel.columns import columns as kinds
+from gangsched.engine.accel.columns.signature_column import REBUILD_ABOVE, SignatureColumn
 from gangsched.engine.scheduler import Scheduler
-from gangsched.engine.signature_column import REBUILD_ABOVE, SignatureColumn
-from gangsched_framework.node_table import NodeTable
+from gangsched_framework.state.node_table import NodeTable
 from gangsched_framework.testing import make_node, make_pod
 from gangsched_plugins.default_registry import default_registry
 from gangsched_plugins.node_affinity import NodeAffinity

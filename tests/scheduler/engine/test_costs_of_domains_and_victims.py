@@ -11,8 +11,8 @@ from gangsched.bench import workloads
 from gangsched.bench.scheduling import SchedulingTrial
 from gangsched.bench.sizes import Sizes
 from gangsched.bench.workload import Workload
-from gangsched.engine import placement_algorithm
-from gangsched.engine.signature_column import SignatureColumn
+from gangsched.engine.accel.columns.signature_column import SignatureColumn
+from gangsched.engine.kube import placement_algorithm
 from gangsched_framework.framework import Framework
 from gangsched_plugins.default_preemption.pod_preemption import PodPreemption
 from gangsched_plugins.default_preemption.trial import Trial

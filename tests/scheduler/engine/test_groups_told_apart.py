@@ -9,8 +9,8 @@ import pytest
 from attrs import evolve
 
 from gangsched.config import default_config
+from gangsched.engine.model.settings import Settings
 from gangsched.engine.scheduler import Scheduler
-from gangsched.engine.settings import Settings
 from gangsched_framework.cycle_state import CycleState, PlacementCycleState, PodGroupCycleState
 from gangsched_framework.handle import Handle
 from gangsched_framework.infos import PodGroupInfo, PoppedPodGroupInfo

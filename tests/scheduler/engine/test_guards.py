@@ -11,9 +11,9 @@ from attrs import evolve
 from gangsched_framework.columns import Columns
 from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.handle import Handle
-from gangsched_framework.node_info import NodeInfo
-from gangsched_framework.node_table import NodeTable
 from gangsched_framework.objects import Pod
+from gangsched_framework.state.node_info import NodeInfo
+from gangsched_framework.state.node_table import NodeTable
 from gangsched_framework.status import Status, unschedulable
 from tests.cycles.harness import Cluster, binds, messages, node, pod
 

@@ -10,9 +10,9 @@ from attrs import evolve
 
 from gangsched.bench import workloads
 from gangsched.config import default_config
-from gangsched.engine import run_ahead
+from gangsched.engine.accel.plans import run_ahead
+from gangsched.engine.model.settings import GroupScheduling, Settings
 from gangsched.engine.scheduler import Scheduler
-from gangsched.engine.settings import GroupScheduling, Settings
 from gangsched_framework.cycle_state import PlacementCycleState
 from gangsched_framework.handle import Handle
 from gangsched_framework.infos import PodGroupInfo

@@ -7,8 +7,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from gangsched.config import default_config
+from gangsched.engine.accel.columns.signature_column import SignatureColumn
 from gangsched.engine.scheduler import Scheduler
-from gangsched.engine.signature_column import SignatureColumn
 from gangsched_framework.objects import Node, Pod
 from gangsched_framework.testing import make_node, make_pod
 from gangsched_plugins.default_registry import default_registry

@@ -6,8 +6,8 @@ import pytest
 from attrs import evolve
 
 from gangsched.config import default_config
+from gangsched.engine.model.settings import Settings
 from gangsched.engine.scheduler import Scheduler
-from gangsched.engine.settings import Settings
 from gangsched_framework.testing import make_node, make_pod
 from gangsched_plugins import names
 from gangsched_plugins.default_registry import default_registry

@@ -6,9 +6,17 @@ import pytest
 from attrs import evolve
 
 from gangsched import Engine
-from gangsched.engine.decisions import Bind, Decision, Evict, Nominate, RecordEvent, SetCondition, SetGroupCondition
-from gangsched.engine.report import CycleReport, GroupVerdict, Refused, changes, report_of_pod
-from gangsched.engine.trace import TraceStep
+from gangsched.engine.model.decisions import (
+    Bind,
+    Decision,
+    Evict,
+    Nominate,
+    RecordEvent,
+    SetCondition,
+    SetGroupCondition,
+)
+from gangsched.engine.model.report import CycleReport, GroupVerdict, Refused, changes, report_of_pod
+from gangsched.engine.model.trace import TraceStep
 from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.objects import Condition, EntityKey
 from gangsched_framework.status import SUCCESS, Code, unschedulable

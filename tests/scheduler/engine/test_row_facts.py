@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 from attrs import define, field
 
-from gangsched.engine.row_facts import FactsOfTable, RowFacts
-from gangsched_framework.node_table import NodeTable
+from gangsched.engine.accel.columns.row_facts import FactsOfTable, RowFacts
+from gangsched_framework.state.node_table import NodeTable
 from gangsched_framework.testing import make_node, make_pod
 
 

@@ -14,15 +14,15 @@ from gangsched.bench import workloads
 from gangsched.bench.scheduling import SchedulingTrial
 from gangsched.bench.sizes import Sizes
 from gangsched.config import FeatureGates, default_config
-from gangsched.engine import run_ahead
-from gangsched.engine.results import PodOutcome, all_placed
+from gangsched.engine.accel.columns.signature_column import INFEASIBLE, SignatureColumn
+from gangsched.engine.accel.plans import run_ahead
+from gangsched.engine.model.results import PodOutcome, all_placed
+from gangsched.engine.model.settings import Settings
 from gangsched.engine.scheduler import Scheduler
-from gangsched.engine.settings import Settings
-from gangsched.engine.signature_column import INFEASIBLE, SignatureColumn
 from gangsched.host import Host
-from gangsched_framework.alike_pods import add_alike
 from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.objects import Namespace, Pod
+from gangsched_framework.state.alike_pods import add_alike
 from gangsched_framework.testing import make_node, make_pod, make_pod_group
 from gangsched_plugins.default_registry import default_registry
 

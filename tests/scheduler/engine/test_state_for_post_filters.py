@@ -10,8 +10,8 @@ import pytest
 from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.handle import Handle
 from gangsched_framework.interface import PostFilterResult
-from gangsched_framework.node_info import NodeInfo
 from gangsched_framework.objects import Pod
+from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.status import Status, unschedulable
 from gangsched_plugins.node_ports import NodePorts
 from tests.cycles.harness import Cluster, node, pod

@@ -7,8 +7,8 @@ from collections.abc import Callable
 import pytest
 from attrs import evolve
 
-from gangsched.engine.decisions import SetCondition, SetGroupCondition
-from gangsched.engine.report import CycleReport
+from gangsched.engine.model.decisions import SetCondition, SetGroupCondition
+from gangsched.engine.model.report import CycleReport
 from gangsched_framework.objects import Condition
 from gangsched_framework.status import unschedulable
 from tests.cycles.harness import Cluster, FilterByPod, ReserveByPod, leaf, messages, node, pod

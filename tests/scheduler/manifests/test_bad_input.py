@@ -13,8 +13,8 @@ from pathlib import Path
 import pytest
 from attrs import frozen
 
+from gangsched.documents import strict_yaml
 from gangsched.manifests import Decoder, InputError, read_files
-from gangsched_framework import strict_yaml
 
 POD = """\
 apiVersion: v1

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from gangsched.api import Engine
-from gangsched.engine.report import CycleReport
+from gangsched.engine.model.report import CycleReport
 from gangsched.replay.complaints import Complaints
 from gangsched.replay.formats import open_trace
 from gangsched.replay.player import Player, ReplayResult

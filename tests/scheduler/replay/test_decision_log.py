@@ -6,8 +6,8 @@ import hashlib
 import io
 import json
 
-from gangsched.engine.decisions import Bind, Evict, Nominate, RecordEvent, SetCondition
-from gangsched.engine.report import CycleReport, PodVerdict, Refused
+from gangsched.engine.model.decisions import Bind, Evict, Nominate, RecordEvent, SetCondition
+from gangsched.engine.model.report import CycleReport, PodVerdict, Refused
 from gangsched.replay.decision_log import DecisionHash, OutcomeLog
 from gangsched_framework.objects import Condition, EntityKey
 from gangsched_framework.status import SUCCESS, unschedulable

@@ -1,0 +1,1 @@
+"""Queue order that follows fair shares as they change."""

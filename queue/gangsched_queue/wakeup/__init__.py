@@ -1,0 +1,1 @@
+"""Decides which cluster events move a waiting pod or group back to activeQ or backoffQ."""

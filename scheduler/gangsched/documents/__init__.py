@@ -1,0 +1,1 @@
+"""Reads YAML with line numbers, for configurations and manifests."""

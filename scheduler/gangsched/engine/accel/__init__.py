@@ -1,0 +1,1 @@
+"""Accelerators. Each returns what the plain algorithm would compute, with less work."""

@@ -1,0 +1,1 @@
+"""Caches how a group fits each topology placement."""

@@ -1,0 +1,1 @@
+"""Plans the nodes for a run of identical pods in one step."""

@@ -1,0 +1,1 @@
+"""Caches failures and skips the retries that would fail in the same way."""

@@ -1,0 +1,1 @@
+"""kube-scheduler's cycle for one pod or one tree of groups, from pop to requeue."""

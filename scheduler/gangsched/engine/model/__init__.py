@@ -1,0 +1,1 @@
+"""The values the engine takes and returns: settings, results, decisions, reports and traces."""
