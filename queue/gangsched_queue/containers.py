@@ -10,7 +10,7 @@ from gangsched_framework.objects import EntityKey
 from gangsched_framework.state.hierarchy import Forest
 from gangsched_queue.entities import QueuedPodGroupInfo
 from gangsched_queue.member_gates import Kind
-from gangsched_queue.nominator import Nominator
+from gangsched_queue.nominations import PodNominator
 from gangsched_queue.settings import QueueSettings
 from gangsched_queue.stores.in_flight import InFlight
 from gangsched_queue.stores.incomplete_pods import IncompletePods
@@ -29,7 +29,7 @@ class Containers:
 
     forest: Forest
     clock: Clock
-    nominator: Nominator
+    nominator: PodNominator
     settings: QueueSettings
     registrations: Registrations
     waiting: WaitingEntities

@@ -10,8 +10,8 @@ from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.objects import Pod
 from gangsched_queue.containers import Containers
 from gangsched_queue.entities import Entity
-from gangsched_queue.pod_events import pod_update_events
 from gangsched_queue.waiting import ACTIVE, BACKOFF, PARKED, Place
+from gangsched_queue.wakeup.changes import pod_update_events
 from gangsched_queue.wakeup.requeue import IMMEDIATELY, SKIP, Occurrence, strategy_of_update
 from gangsched_queue.wakeup.wake import member_added
 

@@ -12,7 +12,7 @@ from gangsched_framework.state.hierarchy import Forest
 from gangsched_queue import operations_cycle, operations_groups, operations_pods, views
 from gangsched_queue.containers import Containers
 from gangsched_queue.dormant import DormantTrees
-from gangsched_queue.nominator import Nominator
+from gangsched_queue.nominations import PodNominator
 from gangsched_queue.settings import QueueSettings
 from gangsched_queue.stores.in_flight import InFlight
 from gangsched_queue.stores.incomplete_pods import IncompletePods
@@ -35,7 +35,7 @@ class SchedulingQueue(Containers):
         forest: Forest,
         frameworks: Frameworks,
         clock: Clock,
-        nominator: Nominator,
+        nominator: PodNominator,
         settings: QueueSettings,
     ) -> None:
         super().__init__(

@@ -414,14 +414,17 @@ MUTATIONS: tuple[Mutation, ...] = (
         "if strategy is AFTER_BACKOFF and self.backoff.is_backing_off(entity, self._clock.time):",
         "if False:",
     ),
-    _queue(
-        "nominator",
+    _engine(
+        "cluster/nominator",
         "a nomination in memory is lost with an update",
         "            kept = self.node_of.get(old.uid)\n",
         "            kept = None\n",
     ),
-    _queue(
-        "nominator", "assigned pods may be nominated", "if newest is None or newest.node_name:", "if newest is None:"
+    _engine(
+        "cluster/nominator",
+        "assigned pods may be nominated",
+        "if newest is None or newest.node_name:",
+        "if newest is None:",
     ),
     _queue(
         "stores/pending_pods",

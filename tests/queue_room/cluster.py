@@ -6,6 +6,7 @@ from collections.abc import Mapping
 
 from attrs import evolve, frozen
 
+from gangsched.engine.cluster.nominator import Nominator
 from gangsched_framework.events import Action, ClusterEvent, Resource
 from gangsched_framework.infos import PoppedPodGroupInfo, QueuedPodInfo
 from gangsched_framework.objects import COMPOSITE_POD_GROUP, POD_GROUP, EntityKey, Group, Node, Pod, PodGroup
@@ -13,7 +14,6 @@ from gangsched_framework.queue_state import EntityState, QueueState
 from gangsched_framework.state.hierarchy import Forest
 from gangsched_framework.status import SUCCESS, Status
 from gangsched_framework.testing import FakeClock, make_composite_pod_group, make_pod, make_pod_group
-from gangsched_queue.nominator import Nominator
 from gangsched_queue.scheduling_queue import SchedulingQueue
 from gangsched_queue.settings import SECOND, QueueSettings
 from tests.queue_room.fakes import ASSIGNED_ADD, ASSIGNED_DELETE, FakeFramework

@@ -7,6 +7,7 @@ from attrs import evolve
 from hypothesis import given
 from hypothesis import strategies as st
 
+from gangsched.engine.cluster.nominator import Nominator
 from gangsched_framework.events import ClusterEvent
 from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.objects import Node, Pod, PodStatus, Taint
@@ -15,12 +16,10 @@ from gangsched_framework.state.hierarchy import Forest
 from gangsched_framework.testing import make_node, make_pod
 from gangsched_queue.entities import QueuedPodGroupInfo
 from gangsched_queue.member_gates import member_order
-from gangsched_queue.node_events import node_update_events
-from gangsched_queue.nominator import Nominator
-from gangsched_queue.pod_events import pod_update_events
 from gangsched_queue.stores.entity_heap import EntityHeap
 from gangsched_queue.stores.in_flight import InFlight
 from gangsched_queue.stores.unschedulable_entities import UnschedulableEntities
+from gangsched_queue.wakeup.changes import node_update_events, pod_update_events
 from gangsched_queue.wakeup.registrations import Audience
 from tests.queue_room.cluster import group, key, pod
 from tests.queue_room.fakes import NODE_ADD

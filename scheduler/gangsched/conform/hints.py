@@ -9,8 +9,7 @@ from gangsched.conform.bench import Bench
 from gangsched.conform.records import Record
 from gangsched_framework.events import Action, ClusterEvent, ClusterEventWithHint, Hint, Resource
 from gangsched_framework.objects import Node, Pod
-from gangsched_queue.node_events import node_update_events
-from gangsched_queue.pod_events import pod_update_events
+from gangsched_queue.wakeup.changes import node_update_events, pod_update_events
 
 _RESOURCES = {
     "Node": Resource.NODE,

@@ -14,6 +14,7 @@ from gangsched.engine.accel.plans.run_ahead import RunAhead
 from gangsched.engine.accel.retries.idle import IdleRetries
 from gangsched.engine.accel.retries.memo import Memo
 from gangsched.engine.cluster.handle import EngineClock, EngineHandle
+from gangsched.engine.cluster.nominator import Nominator
 from gangsched.engine.cluster.world import World
 from gangsched.engine.given_up import give_up
 from gangsched.engine.kube.complete import NOMINATION_CLEARED, Failure
@@ -39,7 +40,6 @@ from gangsched_framework.state import node_order
 from gangsched_framework.state.hierarchy import Forest
 from gangsched_framework.state.snapshot import Snapshot
 from gangsched_framework.status import error
-from gangsched_queue.nominator import Nominator
 from gangsched_queue.scheduling_queue import SchedulingQueue
 from gangsched_queue.settings import QueueSettings
 

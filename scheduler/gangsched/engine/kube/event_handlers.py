@@ -26,9 +26,8 @@ from gangsched_framework.objects import (
     Queue,
     SelectorOwner,
 )
-from gangsched_queue.node_events import node_update_events
-from gangsched_queue.pod_events import pod_update_events
 from gangsched_queue.scheduling_queue import SchedulingQueue
+from gangsched_queue.wakeup.changes import node_update_events, pod_update_events
 
 _POD_ADD = ClusterEvent(Resource.ASSIGNED_POD, Action.ADD)
 _POD_DELETE = ClusterEvent(Resource.ASSIGNED_POD, Action.DELETE)

@@ -1,11 +1,18 @@
-"""What an update of a pod changed, as the events plugins register for (spec node-plugins.md §7)."""
+"""What an update of a pod or node changed, as events (Pod- and NodeSchedulingPropertiesChange upstream)."""
 
 from __future__ import annotations
 
 from gangsched_framework.events import Action, ClusterEvent, Resource
-from gangsched_framework.objects import Pod
+from gangsched_framework.objects import Node, Pod
 from gangsched_framework.pod_requests import amounts_of_pod
 from gangsched_framework.quantity import round_up_to_milli
+
+_TAINT = ClusterEvent(Resource.NODE, Action.UPDATE_NODE_TAINT)
+_ALLOCATABLE = ClusterEvent(Resource.NODE, Action.UPDATE_NODE_ALLOCATABLE)
+_LABEL = ClusterEvent(Resource.NODE, Action.UPDATE_NODE_LABEL)
+_CONDITION = ClusterEvent(Resource.NODE, Action.UPDATE_NODE_CONDITION)
+_ANNOTATION = ClusterEvent(Resource.NODE, Action.UPDATE_NODE_ANNOTATION)
+_FEATURE = ClusterEvent(Resource.NODE, Action.UPDATE_NODE_DECLARED_FEATURE)
 
 _ACTIONS = (
     Action.UPDATE_POD_LABEL,
@@ -47,3 +54,21 @@ def _scaled(old: Pod, new: Pod) -> tuple[bool, bool]:
     down = any(name not in after or after[name] < amount for name, amount in before.items())
     up = any(name not in before or before[name] < amount for name, amount in after.items())
     return down, up
+
+
+def node_update_events(old: Node, new: Node) -> tuple[ClusterEvent, ...]:
+    """One event per kind of change, in the order they are sent; an irrelevant update gives none."""
+    changes = (
+        (_TAINT, old.unschedulable and not new.unschedulable),  # cordoning frees nothing, so it is no event
+        (_ALLOCATABLE, _allocatable(old) != _allocatable(new)),
+        (_LABEL, old.labels != new.labels),
+        (_TAINT, old.taints != new.taints),
+        (_CONDITION, old.conditions != new.conditions),
+        (_ANNOTATION, old.annotations != new.annotations),
+        (_FEATURE, old.declared_features != new.declared_features),
+    )
+    return tuple(event for event, changed in changes if changed)
+
+
+def _allocatable(node: Node) -> tuple[object, ...]:
+    return (node.allocatable, node.written_allocatable)  # a zero that appears is a change, too

@@ -1,0 +1,15 @@
+"""What the queue tells the nominator, which the engine owns (PodNominator upstream)."""
+
+from __future__ import annotations
+
+from typing import Protocol
+
+from gangsched_framework.objects import Pod
+
+
+class PodNominator(Protocol):
+    """Follows ``status.nominatedNodeName`` of the pods that enter, change in and leave the queue."""
+
+    def add(self, pod: Pod) -> None: ...
+    def update(self, old: Pod, new: Pod) -> None: ...
+    def delete(self, pod: Pod) -> None: ...
