@@ -68,6 +68,16 @@ def imported_modules(path: Path) -> list[tuple[int, str]]:
     return found
 
 
+def code_lines(path: Path) -> set[int]:
+    """The numbers of the lines that hold code. Docstrings, comments and blank lines are free."""
+    text = path.read_text(encoding="utf-8")
+    lines = {number for number, line in enumerate(text.splitlines(), 1) if line.strip()[:1] not in ("", "#")}
+    for node in ast.walk(ast.parse(text)):
+        if isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant) and isinstance(node.value.value, str):
+            lines -= set(range(node.lineno, (node.end_lineno or node.lineno) + 1))
+    return lines
+
+
 # --- the guards -------------------------------------------------------------------------------------------------
 
 
@@ -84,7 +94,7 @@ def no_folder_named_queue_is_a_package(root: Path) -> list[str]:
 
 
 def files_are_short(root: Path) -> list[str]:
-    lengths = {path: len(path.read_text(encoding="utf-8").splitlines()) for path in room_files(root)}
+    lengths = {path: len(code_lines(path)) for path in room_files(root)}
     return [
         f"{path.relative_to(root).as_posix()}: {length} lines, at most {MAX_FILE_LINES}"
         for path, length in lengths.items()
@@ -93,12 +103,13 @@ def files_are_short(root: Path) -> list[str]:
 
 
 def functions_are_short(root: Path) -> list[str]:
-    """Counted from `def` to the last line; decorators are not counted, the docstring is."""
+    """Lines of code from `def` to the last line; decorators are not counted."""
     complaints = []
     for path in room_files(root):
         for node in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
             if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
-                length = (node.end_lineno or node.lineno) - node.lineno + 1
+                span = range(node.lineno, (node.end_lineno or node.lineno) + 1)
+                length = len(code_lines(path).intersection(span)) if len(span) > MAX_FUNCTION_LINES else len(span)
                 if length > MAX_FUNCTION_LINES:
                     place = f"{path.relative_to(root).as_posix()}:{node.lineno}"
                     complaints.append(f"{place}: {node.name} has {length} lines, at most {MAX_FUNCTION_LINES}")
@@ -513,6 +524,15 @@ def test_a_broken_toy_is_noticed(case: Broken, sound_toy: Path, tmp_path: Path) 
 
     assert len(complaints) == 1
     assert case.want in complaints[0]
+
+
+def test_explanations_do_not_count_as_length(tmp_path: Path) -> None:
+    make_toy(tmp_path)
+    docstring = '    """Why.\n' + "    More.\n" * MAX_FILE_LINES + '    """\n'
+    body = "    # A reason.\n\n" * MAX_FILE_LINES + "    pass\n" * (MAX_FUNCTION_LINES - 1)
+    (tmp_path / PLUGINS / "x.py").write_text("def f() -> None:\n" + docstring + body, encoding="utf-8")
+
+    assert files_are_short(tmp_path) == functions_are_short(tmp_path) == []
 
 
 def test_the_commands_are_read_exactly_as_written(tmp_path: Path) -> None:
