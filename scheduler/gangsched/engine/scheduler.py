@@ -7,41 +7,22 @@ from functools import partial
 
 from attrs import evolve
 
-from gangsched.engine.accel.columns.column_search import ColumnSearch
-from gangsched.engine.accel.columns.columns import ColumnCache
-from gangsched.engine.accel.placements.placement_board import PlacementBoards
-from gangsched.engine.accel.plans.run_ahead import RunAhead
-from gangsched.engine.accel.retries.idle import IdleRetries
-from gangsched.engine.accel.retries.memo import Memo
-from gangsched.engine.cluster.handle import EngineClock, EngineHandle
-from gangsched.engine.cluster.nominator import Nominator
-from gangsched.engine.cluster.world import World
 from gangsched.engine.given_up import give_up
 from gangsched.engine.kube.complete import NOMINATION_CLEARED, Failure
 from gangsched.engine.kube.cycle import CYCLES, AnyCycle, Cycle, rehearse
-from gangsched.engine.kube.event_handlers import EventHandlers
-from gangsched.engine.kube.submit import Submitter
-from gangsched.engine.kube.tools import Tools
 from gangsched.engine.model.decisions import Decision, RecordEvent
-from gangsched.engine.model.outbox import Outbox
 from gangsched.engine.model.report import CycleReport, MadeUp
-from gangsched.engine.model.settings import BASE_GATES, SECOND, Settings
+from gangsched.engine.model.settings import SECOND, Settings
 from gangsched.engine.model.stage_log import StageLog
-from gangsched.engine.model.trace import Tracer, TraceStep
-from gangsched.engine.placing.pod_algorithm import PodAlgorithm
+from gangsched.engine.model.trace import TraceStep
+from gangsched.engine.wiring import wire
 from gangsched_framework.errors import GangschedError, whole
 from gangsched_framework.events import Action, ClusterEvent, Resource
-from gangsched_framework.framework import Framework
 from gangsched_framework.objects import ClusterObject, Condition, EntityKey, Node, Pod, PodStatus
 from gangsched_framework.profile import Profile
 from gangsched_framework.queue_state import QueueState
 from gangsched_framework.registry import Registry
-from gangsched_framework.state import node_order
-from gangsched_framework.state.hierarchy import Forest
-from gangsched_framework.state.snapshot import Snapshot
 from gangsched_framework.status import error
-from gangsched_queue.scheduling_queue import SchedulingQueue
-from gangsched_queue.settings import QueueSettings
 
 LEFTOVER_PERIOD = 30 * SECOND
 
@@ -63,71 +44,24 @@ class Scheduler:
         settings: Settings | None = None,
         feature_gates: Mapping[str, bool] | None = None,
     ) -> None:
-        settings = settings or Settings()
-        gates = {**BASE_GATES, **(feature_gates or {})}
-        self.clock = EngineClock()
-        self._popped = 0
-        composite = all(gates[g] for g in ("GenericWorkload", "TopologyAwareWorkloadScheduling", "CompositePodGroup"))
-        by_creation = settings.groups.child_order == "creation"
-        forest = Forest(composite=composite, child_order="creation" if by_creation else "name")
-        self.world = World(forest, frozenset(profile.scheduler_name for profile in profiles))
-        upstream = settings.node_order == "upstream"
-        order = node_order.upstream if upstream else node_order.by_name
-        self.snapshot = Snapshot(self.world.table, forest, order)
-        self.nominator = Nominator(self.world.pods.get, self.world.touch)
-        self.tracer = Tracer(settings.tracing)
-        stop = partial(give_up, self)
-        self._handle = EngineHandle(
-            self.clock, self.world, self.snapshot, self.nominator, gates, self.tracer, stop, settings.oracle
-        )
-        for profile in profiles:
-            self._handle.frameworks[profile.scheduler_name] = Framework(profile, registry, self._handle)
-        self.frameworks: Mapping[str, Framework] = self._handle.frameworks
+        parts = wire(profiles, registry, settings or Settings(), feature_gates or {}, partial(give_up, self))
+        tools = self._tools = parts.tools
+        self.clock = parts.clock
+        self.world = tools.world
+        self.snapshot = tools.snapshot
+        self.nominator = tools.world.nominator
+        self.tracer = tools.trace
+        self.frameworks = tools.frameworks
+        self.queue = tools.queue
+        self.algorithm = tools.algorithm
+        self.columns = parts.columns
+        self._handle = parts.handle
+        self._events = parts.events
+        self._outbox = tools.outbox
+        self._submitter = tools.submitter
+        self._idle = tools.idle
         self._hears_of_bindings = any(framework.hears_of_bindings for framework in self.frameworks.values())
-        queue_settings = QueueSettings(
-            initial_backoff=settings.initial_backoff,
-            max_backoff=settings.max_backoff,
-            unschedulable_timeout=settings.unschedulable_timeout,
-            pop_from_backoff=gates["SchedulerPopFromBackoffQ"],
-        )
-        self.queue = SchedulingQueue(forest, self.frameworks, self.clock, self.nominator, queue_settings)
-        self._events = EventHandlers(self.world, self.queue, self.frameworks)
-        self.columns = None if upstream or settings.oracle else ColumnCache(self.world.table)
-        search = None
-        if self.columns is not None:
-            search = ColumnSearch(self.snapshot, self.nominator, self.columns, RunAhead(self.world))
-        boards = PlacementBoards(self.snapshot, search) if search is not None else None
-        self.algorithm = PodAlgorithm(self.snapshot, self.nominator, search, boards, upstream)
-        self._outbox = Outbox()
-        self._submitter = Submitter(self.world, self.queue, self.clock, self._outbox)
-        self._tools = Tools(
-            self.world,
-            self.snapshot,
-            self.queue,
-            self.algorithm,
-            self._submitter,
-            self._outbox,
-            self.tracer,
-            self.frameworks,
-            StageLog(settings.logging),
-            settings.groups,
-            Memo(self.world, self.nominator, self.columns) if self.columns is not None and settings.memo else None,
-            policy_gate=gates.get("PodGroupPreemptionPolicy", False),
-        )
-        self._tools.idle = self._idle = self._idle_retries(gates) if settings.idle and not settings.tracing else None
-
-    def _idle_retries(self, gates: Mapping[str, bool]) -> IdleRetries | None:
-        """None where retries cannot be foreseen: no memo, other orders of queue or children, asynchronous evictions."""
-        memo = self._tools.memo
-        if self._tools.groups.child_order not in ("name", "creation"):
-            return None
-        sorts = {ref.name for fwk in self.frameworks.values() for ref in fwk.profile.points.get("queueSort", ())}
-        if memo is not None and any(fwk.fair_order is not None for fwk in self.frameworks.values()):
-            memo.lasting = True  # retries are carried out, but most are known to fare as the last
-        if memo is None or sorts != {"PrioritySort"} or gates.get("SchedulerAsyncPreemption", False):
-            return None
-        memo.lasting = True
-        return IdleRetries(self.world, self.queue, memo, self.clock, self._outbox)
+        self._popped = 0
 
     # --- events in ----------------------------------------------------------------------------------------------------
 

@@ -11,6 +11,7 @@ from typing import Any
 
 from attrs import define, field
 
+from gangsched.engine.cluster.nominator import Nominator
 from gangsched_framework.accounting.accounts import Accounts
 from gangsched_framework.objects import (
     EntityKey,
@@ -56,6 +57,10 @@ class World:
     namespaces, owners and budgets."""
     held: list[tuple[Callable[..., object], tuple[Any, ...]]] | None = None
     """Changes that wait for the node table; None while nobody keeps them away."""
+    nominator: Nominator = field(init=False)
+
+    def __attrs_post_init__(self) -> None:
+        self.nominator = Nominator(self.pods.get, self.touch)
 
     # --- the snapshot's hold ----------------------------------------------------------------------------------------
 

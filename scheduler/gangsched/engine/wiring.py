@@ -1,0 +1,116 @@
+"""Builds the parts of a scheduler and connects them. No other module chooses or imports an accelerator."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+
+from attrs import frozen
+
+from gangsched.engine.accel.columns.column_search import ColumnSearch
+from gangsched.engine.accel.columns.columns import ColumnCache
+from gangsched.engine.accel.placements.placement_board import PlacementBoards
+from gangsched.engine.accel.plans.run_ahead import RunAhead
+from gangsched.engine.accel.retries.idle import IdleRetries
+from gangsched.engine.accel.retries.memo import Memo
+from gangsched.engine.cluster.handle import EngineClock, EngineHandle
+from gangsched.engine.cluster.world import World
+from gangsched.engine.kube.event_handlers import EventHandlers
+from gangsched.engine.kube.submit import Submitter
+from gangsched.engine.kube.tools import Tools
+from gangsched.engine.model.outbox import Outbox
+from gangsched.engine.model.settings import BASE_GATES, Settings
+from gangsched.engine.model.stage_log import StageLog
+from gangsched.engine.model.trace import Tracer
+from gangsched.engine.placing.pod_algorithm import PodAlgorithm
+from gangsched_framework.framework import Framework
+from gangsched_framework.profile import Profile
+from gangsched_framework.registry import Registry
+from gangsched_framework.state import node_order
+from gangsched_framework.state.hierarchy import Forest
+from gangsched_framework.state.snapshot import Snapshot
+from gangsched_queue.scheduling_queue import SchedulingQueue
+from gangsched_queue.settings import QueueSettings
+
+
+@frozen(eq=False)
+class Parts:
+    """What a ``Scheduler`` is made of. ``tools`` holds the parts that a cycle uses."""
+
+    clock: EngineClock
+    handle: EngineHandle
+    events: EventHandlers
+    tools: Tools
+    columns: ColumnCache | None
+
+
+def wire(
+    profiles: Sequence[Profile],
+    registry: Registry,
+    settings: Settings,
+    feature_gates: Mapping[str, bool],
+    give_up: Callable[[BaseException], None],
+) -> Parts:
+    """Build an empty scheduler. Raises ConfigurationError if a profile cannot be built."""
+    gates = {**BASE_GATES, **feature_gates}
+    clock, outbox = EngineClock(), Outbox()
+    world = _world(profiles, settings, gates)
+    upstream = settings.node_order == "upstream"
+    snapshot = Snapshot(world.table, world.forest, node_order.upstream if upstream else node_order.by_name)
+    tracer = Tracer(settings.tracing)
+    handle = EngineHandle(clock, world, snapshot, world.nominator, gates, tracer, give_up, settings.oracle)
+    for profile in profiles:
+        handle.frameworks[profile.scheduler_name] = Framework(profile, registry, handle)
+    queue = _queue(handle, settings)
+    columns = None if upstream or settings.oracle else ColumnCache(world.table)
+    search = None if columns is None else ColumnSearch(snapshot, world.nominator, columns, RunAhead(world))
+    boards = None if search is None else PlacementBoards(snapshot, search)
+    tools = Tools(
+        world,
+        snapshot,
+        queue,
+        PodAlgorithm(snapshot, world.nominator, search, boards, upstream),
+        Submitter(world, queue, clock, outbox),
+        outbox,
+        tracer,
+        handle.frameworks,
+        StageLog(settings.logging),
+        settings.groups,
+        Memo(world, world.nominator, columns) if columns is not None and settings.memo else None,
+        policy_gate=gates.get("PodGroupPreemptionPolicy", False),
+    )
+    if settings.idle and not settings.tracing:
+        tools.idle = _idle_retries(handle, settings, queue, tools.memo, outbox)
+    return Parts(clock, handle, EventHandlers(world, queue, handle.frameworks), tools, columns)
+
+
+def _world(profiles: Sequence[Profile], settings: Settings, gates: Mapping[str, bool]) -> World:
+    composite = all(gates[g] for g in ("GenericWorkload", "TopologyAwareWorkloadScheduling", "CompositePodGroup"))
+    by_creation = settings.groups.child_order == "creation"
+    forest = Forest(composite=composite, child_order="creation" if by_creation else "name")
+    return World(forest, frozenset(profile.scheduler_name for profile in profiles))
+
+
+def _queue(handle: EngineHandle, settings: Settings) -> SchedulingQueue:
+    queue_settings = QueueSettings(
+        initial_backoff=settings.initial_backoff,
+        max_backoff=settings.max_backoff,
+        unschedulable_timeout=settings.unschedulable_timeout,
+        pop_from_backoff=handle.feature_gates["SchedulerPopFromBackoffQ"],
+    )
+    return SchedulingQueue(handle.forest, handle.frameworks, handle.clock, handle.world.nominator, queue_settings)
+
+
+def _idle_retries(
+    handle: EngineHandle, settings: Settings, queue: SchedulingQueue, memo: Memo | None, outbox: Outbox
+) -> IdleRetries | None:
+    """None where retries cannot be foreseen: no memo, other orders of queue or children, asynchronous evictions."""
+    if memo is None or settings.groups.child_order not in ("name", "creation"):
+        return None
+    frameworks = handle.frameworks.values()
+    if any(framework.fair_order is not None for framework in frameworks):
+        memo.lasting = True  # every retry runs, but most find their failure cached
+    sorts = {ref.name for framework in frameworks for ref in framework.profile.points.get("queueSort", ())}
+    if sorts != {"PrioritySort"} or handle.feature_gates.get("SchedulerAsyncPreemption", False):
+        return None
+    memo.lasting = True
+    return IdleRetries(handle.world, queue, memo, handle.clock, outbox)
