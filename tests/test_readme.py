@@ -46,18 +46,19 @@ def test_the_examples_of_the_embedding_page_hold_as_printed() -> None:
         exec(compile(block, "docs/embedding.md", "exec"), names)
 
 
-def test_the_plugin_of_the_framework_readme_works_as_printed(monkeypatch: pytest.MonkeyPatch) -> None:
-    text = (README_PATH.parent / "framework" / "README.md").read_text(encoding="utf-8")
-    plugin, check = re.findall(r"^```python\n(.*?)^```", text, re.DOTALL | re.MULTILINE)
+@pytest.mark.parametrize("form", ["OneZone", "FastOneZone"])
+def test_the_plugin_of_the_plugins_page_works_as_printed(monkeypatch: pytest.MonkeyPatch, form: str) -> None:
+    text = (README_PATH.parent / "docs" / "plugins.md").read_text(encoding="utf-8")
+    blocks = re.findall(r"^```python\n(.*?)^```", text, re.DOTALL | re.MULTILINE)
     configuration = re.search(r"^```yaml\n(.*?)^```", text, re.DOTALL | re.MULTILINE)
     entry_point = re.search(r'^(\w+) = "(.+)"$', text, re.MULTILINE)
     assert configuration is not None
     assert entry_point is not None
     names: dict[str, object] = {}
-    exec(compile(plugin + check, "framework/README.md", "exec"), names)
+    exec(compile("".join(blocks), "docs/plugins.md", "exec"), names)
     module, _, attribute = entry_point[2].partition(":")
     monkeypatch.setitem(sys.modules, module.partition(".")[0], ModuleType("package"))
-    monkeypatch.setitem(sys.modules, module, SimpleNamespace(**{attribute: names[attribute]}))
+    monkeypatch.setitem(sys.modules, module, SimpleNamespace(**{attribute: names[form]}))
     installed = [EntryPoint(entry_point[1], entry_point[2], registry.ENTRY_POINT_GROUP)]
     monkeypatch.setattr(registry, "entry_points", lambda group: installed)
 
