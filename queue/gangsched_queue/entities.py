@@ -7,10 +7,10 @@ from collections.abc import Iterator
 
 from attrs import define, field
 
-from gangsched_framework.infos import PodGroupInfo, QueuedPodInfo, QueueingParams
+from gangsched_framework.infos import PodGroupInfo, PoppedPodGroupInfo, QueuedPodInfo, QueueingParams
 from gangsched_framework.objects import EntityKey, Group, Pod
 from gangsched_framework.state.hierarchy import Forest
-from gangsched_queue.member_gates import Kind, MemberGates, are_in_order, member_order
+from gangsched_queue.member_gates import Kind, MemberGates, member_order
 
 
 def rejectors(info: QueuedPodInfo) -> list[str]:
@@ -219,10 +219,13 @@ class QueuedPodGroupInfo(QueueingParams):
         for leaf in tree.leaves():
             members = by_leaf.get(leaf.key)
             if members is not None:
-                infos = leaves[leaf.key] = [*members.values()]
-                if not are_in_order(infos):
-                    infos.sort(key=member_order)
+                leaves[leaf.key] = sorted(members.values(), key=member_order)
         return leaves
+
+    def as_popped(self, forest: Forest) -> PoppedPodGroupInfo:
+        """The tree as its next pop would return it."""
+        tree = forest.tree(self.key)
+        return PoppedPodGroupInfo(self.key, tree, self.ordered(tree), self.attempts + 1)
 
     def _check(self, forest: Forest) -> None:
         count = 0

@@ -27,20 +27,6 @@ def member_order(info: QueuedPodInfo) -> MemberOrder:
     return (-info.pod.priority, -info.attempts, info.timestamp, info.pod.name)
 
 
-def are_in_order(infos: Sequence[QueuedPodInfo]) -> bool:
-    """Whether members of one leaf stand in their order, as is plain to see of those tried equally often."""
-    first = infos[0]
-    attempts, priority, time, name = first.attempts, first.priority, first.timestamp, ""
-    for info in infos:
-        its_time, its_name = info.timestamp, info.pod.name
-        if info.attempts != attempts or info.priority != priority:
-            return False
-        if its_time < time or (its_time == time and its_name < name):
-            return False
-        time, name = its_time, its_name
-    return True
-
-
 @frozen
 class Gatekeepers:
     """PreEnqueue plugins of one profile, in profile order, and their scopes. ``declared``: all of them declare one."""

@@ -5,22 +5,26 @@ from __future__ import annotations
 from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.queue_state import EntityState, QueueState
 from gangsched_framework.state.hierarchy import Forest
-from gangsched_queue.containers import Containers
 from gangsched_queue.entities import Entity
 from gangsched_queue.stores.entity_heap import EntityHeap
+from gangsched_queue.stores.in_flight import InFlight
+from gangsched_queue.stores.incomplete_pods import IncompletePods
+from gangsched_queue.stores.pending_pods import PendingPods
+from gangsched_queue.waiting import WaitingEntities
 
 
-def queue_state(queue: Containers) -> QueueState:
-    waiting, forest = queue.waiting, queue.forest
+def queue_state(
+    forest: Forest, waiting: WaitingEntities, incomplete: IncompletePods, pending: PendingPods, in_flight: InFlight
+) -> QueueState:
     backoff = [*_backoff(waiting.backoff.entity_heap, "entity", forest)]
     backoff += _backoff(waiting.backoff.error_heap, "error", forest)
     return QueueState(
         active=tuple(_state(e, forest, reason=waiting.active.why_not(e)) for e in waiting.active.in_order()),
         backoff=tuple(sorted(backoff, key=lambda entity: (entity.expires or 0, entity.key))),
         parked=tuple(_state(entity, forest) for entity in sorted(waiting.parked, key=lambda entity: entity.key)),
-        incomplete={leaf: _names(list(pods.values())) for leaf, pods in sorted(queue.incomplete.leaves())},
-        pending={leaf: _names(list(pods.values())) for leaf, pods in sorted(queue.pending.leaves())},
-        in_flight=tuple(queue.in_flight.pods()),
+        incomplete={leaf: _names(list(pods.values())) for leaf, pods in sorted(incomplete.leaves())},
+        pending={leaf: _names(list(pods.values())) for leaf, pods in sorted(pending.leaves())},
+        in_flight=tuple(in_flight.pods()),
     )
 
 

@@ -225,14 +225,18 @@ class WaitingEntities:
                 info.initial_attempt_timestamp = now
             entity.fresh = {}
 
+    def entities(self) -> list[tuple[Entity, Place]]:
+        """Every entity that is not suspended, and where it is."""
+        found = [(entity, ACTIVE) for entity in self.active]
+        found += [(entity, BACKOFF) for heap in self.backoff.heaps for entity in heap]
+        return found + [(entity, PARKED) for entity in self.parked]
+
     def _check(self) -> None:
         self.active._check()
         self.backoff._check()
         self.parked._check()
         self.dormant._check()
-        found = [(entity, ACTIVE) for entity in self.active]
-        found += [(entity, BACKOFF) for heap in self.backoff.heaps for entity in heap]
-        found += [(entity, PARKED) for entity in self.parked]
+        found = self.entities()
         assert len({entity.key for entity, _ in found}) == len(found), "an entity is in two containers"
         trees = [(entity, place) for entity, place in found if not isinstance(entity, QueuedPodInfo)]
         assert self.trees == {entity.key: (entity, place) for entity, place in trees}

@@ -230,6 +230,7 @@ class Cluster:
     @property
     def state(self) -> QueueState:
         self.queue._check()
+        self.nominator._check()
         self.forest._check()
         return self.queue.state()
 

@@ -40,3 +40,12 @@ def is_served(expires: int, now: int, settings: QueueSettings) -> bool:
 def release_time(expires: int) -> int:
     """The backoff flush, one every whole second, that releases an entity of this expiration."""
     return expires - expires % SECOND + SECOND
+
+
+def count_failure(entity: QueueingParams, error: bool) -> None:
+    """An error and a rejection are counted apart (spec §2.4.11)."""
+    if error:
+        entity.consecutive_errors += 1
+    else:
+        entity.unschedulable_count += 1
+        entity.consecutive_errors = 0

@@ -1,105 +1,131 @@
-"""Cluster events and time: whom they wake (spec §2.7)."""
+"""Moves unschedulable entities back when an event or the timeout may help them (MoveAllToActiveOrBackoffQueue)."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable
 
+from attrs import define
+
 from gangsched_framework.events import WILDCARD_EVENT, ClusterEvent
+from gangsched_framework.handle import Clock
+from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.objects import EntityKey, Node, Pod
-from gangsched_queue.containers import Containers
+from gangsched_framework.state.hierarchy import Forest
 from gangsched_queue.entities import Entity
-from gangsched_queue.stores.in_flight import EventObject
-from gangsched_queue.waiting import PARKED
-from gangsched_queue.wakeup.registrations import MEMBER_ADD
-from gangsched_queue.wakeup.requeue import AFTER_BACKOFF, SKIP, Occurrence, strategy_of
+from gangsched_queue.settings import QueueSettings
+from gangsched_queue.stores.in_flight import EventObject, InFlight
+from gangsched_queue.waiting import PARKED, WaitingEntities
+from gangsched_queue.wakeup.changes import pod_update_events
+from gangsched_queue.wakeup.registrations import MEMBER_ADD, Registrations
+from gangsched_queue.wakeup.requeue import (
+    AFTER_BACKOFF,
+    SKIP,
+    Occurrence,
+    strategy_of,
+    strategy_of_update,
+)
 
 PreCheck = Callable[[Pod], bool]
 
 
-def move_all(
-    queue: Containers,
-    event: ClusterEvent,
-    old: EventObject = None,
-    new: EventObject = None,
-    pre_check: PreCheck | None = None,
-) -> None:
-    """An event happened: wake the parked entities it may help, and remember it for the pods in flight.
+@define(eq=False)
+class Waker:
+    """Applies events to the parked entities, and records them for the pods in flight."""
 
-    ``pre_check`` must hold for some pod of an entity, else the entity is passed by.
-    """
-    parked, in_flight = queue.waiting.parked, queue.in_flight
-    if parked.unlisted:
-        parked.enlist()
-    if not parked.waits_for and not in_flight.marks:
-        return  # nobody to wake, nobody to remember it for
-    if event.wildcard:
-        concerned: Collection[Entity] = list(parked)
-    else:
-        audience = queue.registrations.of_any(event)
+    forest: Forest
+    clock: Clock
+    settings: QueueSettings
+    registrations: Registrations
+    waiting: WaitingEntities
+    in_flight: InFlight
+
+    def move_all(
+        self,
+        event: ClusterEvent,
+        old: EventObject = None,
+        new: EventObject = None,
+        pre_check: PreCheck | None = None,
+    ) -> None:
+        """An event happened: wake the parked entities it may help, and remember it for the pods in flight.
+
+        ``pre_check`` must hold for some pod of an entity, else the entity is passed by.
+        """
+        parked, in_flight = self.waiting.parked, self.in_flight
+        if not parked.waits_for and not in_flight.marks:
+            return  # nobody to wake, nobody to remember it for
+        if event.wildcard:
+            concerned: Collection[Entity] = list(parked)
+        else:
+            audience = self.registrations.of_any(event)
+            if not audience.plugins:
+                return
+            tree = self._tree_of(new if new is not None else old) if audience.within_tree and parked.waits_for else None
+            concerned = parked.concerned(audience, tree)
+        if concerned:
+            self._wake(concerned, Occurrence(event, old, new), pre_check)
+        in_flight.record(event, old, new)
+
+    def member_added(self, pod: Pod, tree: EntityKey | None) -> None:
+        """Send the event of a member's arrival.
+
+        ``tree`` is the tree it joined; None when PreEnqueue has just seen that tree, so the event cannot help it.
+        """
+        audience = self.registrations.of_arrival
         if not audience.plugins:
             return
-        tree = _tree_of(queue, new if new is not None else old) if audience.within_tree and parked.waits_for else None
-        concerned = parked.concerned(audience, tree)
-    if concerned:
-        _wake(queue, concerned, Occurrence(event, old, new), pre_check)
-    in_flight.record(event, old, new)
+        concerned = self.waiting.parked.concerned(audience, tree)
+        if concerned:
+            self._wake(concerned, Occurrence(MEMBER_ADD, None, pod), None)
+        self.in_flight.record(MEMBER_ADD, None, pod)
 
+    def pod_updated(self, entity: Entity, info: QueuedPodInfo, old: Pod, new: Pod) -> None:
+        """Each kind of change may requeue the pod's parked entity, whichever plugin gates it."""
+        for event in pod_update_events(old, new):
+            strategy = strategy_of_update(entity, info, Occurrence(event, old, new), self.registrations)
+            if strategy is SKIP:
+                continue
+            if self.waiting.requeue(entity, strategy, PARKED) is not PARKED:
+                return
 
-def member_added(queue: Containers, pod: Pod, tree: EntityKey | None) -> None:
-    """The event of a member's arrival (spec §2.12). ``tree``: what it joined, None = its own tree cannot be the better
-    for it, as PreEnqueue has just seen it, too.
-    """
-    audience = queue.registrations.of_arrival
-    if not audience.plugins:
-        return
-    concerned = queue.waiting.parked.concerned(audience, tree)
-    if concerned:
-        _wake(queue, concerned, Occurrence(MEMBER_ADD, None, pod), None)
-    queue.in_flight.record(MEMBER_ADD, None, pod)
+    def _wake(self, entities: Iterable[Entity], happened: Occurrence, pre_check: PreCheck | None) -> None:
+        """Requeue each entity as its hints say. A gated one is given only for an event that its gate registered."""
+        for entity in entities:
+            if pre_check is not None and not any(pre_check(info.pod) for info in entity.members()):
+                continue
+            strategy = strategy_of(entity, happened, self.registrations)
+            if strategy is not SKIP:
+                self.waiting.requeue(entity, strategy, PARKED)
 
+    def _tree_of(self, subject: EventObject) -> EntityKey | None:
+        """Root of the tree that an object belongs to."""
+        if subject is None or isinstance(subject, Node):
+            return None
+        key = subject.group_key if isinstance(subject, Pod) else subject.key
+        return self.forest.root(key) if key is not None else None
 
-def _wake(queue: Containers, entities: Iterable[Entity], happened: Occurrence, pre_check: PreCheck | None) -> None:
-    """Each by what the event is worth to it; gated ones are here only if it is one of their gate's (spec §2.7.6c)."""
-    for entity in entities:
-        if pre_check is not None and not any(pre_check(info.pod) for info in entity.members()):
-            continue
-        strategy = strategy_of(entity, happened, queue.registrations)
-        if strategy is not SKIP:
-            queue.waiting.requeue(entity, strategy, PARKED)
+    def flush_leftovers(self) -> None:
+        """Give every entity parked for more than the timeout another try; due every 30 s."""
+        now = self.clock.time
+        overdue: list[Entity] = []
+        while (entity := self.waiting.pop_overdue(now - self.settings.unschedulable_timeout)) is not None:
+            overdue.append(entity)
+        for entity in overdue:
+            entity.was_flushed = True
+            entity.flush_timestamp = now
+            self.waiting.requeue(entity, AFTER_BACKOFF)
+        if overdue:
+            self.in_flight.record(WILDCARD_EVENT, None, None)
 
-
-def _tree_of(queue: Containers, subject: EventObject) -> EntityKey | None:
-    """Root of the tree that an object belongs to."""
-    if subject is None or isinstance(subject, Node):
-        return None
-    key = subject.group_key if isinstance(subject, Pod) else subject.key
-    return queue.forest.root(key) if key is not None else None
-
-
-def flush_leftovers(queue: Containers) -> None:
-    """Give every entity parked for more than the timeout another try; due every 30 s."""
-    now = queue.clock.time
-    overdue: list[Entity] = []
-    while (entity := queue.waiting.pop_overdue(now - queue.settings.unschedulable_timeout)) is not None:
-        overdue.append(entity)
-    for entity in overdue:
-        entity.was_flushed = True
-        entity.flush_timestamp = now
-        queue.waiting.requeue(entity, AFTER_BACKOFF)
-    if overdue:
-        queue.in_flight.record(WILDCARD_EVENT, None, None)
-
-
-def next_due(queue: Containers) -> int | None:
-    """First engine time at which a flush would move somebody; None when nobody waits for time."""
-    settings = queue.settings
-    times: list[int] = []
-    release = queue.waiting.backoff.next_release()
-    if release is not None:
-        times.append(release)
-    oldest = queue.waiting.parked.oldest_stay()
-    if oldest is not None:
-        # not in the past: an entity may have been parked with an old timestamp after it was due (spec §2.2.1)
-        overdue = max(oldest + settings.unschedulable_timeout, queue.clock.time)
-        times.append(overdue - overdue % settings.leftover_period + settings.leftover_period)
-    return min(times, default=None)
+    def next_due(self) -> int | None:
+        """First engine time at which a flush would move somebody; None when nobody waits for time."""
+        settings = self.settings
+        times: list[int] = []
+        release = self.waiting.backoff.next_release()
+        if release is not None:
+            times.append(release)
+        oldest = self.waiting.parked.oldest_stay()
+        if oldest is not None:
+            # not in the past: an entity may have been parked with an old timestamp after it was due (spec §2.2.1)
+            overdue = max(oldest + settings.unschedulable_timeout, self.clock.time)
+            times.append(overdue - overdue % settings.leftover_period + settings.leftover_period)
+        return min(times, default=None)
