@@ -123,8 +123,7 @@ class _Pair:
         self._all_a, self._all_b = (array("d", amounts.tobytes()) for amounts in self._whole)
         self._used = FloatColumns(table, (self._used_a, self._used_b))
         self._scratch, self._one = np.zeros_like(self._whole), np.ones(len(table.names))
-        self._log: list[int] = []
-        self._position = -1
+        self._cursor = table.row_cursor()
         self._before: array[int] = array("i", [0]) * len(table.names)  # 150 less the balance of the node as it stands
 
     def column(self, asked_a: int, asked_b: int) -> ScoreColumn:
@@ -178,14 +177,12 @@ class _Pair:
 
     def _follow(self) -> None:
         """Bring the balance of the nodes as they stand up to date. O(touched rows), or one vector pass."""
-        log = self._table.touched
-        end = len(log)
-        if log is not self._log or not 0 <= self._position <= end or end - self._position > MANY:
+        rows = self._cursor.read(MANY)
+        if rows is None:
             np.subtract(3 * _MIDDLE, self._balances(np.zeros((2, 1))), out=np.frombuffer(self._before, np.int32))
         else:
-            for row in log[self._position :]:
+            for row in rows:
                 self._before[row] = self.facts(row)[-1]
-        self._log, self._position = log, end
 
     def _balances(self, asked: NDArray[np.float64]) -> NDArray[np.int32]:
         """How balanced each node would be with so much more on it."""

@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 
 from gangsched_framework.objects import Pod
 from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, MEMORY, PODS, StatusAmounts
-from gangsched_framework.state import node_sums
+from gangsched_framework.state import node_rows
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.state.node_table import NodeTable
 from gangsched_framework.testing import make_node, make_pod
@@ -91,7 +91,7 @@ def test_a_column_that_was_read_is_right_again_once_the_log_is_asked_for() -> No
 
 @pytest.mark.parametrize("many", [3, 4], ids=["counted in one pass", "counted one by one"])
 def test_a_pod_that_leaves_is_noted_too(many: int, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(node_sums, "MANY", many)
+    monkeypatch.setattr(node_rows, "MANY", many)
     table = noted_table("a", "b")
     table.remove_pod(named(WEB, "p0"), "a")
     assert table.sums.noted == [0, 1, ~0]
@@ -103,7 +103,8 @@ def test_a_pod_that_leaves_is_noted_too(many: int, monkeypatch: pytest.MonkeyPat
 def test_before_a_pod_of_another_kind_those_noted_are_counted(row: int | None) -> None:
     table = noted_table("a", "b")
     table.add_pod(make_pod("other").requests(cpu=4).obj(), "a", row)
-    assert table.sums.log == [0, 1, 0][: 3 if row is None else 2]
+    assert table.sums.noted == ([] if row is None else [0])
+    assert table.touched == [0, 1, 0]
     assert table.used[CPU].tolist() == [5000, 1000]
 
 
@@ -138,7 +139,7 @@ def test_sums_and_log_say_what_came_and_left_however_it_was_counted(
 ) -> None:
     """Pods come, some to rows that a plan told, and leave, four or three kinds of them; now and then somebody looks."""
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(node_sums, "MANY", many)
+        patch.setattr(node_rows, "MANY", many)
         table = table_of("a", "b", "c")
         stand: dict[str, tuple[Pod, str]] = {}
         rows: Counter[int] = Counter()

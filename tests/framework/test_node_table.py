@@ -13,11 +13,9 @@ from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, 
 from gangsched_framework.errors import GangschedError, InvariantError
 from gangsched_framework.objects import Condition, Node, Pod
 from gangsched_framework.resources import StatusAmounts
-from gangsched_framework.state.alike_pods import add_alike
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.state.node_order import by_name, upstream, zone_of
 from gangsched_framework.state.node_table import NodeTable
-from gangsched_framework.state.snapshot import Step
 from gangsched_framework.testing import make_node, make_pod
 
 GPU = "nvidia.com/gpu"
@@ -259,11 +257,10 @@ def test_of_a_run_of_large_pods_none_is_counted_for_a_sum_might_grow_too_large()
     table = table_of(node("a"), node("b"))
     large = make_pod("p").requests(cpu=1, **{GPU: 2**62}).obj()
     run = [evolve(large, name=name, uid=name) for name in "pqrs"]
-    steps: list[Step] = [(1, large, "a", None)]
-    assert add_alike(table, run, [0, 1, 0, 1], steps) is None
+    assert table.add_pods(run, [0, 1, 0, 1]) is False
     table._check()
     assert not any(info(table, name).pods or info(table, name).pod_count for name in "ab")
-    assert steps == [(1, large, "a", None)]
+    assert table.touched == []
 
 
 def test_a_run_of_pods_cannot_stand_twice_on_a_node() -> None:
@@ -271,7 +268,7 @@ def test_a_run_of_pods_cannot_stand_twice_on_a_node() -> None:
     pod = make_pod("p").obj()
     table.add_pod(pod, "a")
     with pytest.raises(InvariantError, match="pod default/p is already on a"):
-        add_alike(table, [pod], [0], [])
+        table.add_pods([pod], [0])
 
 
 def test_used_ports_are_a_set_one_leaving_pod_frees_the_triple() -> None:

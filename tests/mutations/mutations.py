@@ -788,7 +788,7 @@ MUTATIONS: tuple[Mutation, ...] = (
     _engine(
         "accel/columns/signature_column",
         "a column is not repaired when one row was touched",
-        "            self._repair((log[start],))\n",
+        "            self._repair(rows)\n",
         "            pass\n",
     ),
     _engine(
@@ -824,8 +824,8 @@ MUTATIONS: tuple[Mutation, ...] = (
     _engine(
         "accel/plans/run_ahead",
         "a plan goes on although others came to the nodes",
-        "            and len(log) + len(sums.noted) == self._position + 1\n",
-        "",
+        "self._cursor.unread() == self._expected",
+        "self._cursor.unread() is not None",
     ),
     _engine(
         "accel/columns/row_facts",

@@ -16,8 +16,8 @@ from gangsched.engine.model.settings import Settings
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host import Host
 from gangsched_framework.objects import ClusterObject
-from gangsched_framework.state import node_sums
-from gangsched_framework.state.node_sums import NodeSums
+from gangsched_framework.state import node_rows
+from gangsched_framework.state.node_rows import NodeRows
 from gangsched_framework.testing import make_node, make_pod_group, make_pods
 from gangsched_plugins.default_registry import default_registry
 from tests.properties.objects import one_in, some
@@ -31,7 +31,7 @@ SHAPES: tuple[dict[str, int | str], ...] = ({"cpu": "500m", "memory": "1Gi"}, {"
 class Noted(list[int]):
     """What is noted in ``sums``, whose columns are spoilt by the first entry."""
 
-    def __init__(self, sums: NodeSums) -> None:
+    def __init__(self, sums: NodeRows) -> None:
         super().__init__()
         self._sums = sums
 
@@ -56,9 +56,9 @@ class Noted(list[int]):
 def spoilt(monkeypatch: pytest.MonkeyPatch) -> list[int]:
     """Sums are nonsense while anything is noted; returns how many entries were counted at once, each time."""
     counted: list[int] = []
-    catch_up = NodeSums.catch_up
+    catch_up = NodeRows.catch_up
 
-    def spoilt_catch_up(self: NodeSums) -> None:
+    def spoilt_catch_up(self: NodeRows) -> None:
         noted = self.noted
         assert isinstance(noted, Noted)
         counted.append(len(noted))
@@ -66,7 +66,7 @@ def spoilt(monkeypatch: pytest.MonkeyPatch) -> list[int]:
         catch_up(self)
         self.noted = Noted(self)
 
-    monkeypatch.setattr(NodeSums, "catch_up", spoilt_catch_up)
+    monkeypatch.setattr(NodeRows, "catch_up", spoilt_catch_up)
     monkeypatch.setattr(run_ahead, "START", 2)
     return counted
 
@@ -138,7 +138,7 @@ class Story:
 def test_whoever_reads_sums_has_them_counted_first(
     seed: int, spoilt: list[int], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(node_sums, "MANY", (2, 5, 50)[seed % 3])
+    monkeypatch.setattr(node_rows, "MANY", (2, 5, 50)[seed % 3])
     Story(seed).live()
 
 

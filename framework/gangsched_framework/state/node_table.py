@@ -1,23 +1,24 @@
 """The node table: the one owner of node state (architecture.md §5).
 
 Columns over rows, rows in name order. Amounts live in ``array('q')`` so that scalar code reads them at list speed and
-numpy sees them without a copy. Every change of a row is told in ``touched``; adding or removing nodes starts a new
+numpy sees them without a copy. Every change of a row is logged in ``row_log``; adding or removing nodes starts a new
 epoch in which rows are renumbered, done once per batch (``settle``).
 """
 
 from __future__ import annotations
 
 from array import array
+from collections.abc import Sequence
 
 from attrs import frozen
 
 from gangsched_framework.errors import GangschedError, InvariantError
 from gangsched_framework.objects import Node, Pod
+from gangsched_framework.state.change_log import ChangeLog, Cursor
 from gangsched_framework.state.homeless import Homeless
 from gangsched_framework.state.node_classes import NodeClasses
-from gangsched_framework.state.node_images import ImageIndex
 from gangsched_framework.state.node_info import NodeInfo
-from gangsched_framework.state.node_sums import FIXED, NodeSums
+from gangsched_framework.state.node_rows import FIXED, NodeRows, Vacancy
 from gangsched_framework.state.tally import Tally
 
 MAX_TOUCHES = 1_000_000
@@ -41,60 +42,88 @@ class NodeTable:
     Attributes are for reading: ``names``, ``row_of``, ``nodes``, ``infos`` (by row); ``allocatable`` and ``used``
     (resource -> column), ``nonzero_cpu`` / ``nonzero_memory`` (columns); ``pods`` (row -> pods by key);
     ``affinity_pods`` and ``ports`` (sparse, row -> ...); ``images``; ``priorities`` of the counted pods; ``epoch``
-    (numbering of the rows); ``classes`` (nodes grouped by what their objects say). Logs, each a new list when it
-    starts anew: ``touched`` (changed rows), ``moves`` (pod, row, +1 came / -1 left / 0 renewed; see ``follow_moves``).
-    A column of sums that was read is up to date again once ``touched`` is asked for; ``sums`` may be behind.
+    (numbering of the rows); ``classes`` (nodes grouped by what their objects say).
+
+    A cache follows the table with a cursor: ``row_cursor`` for the rows that changed, ``move_cursor`` for the pods that
+    arrived or left. A column of sums that a cache holds on to is up to date after each read of a row cursor.
     """
 
     def __init__(self) -> None:
         self.epoch = 0
-        self.sums = NodeSums()
-        self.moves: list[Move] | None = None
+        self._rows = rows = NodeRows()
+        self.pods, self.affinity_pods, self.ports = rows.pods, rows.affinity_pods, rows.ports
+        self.images = rows.images
+        self.row_log: ChangeLog[int] = ChangeLog(rows.counted)
+        self.move_log: ChangeLog[Move] | None = None
         self.names: list[str] = []
         self.row_of: dict[str, int] = {}
         self.nodes: list[Node] = []
         self.infos: list[NodeInfo] = []
         self.allocatable: dict[str, array[int]] = {r: array("q") for r in FIXED}
-        self.pods: list[dict[str, Pod]] = []
-        self.affinity_pods: dict[int, dict[str, Pod]] = {}
-        self.ports: dict[int, dict[tuple[str, str, int], int]] = {}
-        self.images = ImageIndex()
         self.priorities = Tally()
         self.classes = NodeClasses(self.nodes, 0)
         self._known: dict[str, Node] = {}  # in order of addition
         self.homeless = Homeless()
         self._stale = False
 
-    # --- sums over pods -----------------------------------------------------------------------------------------
+    # --- changes ------------------------------------------------------------------------------------------------
 
-    def counted(self) -> NodeSums:
-        """The sums and the log of changed rows, up to date."""
-        sums = self.sums
-        if sums.noted:
-            sums.catch_up()
-        return sums
+    def row_cursor(self) -> Cursor[int]:
+        """A cursor over the rows that change."""
+        return self.row_log.cursor()
+
+    def move_cursor(self) -> Cursor[Move]:
+        """A cursor over (pod, row, sign): 1 = the pod arrived, -1 = it left, 0 = a newer object replaced it."""
+        return self._log_moves().cursor()
+
+    def _log_moves(self) -> ChangeLog[Move]:
+        """Moves are logged only once something follows them."""
+        if self.move_log is None:
+            self.move_log = ChangeLog()
+        return self.move_log
+
+    # Plugins written for 0.1.0 read the logs as plain lists; a restart makes a new list.
 
     @property
     def touched(self) -> list[int]:
-        return self.counted().log
+        self._rows.counted()
+        return self.row_log.entries
+
+    @property
+    def moves(self) -> list[Move] | None:
+        return None if self.move_log is None else self.move_log.entries
+
+    def follow_moves(self) -> list[Move]:
+        return self._log_moves().entries
+
+    # --- sums over pods -----------------------------------------------------------------------------------------
+
+    def counted(self) -> NodeRows:
+        """The rows, with their sums up to date."""
+        return self._rows.counted()
+
+    @property
+    def sums(self) -> NodeRows:
+        """The rows; their sums may lag behind a bulk add."""
+        return self._rows
 
     @property
     def used(self) -> dict[str, array[int]]:
-        return self.counted().used
+        return self._rows.counted().used
 
     @property
     def nonzero_cpu(self) -> array[int]:
-        return self.counted().nonzero_cpu
+        return self._rows.counted().nonzero_cpu
 
     @property
     def nonzero_memory(self) -> array[int]:
-        return self.counted().nonzero_memory
+        return self._rows.counted().nonzero_memory
 
     def column(self, resource: str) -> tuple[array[int], array[int]]:
         """The (used, allocatable) columns of a resource, made when no node or pod named it yet."""
         if resource not in self.allocatable:
             self.allocatable[resource] = array("q", bytes(8 * len(self.names)))
-        return self.counted().column(resource), self.allocatable[resource]
+        return self._rows.counted().column(resource), self.allocatable[resource]
 
     # --- nodes --------------------------------------------------------------------------------------------------
 
@@ -139,10 +168,10 @@ class NodeTable:
         """Give every known node a row, in name order, once per batch of changes; a log grown long starts anew."""
         if self._stale:
             self._settle()
-        if len(self.sums.log) > MAX_TOUCHES:
-            self.counted().log = []
-        if self.moves is not None and len(self.moves) > MAX_MOVES:
-            self.moves = []
+        if len(self.row_log.entries) > MAX_TOUCHES:
+            self.row_log.restart()
+        if self.move_log is not None and len(self.move_log.entries) > MAX_MOVES:
+            self.move_log.restart()
 
     def _settle(self) -> None:
         self._stale = False
@@ -162,24 +191,24 @@ class NodeTable:
     def _replace(self, row: int, node: Node) -> None:
         if self.nodes[row] is not node:
             self.nodes[row] = node
-            self.infos[row] = NodeInfo(self, row, node)
+            self.infos[row] = NodeInfo(self._rows, row, node)
             self._write_allocatable(row, node)
-            self.sums.log.append(row)
+            self.row_log.entries.append(row)
             self.classes = self.classes.renewed(self.nodes)
 
     def _renumber(self, names: list[str]) -> None:
         old = [self.row_of.get(name, -1) for name in names]
         self.epoch += 1
-        self.sums.renumber(old)
-        if self.moves is not None:
-            self.moves = []
-        self.pods = [self.pods[o] if o >= 0 else {} for o in old]
-        self.affinity_pods = {n: self.affinity_pods[o] for n, o in enumerate(old) if o in self.affinity_pods}
-        self.ports = {n: self.ports[o] for n, o in enumerate(old) if o in self.ports}
+        rows = self._rows
+        rows.renumber(old)
+        self.pods, self.affinity_pods, self.ports = rows.pods, rows.affinity_pods, rows.ports
+        self.row_log.restart()
+        if self.move_log is not None:
+            self.move_log.restart()
         self.names = names
         self.row_of = {name: row for row, name in enumerate(names)}
         self.nodes = [self._known[name] for name in names]
-        self.infos = [NodeInfo(self, row, node) for row, node in enumerate(self.nodes)]
+        self.infos = [NodeInfo(self._rows, row, node) for row, node in enumerate(self.nodes)]
         self.classes = self.classes.renewed(self.nodes)
         self.allocatable = {r: array("q", bytes(8 * len(names))) for r in self.allocatable}
         for row, node in enumerate(self.nodes):
@@ -194,17 +223,11 @@ class NodeTable:
                 self.allocatable[resource] = array("q", bytes(8 * len(self.names)))
                 self.allocatable[resource][row] = amounts.scalars[resource]
 
-    def follow_moves(self) -> list[Move]:
-        """The log of pods that come and go, kept from the first call on."""
-        if self.moves is None:
-            self.moves = []
-        return self.moves
-
     def touch(self, node_name: str) -> None:
         """Something outside the table that bears on a node changed: whoever follows the log looks at its row again."""
         row = self.row_of.get(node_name)
         if row is not None:
-            self.sums.log.append(row)
+            self.row_log.entries.append(row)
 
     # --- pods ---------------------------------------------------------------------------------------------------
 
@@ -219,28 +242,27 @@ class NodeTable:
             if row is None or (self._stale and node_name not in self._known):
                 self.homeless.add(node_name, pod)
                 return
-        key, pods, spec, sums = pod.key, self.pods[row], pod.spec, self.sums
+        key, pods, spec, sums = pod.key, self.pods[row], pod.spec, self._rows
         if key in pods:
             raise InvariantError(f"pod {key} is already on {node_name}")
         usage = pod.usage if pod.status.allocated else spec.requests
-        if planned and (usage is sums.kind or sums.begin(usage)):
-            sums.noted.append(row)
-        else:
+        if not (planned and sums.note((row,), usage)):
             try:
                 sums.count(row, usage, 1)
             except OverflowError:
-                sums.recount(row, pods.values())
+                sums.recount(row)
                 raise GangschedError(
                     f"pod {key} would raise the requests on node {node_name} above 2**63 - 1"
                 ) from None
         pods[key] = pod
+        self.row_log.entries.append(row)
         self.priorities[pod.priority] += 1
         if spec.has_affinity:
             self.affinity_pods.setdefault(row, {})[key] = pod
         if spec.host_ports:
             self.ports.setdefault(row, {}).update(dict.fromkeys(spec.host_ports, 1))
-        if self.moves is not None:
-            self.moves.append((pod, row, 1))
+        if self.move_log is not None:
+            self.move_log.entries.append((pod, row, 1))
 
     def remove_pod(self, pod: Pod, node_name: str) -> Pod:
         """Take back what ``add_pod`` counted under the pod's key; returns the object that stood there."""
@@ -276,19 +298,20 @@ class NodeTable:
         if pod.spec.has_affinity:
             self.affinity_pods[row][key] = pod
         if changed:
-            self.sums.log.append(row)
-        if self.moves is not None:
-            self.moves.extend(((old, row, -1), (pod, row, 1))) if changed else self.moves.append((pod, row, 0))
+            self.row_log.entries.append(row)
+        if self.move_log is not None:
+            self.move_log.entries += ((old, row, -1), (pod, row, 1)) if changed else ((pod, row, 0),)
 
     def _take(self, row: int, key: str) -> Pod:
         pod = self.pods[row].pop(key, None)
         if pod is None:
             raise InvariantError(f"pod {key} is not on {self.names[row]}")
-        spec, sums, usage = pod.spec, self.sums, pod.usage
+        spec, sums, usage = pod.spec, self._rows, pod.usage
         if usage is sums.kind:
             sums.noted.append(~row)
         else:
             sums.count(row, usage, -1)
+        self.row_log.entries.append(row)
         self.priorities.remove(pod.priority)
         if spec.has_affinity:
             del self.affinity_pods[row][key]
@@ -300,9 +323,54 @@ class NodeTable:
                 ports.pop(port, None)  # a set upstream: one leaving pod frees the triple (spec §7.5.3)
             if not ports:
                 del self.ports[row]
-        if self.moves is not None:
-            self.moves.append((pod, row, -1))
+        if self.move_log is not None:
+            self.move_log.entries.append((pod, row, -1))
         return pod
+
+    # --- many pods at once, for the snapshot ------------------------------------------------------------------------
+
+    def add_pods(self, pods: Sequence[Pod], rows: Sequence[int]) -> bool:
+        """``add_pod`` of each pod on its row. The pods have equal specs and priorities, and no status amounts.
+
+        Returns False and does nothing if they must be added one by one: they have affinity terms or host ports, or a
+        sum could overflow.
+        """
+        spec = pods[0].spec
+        if spec.has_affinity or spec.host_ports or not self._rows.note(rows, spec.requests):
+            return False
+        for at, pod in enumerate(pods):
+            on_node = self.pods[rows[at]]
+            if pod.key in on_node:
+                raise InvariantError(f"pod {pod.key} is already on {self.names[rows[at]]}")
+            on_node[pod.key] = pod
+        self.priorities[pods[0].priority] += len(pods)
+        self.row_log.entries += rows
+        if self.move_log is not None:
+            self.move_log.entries += [(pod, row, 1) for pod, row in zip(pods, rows, strict=True)]
+        return True
+
+    def remove_pods(self, vacancy: Vacancy) -> dict[str, Pod]:
+        """Take the pods of a vacancy off their row. Returns the row's pods as they were, for ``restore_pods``."""
+        before = self.pods[vacancy.row]
+        left = self.pods[vacancy.row] = dict(before)
+        for pod in vacancy.pods:
+            del left[pod.key]
+            self.priorities.remove(pod.priority)
+        self._count_vacancy(vacancy, -1)
+        return before
+
+    def restore_pods(self, vacancy: Vacancy, before: dict[str, Pod]) -> None:
+        """Undo ``remove_pods``."""
+        self.pods[vacancy.row] = before
+        for pod in vacancy.pods:
+            self.priorities[pod.priority] += 1
+        self._count_vacancy(vacancy, 1)
+
+    def _count_vacancy(self, vacancy: Vacancy, sign: int) -> None:
+        self._rows.count_vacancy(vacancy, sign)
+        self.row_log.entries.append(vacancy.row)
+        if self.move_log is not None:
+            self.move_log.entries += [(pod, vacancy.row, sign) for pod in vacancy.pods]
 
     # --- what sums cannot undo --------------------------------------------------------------------------------------
 
@@ -331,7 +399,7 @@ class NodeTable:
         assert self.names == sorted(self.names)
         assert self.row_of == {name: row for row, name in enumerate(self.names)}
         assert self._stale or self.nodes == [self._known[name] for name in self.names]
-        self.sums._check([pods.values() for pods in self.pods])
+        self._rows._check()
         for row, info in enumerate(self.infos):
             assert (info.row, info.node, info.name) == (row, self.nodes[row], self.names[row])
             assert all(key == pod.key for key, pod in self.pods[row].items())

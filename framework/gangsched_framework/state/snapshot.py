@@ -12,17 +12,17 @@ from collections.abc import Sequence
 
 from gangsched_framework.objects import EntityKey, Pod
 from gangsched_framework.placement import Placement
-from gangsched_framework.state.alike_pods import add_alike
+from gangsched_framework.state.change_log import Mark
 from gangsched_framework.state.hierarchy import Forest
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.state.node_order import NodeOrder, by_name
+from gangsched_framework.state.node_rows import Vacancy
 from gangsched_framework.state.node_table import KeptRow, Move, NodeTable
-from gangsched_framework.state.vacancy import Vacancy, reoccupy, vacate
 
 ALL_NODES = Placement("")
 """The placement that restricts nothing."""
 
-Trial = tuple[int, list[int], int, list[Move] | None, int]
+Trial = tuple[int, Mark[int], Mark[Move] | None]
 """Where the undo log and the table's logs stood."""
 
 Step = tuple[int, Pod, str, KeptRow | None]
@@ -115,13 +115,15 @@ class Snapshot:
         Their specs request the same, and whether they have affinity terms and host ports is the same; they are of one
         priority and have no status amounts.
         """
-        first = pods[0]
-        if first.spec.has_affinity or first.spec.host_ports:  # they are more than amounts
+        if not self.table.add_pods(pods, rows):
             return self._assume_each(pods, rows)
-        nodes = add_alike(self.table, pods, rows, self._undo)
-        if nodes is None:
-            return self._assume_each(pods, rows)
-        leaf = first.group_key
+        names, undo = self.table.names, self._undo
+        nodes: list[str] = []
+        for at, pod in enumerate(pods):
+            node = names[rows[at]]
+            nodes.append(node)
+            undo.append((1, pod, node, None))
+        leaf = pods[0].group_key
         if leaf is not None:
             self._group_delta[leaf] = self._group_delta.get(leaf, 0) + len(pods)
         return nodes
@@ -170,30 +172,29 @@ class Snapshot:
         for vacancy in vacancies:
             for leaf in vacancy.leaves:
                 self._shift(leaf, -1)
-        return [vacate(self.table, vacancy) for vacancy in vacancies]
+        return [self.table.remove_pods(vacancy) for vacancy in vacancies]
 
     def reoccupy(self, vacancies: Sequence[Vacancy], stood: Sequence[dict[str, Pod]]) -> None:
         """Put back what ``vacate`` took off, every later step being undone."""
         for vacancy, pods in zip(vacancies, stood, strict=True):
-            reoccupy(self.table, vacancy, pods)
+            self.table.restore_pods(vacancy, pods)
             for leaf in vacancy.leaves:
                 self._shift(leaf, 1)
 
     def begin_trial(self) -> Trial:
         """Begin tentative steps that nobody who follows the table's logs should look at before ``end_trial``."""
-        table = self.table
-        return len(self._undo), table.touched, len(table.touched), table.moves, len(table.moves or ())
+        moves = self.table.move_log
+        return len(self._undo), self.table.row_log.mark(), None if moves is None else moves.mark()
 
     def end_trial(self, trial: Trial, *, unseen: bool = True) -> None:
         """Undo the steps of a trial. ``unseen``: the logs forget them, for the rows are as they were."""
-        mark, touched, touches, moves, moved = trial
+        mark, rows, moves = trial
         self.rollback(mark)
         if not unseen:
             return
-        if touched is self.table.touched:
-            del touched[touches:]
-        if moves is not None and moves is self.table.moves:
-            del moves[moved:]
+        self.table.row_log.rewind(rows)
+        if moves is not None and self.table.move_log is not None:
+            self.table.move_log.rewind(moves)
 
     def commit(self) -> None:
         """Make the tentative steps the world's: what is assumed stays, and there is nothing left to roll back."""

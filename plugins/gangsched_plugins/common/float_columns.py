@@ -41,18 +41,14 @@ class FloatColumns:
         self._times = times
         self._floats = array("d", [0.0]) * (rows * len(columns))
         self._view = np.frombuffer(self._floats, np.float64).reshape(len(columns), rows)
-        self._log: list[int] = []
-        self._position = -1
+        self._cursor = table.row_cursor()
 
     def now(self) -> Floats:
         """The columns as they are now, one below the other; valid until something is asked again. O(touched rows)"""
-        log = self._table.touched
-        end = len(log)
-        start = self._position
-        if log is self._log and 0 <= start <= end <= start + MANY:
-            if start < end:
-                self._follow(log[start:end])
-        else:
+        rows = self._cursor.read(MANY)
+        if rows:
+            self._follow(rows)
+        elif rows is None:
             for copy, (_, column, capacity) in zip(self._view, self._parts, strict=True):
                 amounts = np.frombuffer(column, np.int64)
                 if self._left:
@@ -60,7 +56,6 @@ class FloatColumns:
                     copy *= self._times
                 else:
                     copy[:] = amounts
-        self._log, self._position = log, end
         return self._view
 
     def _follow(self, rows: Sequence[int]) -> None:

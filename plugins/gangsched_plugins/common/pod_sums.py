@@ -126,8 +126,7 @@ class RowSums:
         self._table = table
         self._measure = measure
         self._sparse = sparse
-        self._log: list[Move] | None = None
-        self._position = 0
+        self._cursor = table.move_cursor()
         self._domains: dict[Hashable, DomainSums] = {}
         self._cells: dict[Hashable, Cells] = {}
         self._classes: NodeClasses | None = None
@@ -169,13 +168,11 @@ class RowSums:
 
     def sync(self) -> None:
         """Take in what moved since the last time. O(moves), after a new log O(pods)."""
-        log = self._table.follow_moves()
-        end = len(log)
-        if log is not self._log or self._position > end:
+        moves = self._cursor.read()
+        if moves is None:
             self._fill()
-        elif self._position < end:
-            self._take_in(log[self._position : end])
-        self._log, self._position = log, end
+        elif moves:
+            self._take_in(moves)
 
     def _take_in(self, moves: Iterable[Move]) -> None:
         for pod, row, sign in moves:

@@ -11,6 +11,7 @@ from collections.abc import Callable, Hashable, Iterable, Sequence
 from attrs import define
 
 from gangsched_framework.objects import Pod
+from gangsched_framework.state.change_log import Cursor
 from gangsched_framework.state.node_table import NodeTable
 
 Condition = Callable[[Pod], bool]
@@ -19,10 +20,7 @@ Condition = Callable[[Pod], bool]
 @define(eq=False)
 class _Column:
     counts: list[int]
-    epoch: int = -1
-    log: list[int] | None = None
-    position: int = 0
-    """How far the log of touched rows has been read; the table begins a new one now and then."""
+    cursor: Cursor[int]
 
 
 class RowCounts:
@@ -37,18 +35,16 @@ class RowCounts:
 
         The answer is valid until the table changes. O(rows touched since the last question), first O(pods).
         """
-        column = self._columns.pop(key, None) or _Column([])
+        column = self._columns.pop(key, None) or _Column([], table.row_cursor())
         if len(self._columns) >= self._limit:
             del self._columns[next(iter(self._columns))]
         self._columns[key] = column  # the youngest stands last
-        touched = table.touched
-        followed = column.log is touched and column.epoch == table.epoch
-        if not followed or len(touched) - column.position >= len(table.pods):
+        changed = column.cursor.read(limit=len(table.pods) - 1)
+        if changed is None:
             column.counts = [0] * len(table.pods)
             rows: Iterable[int] = range(len(table.pods))
         else:
-            rows = dict.fromkeys(touched[column.position :])
+            rows = dict.fromkeys(changed)
         for row in rows:
             column.counts[row] = sum(map(condition, table.pods[row].values()))
-        column.epoch, column.log, column.position = table.epoch, touched, len(touched)
         return column.counts

@@ -9,7 +9,7 @@ from attrs import define, field, frozen
 
 from gangsched_framework.handle import Handle
 from gangsched_framework.objects import POD, Pod
-from gangsched_framework.state.vacancy import Vacancy
+from gangsched_framework.state.node_rows import Vacancy
 from gangsched_framework.status import Status
 from gangsched_plugins.default_preemption.dry_runs import Climbs, climbs_of, still
 from gangsched_plugins.default_preemption.row_memo import RowMemo

@@ -7,6 +7,7 @@ from collections.abc import Hashable
 from typing import Generic, TypeVar
 
 from gangsched_framework.handle import Handle
+from gangsched_framework.state.change_log import Cursor
 from gangsched_framework.state.node_classes import NodeClasses
 from gangsched_framework.state.node_table import Move
 
@@ -28,10 +29,7 @@ class RowMemo(Generic[V]):
         self._kinds: OrderedDict[Hashable, dict[int, V]] = OrderedDict()
         self._classes: NodeClasses | None = None
         self._listed = -1
-        self._touched: list[int] = []
-        self._touches = 0
-        self._moves: list[Move] = []
-        self._moved = 0
+        self._cursors: tuple[Cursor[int], Cursor[Move]] | None = None
 
     def of(self, kind: Hashable) -> dict[int, V]:
         """The values by row, those of changed rows left out; to be filled by the caller."""
@@ -46,21 +44,22 @@ class RowMemo(Generic[V]):
 
     def _sync(self) -> None:
         table, listed = self._handle.snapshot.table, self._handle.lister_version
-        touched, moves = table.touched, table.follow_moves()
-        same_logs = self._touched is touched and self._moves is moves
-        if not same_logs or self._classes is not table.classes or self._listed != listed:
+        if self._cursors is None:  # made on first use: the table logs moves only once something follows them
+            self._cursors = table.row_cursor(), table.move_cursor()
+        rows, moves = self._cursors[0].read(), self._cursors[1].read()
+        if rows is None or moves is None or self._classes is not table.classes or self._listed != listed:
             self._kinds.clear()
         else:
-            stale = dict.fromkeys(touched[self._touches :])
-            stale.update((row, None) for _, row, sign in moves[self._moved :] if not sign)
+            stale = dict.fromkeys(rows)
+            stale.update((row, None) for _, row, sign in moves if not sign)
             if len(stale) > MAX_STALE:
                 self._kinds.clear()
             for kept in self._kinds.values():
                 for row in stale:
                     kept.pop(row, None)
         self._classes, self._listed = table.classes, listed
-        self._touched, self._touches, self._moves, self._moved = touched, len(touched), moves, len(moves)
 
     def unchanged(self) -> None:
         """Every row is as it was at the last question, whatever the logs say: tentative steps were taken back."""
-        self._touches, self._moved = len(self._touched), len(self._moves)
+        for cursor in self._cursors or ():
+            cursor.skip()

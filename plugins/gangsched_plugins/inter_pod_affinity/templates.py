@@ -13,6 +13,7 @@ from attrs import frozen
 
 from gangsched_framework.objects import Pod
 from gangsched_framework.pod_spec import PodSpec
+from gangsched_framework.state.change_log import Cursor
 from gangsched_framework.state.node_table import Move, NodeTable
 from gangsched_plugins.common.selectors import Labels
 from gangsched_plugins.inter_pod_affinity.terms import PodTerms, Term, TermCache, preferences
@@ -50,21 +51,20 @@ class Templates:
         self._numbers: dict[Hashable, int] = {}
         self._of_spec: WeakKeyDictionary[PodSpec, dict[str, int]] = WeakKeyDictionary()
         self._active: dict[int, PodTerms] = {}
-        self._log: list[Move] | None = None
-        self._position = 0
+        self._cursor: Cursor[Move] | None = None
         self._known: dict[Hashable, tuple[Regard, ...]] = {}
 
     def sync(self, table: NodeTable) -> None:
         """Take in the pods that came since the last time."""
-        log = table.follow_moves()
-        end = len(log)
-        if log is not self._log or self._position > end:
+        if self._cursor is None:
+            self._cursor = table.move_cursor()
+        moves = self._cursor.read()
+        if moves is None:
             self._active.clear()
             self._note(pod for pods in table.affinity_pods.values() for pod in pods.values())
             self.version += 1
-        elif self._position < end:
-            self._note(pod for pod, _, _ in log[self._position : end] if pod.spec.has_affinity)
-        self._log, self._position = log, end
+        elif moves:
+            self._note(pod for pod, _, _ in moves if pod.spec.has_affinity)
 
     def _note(self, pods: Iterable[Pod]) -> None:
         for pod in pods:

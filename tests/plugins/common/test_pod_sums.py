@@ -49,8 +49,8 @@ class World:
             self.table.update_node(node(name, y % 3))
         elif verb == "add" and known:
             self._add(sorted(known)[x % len(known)], y)
-        elif verb == "log" and self.table.moves is not None:
-            self.table.moves = []  # as when the old one has grown long
+        elif verb == "log" and self.table.move_log is not None:
+            self.table.move_log.restart()  # as when the old one has grown long
         elif verb in ("remove", "change", "renew") and self.placed:
             self._touch(verb, x, y)
         self.table.settle()

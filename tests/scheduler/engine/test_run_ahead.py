@@ -22,7 +22,6 @@ from gangsched.engine.scheduler import Scheduler
 from gangsched.host import Host
 from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.objects import Namespace, Pod
-from gangsched_framework.state.alike_pods import add_alike
 from gangsched_framework.testing import make_node, make_pod, make_pod_group
 from gangsched_plugins.default_registry import default_registry
 
@@ -234,7 +233,7 @@ def test_three_pods_go_on_the_run_together_if_the_second(second: Pod, taken: int
     assert run.run.take_alike(infos, 1, taken + 1) == ((), ())  # nothing is taken then
     assert run.run.take_alike(infos, 1, 1) == (pods[1 : taken + 1], [0] * taken)
     assert run.run.take_alike(infos, 0, 1) == ((), ())  # they have not come yet
-    add_alike(run.table, pods[1 : taken + 1], [0] * taken, [])
+    run.table.add_pods(pods[1 : taken + 1], [0] * taken)
     assert run.goes_on(evolve(run.like, name="p3"))
     run.run.rows += [0, 0]
     assert run.run.take_alike(infos[:2], 0, 2) == (pods[:2], [0, 0])

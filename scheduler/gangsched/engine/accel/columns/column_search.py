@@ -15,6 +15,7 @@ from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.framework import Framework
 from gangsched_framework.handle import Nominations
 from gangsched_framework.objects import EntityKey, Pod
+from gangsched_framework.state.change_log import Cursor
 from gangsched_framework.state.snapshot import Snapshot
 from gangsched_framework.status import FitError, Status
 
@@ -30,7 +31,7 @@ class _OwnRows:
     root: EntityKey
     number: int
     verdicts: Verdicts
-    position: int = 0
+    cursor: Cursor[int]
 
 
 @define(eq=False)
@@ -114,16 +115,17 @@ class ColumnSearch:
         if root is None:
             row = row_of.get(self.nominations.nominated_node(pod), -1)
             return {} if row < 0 else {row: framework.run_filter_with_nominated_pods(state, pod, infos[row])}
-        log, known = self.snapshot.table.touched, self._own_rows
+        known = self._own_rows
         if known is None or (known.cycle, known.root, known.number) != (self.snapshot.cycle, root, number):
             rows = (row_of.get(name, -1) for name in self._nodes_of(root))
-            known = _OwnRows(self.snapshot.cycle, root, number, {row: None for row in rows if row >= 0})
-            self._own_rows, stale = known, list(known.verdicts)
-        else:
-            stale = [row for row in dict.fromkeys(log[known.position :]) if row in known.verdicts]
+            verdicts: Verdicts = {row: None for row in rows if row >= 0}
+            known = _OwnRows(self.snapshot.cycle, root, number, verdicts, self.snapshot.table.row_cursor())
+            self._own_rows = known
+        changed = known.cursor.read()
+        stale = [row for row in dict.fromkeys(known.verdicts if changed is None else changed) if row in known.verdicts]
         for row in stale:
             known.verdicts[row] = framework.run_filter_with_nominated_pods(state, pod, infos[row])
-        known.position = len(log)
+        known.cursor.skip()
         return known.verdicts
 
     def _nodes_of(self, root: EntityKey) -> list[str]:

@@ -25,22 +25,18 @@ class RowFacts:
     def __init__(self, readers: Readers, table: NodeTable) -> None:
         self.known: list[tuple[Any, ...] | None] = [None] * len(table.names)
         self._readers = [_row if reader is None else reader for reader in readers]
-        self._sums = table.sums
-        self._log = table.touched
-        self._position = len(self._log)
+        self._cursor = table.row_cursor()
+        self._cursor.skip()
 
     def follow(self) -> None:
-        """Forget the rows that were touched; the log is up to date, as its reader saw. O(touched rows)"""
-        log = self._sums.log
-        end = len(log)
-        start = self._position
-        if log is not self._log or start > end:
+        """Forget the rows that were touched. O(touched rows)"""
+        rows = self._cursor.read()
+        if rows is None:
             self.known[:] = [None] * len(self.known)
-        elif start < end:
+        else:
             known = self.known
-            for row in log[start:end]:
+            for row in rows:
                 known[row] = None
-        self._log, self._position = log, end
 
     def read(self, row: int) -> tuple[Any, ...]:
         """Read a row as it is now."""

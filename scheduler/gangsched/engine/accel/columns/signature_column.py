@@ -74,10 +74,10 @@ class SignatureColumn:
         self._tests: list[tuple[Callable[[Any], bool], int]] = []
         self._ones: list[tuple[Callable[[Any], int], int, int]] = []
         self._static: array[int] = array("i")
-        self._position = -1
-        self._log = table.touched
+        self._cursor = table.row_cursor()
         self._most_repairs = REBUILD_ABOVE + len(table.names) // 40
-        self._refused: tuple[list[int], int, GroupedRefusals] | None = None
+        self._refused: GroupedRefusals | None = None
+        self._since_refused = table.row_cursor()
 
     @cached_property
     def filters(self) -> list[FilterColumn]:
@@ -160,7 +160,8 @@ class SignatureColumn:
         self.refresh()
         sums, facts, totals = self._table.counted(), self._facts, self._totals[rows]
         taken: list[int] = []
-        end = len(sums.log)
+        log = self._table.row_log
+        mark = log.mark()
         for left in range(count - 1, -1, -1):
             at = int(totals.argmax())
             if totals[at] < 0:
@@ -169,33 +170,28 @@ class SignatureColumn:
             taken.append(row)
             if left:
                 sums.count(row, pod.usage, 1)
+                log.entries.append(row)
                 totals[at] = self._total(row)
         for row in taken[: count - 1]:
             sums.count(row, pod.usage, -1)
+            log.entries.append(row)
             facts.known[row] = None
-        del sums.log[end:]  # the rows are as they were
+        log.rewind(mark)  # the rows are as they were
         return taken
 
     def refresh(self) -> None:
         """Bring the column up to date: repair the touched rows, or rebuild when there are many."""
-        log = self._table.counted().log
-        end = len(log)
-        start = self._position
-        if log is not self._log or start < 0 or start > end:
+        rows = self._cursor.read(8 * self._most_repairs)  # removing the repeats of more would take as long
+        if rows is None:
             self._rebuild()
-        elif start == end:
-            return
-        elif end - start == 1:
-            self._repair((log[start],))
-        elif end - start > 8 * self._most_repairs:  # telling them apart would take as long
-            self._rebuild()
-        else:
-            stale = dict.fromkeys(log[start:end])
+        elif len(rows) == 1:
+            self._repair(rows)
+        elif rows:
+            stale = dict.fromkeys(rows)
             if len(stale) > self._most_repairs:
                 self._rebuild()
             else:
                 self._repair(stale)
-        self._log, self._position = log, end
 
     def _repair(self, rows: Iterable[int]) -> None:
         facts = self._facts
@@ -284,15 +280,12 @@ class SignatureColumn:
     def refusals(self, rows: Rows | None) -> GroupedRefusals:
         """Why ``rows``, or all nodes (None), are refused: the first refusing plugin of each, in profile order. Those of
         all nodes are kept until a row is touched."""
-        log, kept = self._table.touched, self._refused
         if rows is not None:
+            self._table.counted()
             return self._refusals(rows)
-        now = len(log)
-        if kept is not None and kept[0] is log and kept[1] == now and not self._ground.domains:
-            return kept[2]
-        refusals = self._refusals(np.arange(len(self._table.names)))
-        self._refused = (log, now, refusals)
-        return refusals
+        if self._since_refused.read(limit=0) is None or self._refused is None or self._ground.domains:
+            self._refused = self._refusals(np.arange(len(self._table.names)))
+        return self._refused
 
     def _refusals(self, left: Rows) -> GroupedRefusals:
         groups: list[tuple[Status, Rows]] = []

@@ -24,6 +24,7 @@ from gangsched_framework.framework import Framework
 from gangsched_framework.infos import PodGroupInfo, QueuedPodInfo
 from gangsched_framework.objects import EntityKey, Pod
 from gangsched_framework.placement import Placement
+from gangsched_framework.state.change_log import Cursor
 from gangsched_framework.state.node_classes import NodeClasses
 from gangsched_framework.state.node_table import NodeTable
 from gangsched_framework.state.snapshot import Snapshot
@@ -104,6 +105,7 @@ class Board:
     recipes: list[Recipe | None]
     steps: list[Steps]
     raw: list[list[int]]
+    cursor: Cursor[int]
     feasible: list[int] = field(factory=list)
     broken: list[int] = field(factory=list)
     plannable: bool | None = None
@@ -111,8 +113,6 @@ class Board:
     weighed: list[tuple[list[int], list[int]]] = field(factory=list)
     """For each scorer the raw scores that were weighed last, and what they came to."""
     _runs: dict[int, PlannedRun] = field(factory=dict)
-    _log: list[int] | None = None
-    _position: int = 0
 
     def result(self, number: int, group: PodGroupInfo, leaves: Leaves) -> GroupResult:
         """The result of one placement, for another group of the kind."""
@@ -122,20 +122,20 @@ class Board:
 
     def refresh(self, framework: Framework, group: PodGroupInfo, table: NodeTable, simulate: Simulate) -> None:
         """Simulate what is stale; the log has grown by what the simulations touched and took back."""
-        log = table.touched
-        if log is not self._log or self._position > len(log):
+        changed = self.cursor.read()
+        if changed is None:
             self._runs = {number: PlannedRun() for number in range(len(self.placements))}
             self._simulate(framework, group, range(len(self.placements)), simulate)
-        elif self._position < len(log):
+        elif changed:
             touched: dict[int, list[int]] = {}
-            for row in log[self._position :]:
+            for row in changed:
                 number = self.index_of.get(row, -1)
                 if number >= 0:
                     touched.setdefault(number, []).append(row)
             for number, rows in touched.items():
                 self._runs[number].goes_on(rows, table)
             self._simulate(framework, group, sorted(touched), simulate)
-        self._log, self._position = log, len(log)
+        self.cursor.skip()
 
     def take(self, number: int, pods: Sequence[Pod], rows: Sequence[int]) -> None:
         """The group goes to a placement as it was simulated: its pods, and their rows."""
@@ -226,6 +226,7 @@ class PlacementBoards:
                 [None] * count,
                 [()] * count,
                 [[] for _ in scorers],
+                self.snapshot.table.row_cursor(),
                 weighed=[([], []) for _ in scorers],
             )
             if len(self._boards) > MAX_BOARDS:

@@ -29,9 +29,8 @@ class RunAhead:
         self.planned = 0
         self.rows: list[int] = []
         self._world = world
-        self._sums = world.table.sums
-        self._log = world.table.touched
-        self._position = -2  # how many changes of rows there were when the last pod was told where it goes
+        self._cursor = world.table.row_cursor()
+        self._expected = -1  # how many row changes the pods of the run have caused since the cursor moved
         self._listed = -1
         self._key, self._row = "", INFEASIBLE  # the last pod, and where it was to go
         self._column: SignatureColumn | None = None
@@ -44,10 +43,9 @@ class RunAhead:
 
         It goes on if nothing happened but that the last pod came where it was to go, and it is like those before it.
         """
-        world, sums, log, like = self._world, self._sums, self._log, self._like
+        world, like = self._world, self._like
         self._goes_on = (
-            sums.log is log
-            and len(log) + len(sums.noted) == self._position + 1
+            self._cursor.unread() == self._expected
             and self._key in world.table.pods[self._row]
             and world.listed == self._listed
         )
@@ -58,11 +56,12 @@ class RunAhead:
         if not self._goes_on or column is not self._column:
             self._begin(column, pod)
         if pod.status.allocated:  # it counts on its node something else than it asks for
-            self._position = -2
+            self._expected = -1
             return column.best()
         rows = self.rows or self._plan(column)
         self._row = row = rows.pop() if rows else column.best()
-        self._position, self._key = len(self._log) + len(self._sums.noted), pod.key
+        self._cursor.skip()
+        self._expected, self._key = 1, pod.key
         return row
 
     def take(self, pod: Pod) -> int:
@@ -73,7 +72,7 @@ class RunAhead:
         if self.column(pod) is None:
             return INFEASIBLE
         self._row = row = self.rows.pop()
-        self._position += 1
+        self._expected += 1
         self._key = pod.key
         return row
 
@@ -97,12 +96,12 @@ class RunAhead:
             return (), ()
         given = rows[: -count - 1 : -1]
         del rows[-count:]
-        self._position += count
+        self._expected += count
         self._key, self._row = pods[-1].key, given[-1]
         return pods, given
 
     def _begin(self, column: SignatureColumn, pod: Pod) -> None:
-        self._log, self._listed = self._world.table.touched, self._world.listed
+        self._listed = self._world.listed
         self._column, self._length = column, -1
         self.planned -= len(self.rows)
         self.rows.clear()

@@ -36,29 +36,26 @@ class ColumnWatch:
             if each.test is None:
                 closed[~each.mask()] = at
         self._closed: list[int] = closed.tolist()
-        self._log: list[int] = []
-        self._position = 0
+        self._cursor = table.row_cursor()
+        self._cursor.skip()
         self._verdicts: list[Verdict] = []
         self._start()
 
     def changes(self) -> int:
         """How often some row has come to fare otherwise so far; a row that changed and changed back may count."""
-        log = self._table.touched
-        if log is not self._log or self._position > len(log):
+        rows = self._cursor.read()
+        if rows is None:
             self._changes += 1
             self._start()
-        elif self._position < len(log):
-            for row in dict.fromkeys(log[self._position :]):
+        elif rows:
+            for row in dict.fromkeys(rows):
                 verdict = self._verdict(row)
                 if verdict != self._verdicts[row]:
                     self._verdicts[row] = verdict
                     self._changes += 1
-            self._position = len(log)
         return self._changes
 
     def _start(self) -> None:
-        self._log = self._table.touched
-        self._position = len(self._log)
         self._verdicts = [self._verdict(row) for row in range(len(self._closed))]
 
     def _verdict(self, row: int) -> Verdict:
