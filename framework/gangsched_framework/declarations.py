@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Hashable, Mapping, Sequence
 from typing import Protocol, runtime_checkable
 
-from gangsched_framework.interface import Plugin
+from gangsched_framework.interface import Plugin, PreFilterPlugin
 from gangsched_framework.objects import Pod
 
 
@@ -38,7 +38,7 @@ class PreparesState(Plugin, Protocol):
 
 
 @runtime_checkable
-class JudgesPodAlone(Plugin, Protocol):
+class JudgesPodAlone(PreFilterPlugin, Protocol):
     """A PreFilter that reads the pod and the accounts, never nodes, keeps nothing in the state and does not filter.
 
     So it is asked before columns choose a node, and does not send the pod to the per-node form.
@@ -74,6 +74,14 @@ class KeepsToPlacement(Plugin, Protocol):
 
     @property
     def keeps_to_placement(self) -> bool: ...
+
+
+@runtime_checkable
+class BindsAlways(Plugin, Protocol):
+    """A Bind plugin that accepts every pod and has no side effect, so the engine need not call it."""
+
+    @property
+    def binds_always(self) -> bool: ...
 
 
 @runtime_checkable

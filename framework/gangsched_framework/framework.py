@@ -5,9 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, cast
 
-from attrs import frozen
-
-from gangsched_framework.columns import ColumnarPlugin
 from gangsched_framework.cycle_state import CycleState, PlacementCycleState, PodGroupCycleState
 from gangsched_framework.errors import ConfigurationError
 from gangsched_framework.fair_order import DynamicSortPlugin, FairOrder
@@ -16,7 +13,6 @@ from gangsched_framework.infos import PodGroupInfo, PoppedPodGroupInfo
 from gangsched_framework.interface import (
     Plugin,
     PodGroupPostFilterResult,
-    PodsPlacementScorePlugin,
     PostFilterResult,
     PreFilterExtensions,
     SchedulingFunction,
@@ -28,27 +24,16 @@ from gangsched_framework.placement import Placement, Progress
 from gangsched_framework.profile import Profile
 from gangsched_framework.registry import Registry
 from gangsched_framework.runtime import run_binding, run_pod, run_podgroup, run_queueing
+from gangsched_framework.runtime.capabilities import Capabilities, NodePlugin
 from gangsched_framework.runtime.run_pod import PreFilterOutcome, ScoreTable, Unprepared
 from gangsched_framework.runtime.run_podgroup import Candidate
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.status import Code, Status, error
 
+__all__ = ["Framework", "NodePlugin"]
+
 _WAIT = Code.WAIT  # as in status.py
 _PLACING = "TopologyAwareWorkloadScheduling"
-
-
-@frozen
-class NodePlugin:
-    """A plugin asked about nodes: whether it filters, its score weight (0 = it does not score).
-
-    ``columnar`` is the plugin if its columnar form may be used: it has one, and where it filters or scores the profile
-    also runs its PreFilter or PreScore, as that form assumes.
-    """
-
-    plugin: Plugin
-    filters: bool
-    weight: int
-    columnar: ColumnarPlugin | None
 
 
 class Framework:
@@ -80,43 +65,29 @@ class Framework:
         """Static order of the active queue; without one, who waits longer comes first."""
         self._pre_enqueue = self._at("preEnqueue")
         self.pre_filter_plugins = self._at("preFilter")
-        self.pod_judges = tuple(p for p in self.pre_filter_plugins if getattr(p, "judges_pod_alone", False))
-        """PreFilter plugins whose answer is about the pod, whatever the nodes: asked even where columns choose."""
         self._extensions = tuple(p for p in self.pre_filter_plugins if isinstance(p, PreFilterExtensions))
         self.filter_plugins = tuple(self._prepared(p, "filter", self.pre_filter_plugins) for p in self._at("filter"))
         self._post_filter = self._at("postFilter")
-        self.post_filters_prepare = all(getattr(plugin, "prepares_state", False) for plugin in self._post_filter)
-        """Whether every PostFilter plugin sees to it that PreFilter was asked, before it reads the state."""
         self._pre_score = self._at("preScore")
         self.score_plugins = tuple((self._prepared(p, "score", self._pre_score), w) for p, w in self._weighted("score"))
-        self.node_plugins = self._node_plugins()
-        self.all_nodes = profile.percentage_of_nodes_to_score >= 100 and bool(self.score_plugins)
-        """Whether every node is looked at: then neither the search start nor the number found decides."""
         self._reserve = self._at("reserve")
-        self.reserves = bool(self._reserve)
-        """Whether any plugin keeps reservations of its own."""
         self._permit = self._at("permit")
         self._pre_bind = self._at("preBind")
         self._bind = self._at("bind")
         self._post_bind = self._at("postBind")
-        asked = (*self._reserve, *self._permit, *self._pre_bind)
-        self.binds_plainly = not asked and getattr(next(iter(self._bind), None), "binds_always", False)
-        """Whether no plugin has a say between the choice of a node and the Bind decision."""
-        self.hears_of_bindings = bool(self._post_bind)
-        """Whether any plugin is told of a binding that was carried out."""
         self._generate = self._at("placementGenerate")
         self.evaluates_placements = bool(self._generate) or handle.feature_gates.get(_PLACING, False)
         """Whether a group is evaluated inside a placement, be it only that of its parent (spec §6.4)."""
         self._feasible = self._at("placementFeasible")
-        self.goes_on_when_placed = all(getattr(plugin, "keeps_to_placement", False) for plugin in self._feasible)
-        """Whether PlacementFeasible is sure to go on, or not to, as before when the next child finds its place."""
         self.placement_scorers = self._weighted("placementScore")
-        self._judges_apart = self._keeps_to_placements()
-        self.keeps_to_placements = self._judges_apart and not self.pod_judges
         self._group_post_filter = self._at("podGroupPostFilter")
-        declared = all(hasattr(plugin, "powerless") for plugin in self._group_post_filter)
-        self.refuses_by_kind = self._judges_apart and declared
-        """Whether equal trees are refused alike in an equal world, columns given, and what the judges answer."""
+        self.capabilities = can = Capabilities.of(profile, self._called_at)
+        # Public since 0.1.0. New code reads ``capabilities``.
+        self.node_plugins, self.pod_judges, self.all_nodes = can.node_plugins, can.pod_judges, can.all_nodes
+        self.reserves, self.binds_plainly = can.reserves, can.binds_plainly
+        self.hears_of_bindings, self.post_filters_prepare = can.hears_of_bindings, can.post_filters_prepare
+        self.goes_on_when_placed, self.keeps_to_placements = can.goes_on_when_placed, can.keeps_to_placements
+        self.refuses_by_kind = can.refuses_by_kind
 
     def _at(self, point: str) -> tuple[Any, ...]:
         """The plugins to call at a point; one that declares itself inert there is listed in the profile, not called."""
@@ -133,32 +104,11 @@ class Framework:
     def _weighted(self, point: str) -> tuple[tuple[Any, int], ...]:
         return tuple((self.plugins[ref.name], ref.weight) for ref in self.profile.points.get(point, ()))
 
-    def _node_plugins(self) -> tuple[NodePlugin, ...]:
-        """Every plugin that has a say about nodes, in Filter order."""
-        weights = {plugin.name: weight for plugin, weight in self.score_plugins}
-        pre_filter = (plugin for plugin in self.pre_filter_plugins if plugin not in self.pod_judges)
-        asked = (*self.filter_plugins, *pre_filter, *(plugin for plugin, _ in self.score_plugins))
-        each = {id(plugin): plugin for plugin in asked}.values()  # a plugin need not be hashable
-        return tuple(self._node_plugin(plugin, weights.get(plugin.name, 0)) for plugin in each)
-
-    def _node_plugin(self, plugin: Plugin, weight: int) -> NodePlugin:
-        filters = plugin in self.filter_plugins
-        prepared = filters == (plugin in self.pre_filter_plugins) or not hasattr(plugin, "pre_filter")
-        prepared &= bool(weight) == (plugin in self._pre_score) or not hasattr(plugin, "pre_score")
-        columnar = plugin if prepared and isinstance(plugin, ColumnarPlugin) else None
-        return NodePlugin(plugin, filters, weight, columnar)
-
-    def _keeps_to_placements(self) -> bool:
-        """Whether what a group comes to inside a placement depends on the placement's nodes alone, columns given.
-
-        What ``pod_judges`` answer is left aside.
-        """
-        scorers = [plugin for plugin, _ in self.placement_scorers]
-        asked = (*self._generate[:1], *self._feasible, *scorers)
-        if not all(getattr(plugin, "keeps_to_placement", False) for plugin in asked):
-            return False
-        pure = all(isinstance(scorer, PodsPlacementScorePlugin) for scorer in scorers)
-        return pure and self.all_nodes and not self._reserve
+    def _called_at(self, point: str) -> tuple[Any, ...]:
+        """What really runs at a point: as ``_at``, but with the stand-ins of ``_prepared`` and with every scorer."""
+        if point in ("score", "placementScore"):
+            return tuple(plugin for plugin, _ in (self.score_plugins if point == "score" else self.placement_scorers))
+        return self.filter_plugins if point == "filter" else self._at(point)
 
     # --- queueing -------------------------------------------------------------------------------------------------
 
@@ -177,7 +127,7 @@ class Framework:
 
     def judges_refuse(self, state: CycleState, pod: Pod, nodes: Sequence[NodeInfo]) -> bool:
         """Whether PreFilter will refuse the pod wherever it might go."""
-        for judge in self.pod_judges:
+        for judge in self.capabilities.pod_judges:
             status = judge.pre_filter(state, pod, nodes)[1]
             if status is not None and not status.ok:
                 return True
@@ -186,7 +136,7 @@ class Framework:
     def judges_clear(self, pod: Pod) -> bool:
         """Whether PreFilter is sure to refuse neither the pod nor another of its tree, whichever find a node."""
         clear = True
-        for judge in self.pod_judges:
+        for judge in self.capabilities.pod_judges:
             clear = clear and judge.clears(pod)
         return clear
 
@@ -332,7 +282,9 @@ class Framework:
     def refusal_lasts(self, priority: int) -> bool:
         """Whether a root of this priority without topology constraints is refused in the same way for as long as every
         node fares the same with its pods, and what the judges' answers rest on is the same."""
-        return self.refuses_by_kind and all(plugin.powerless(priority) for plugin in self._group_post_filter)
+        return self.capabilities.refuses_by_kind and all(
+            plugin.powerless(priority) for plugin in self._group_post_filter
+        )
 
     def run_pod_group_post_filter(
         self, state: PodGroupCycleState, root: PoppedPodGroupInfo, schedule: SchedulingFunction

@@ -18,10 +18,11 @@ from gangsched.engine.accel.columns.row_facts import FactsOfTable
 from gangsched.engine.accel.columns.signature_column import SignatureColumn
 from gangsched_framework.columns import ParticularColumns
 from gangsched_framework.cycle_state import CycleState
-from gangsched_framework.framework import Framework, NodePlugin
+from gangsched_framework.framework import Framework
 from gangsched_framework.handle import Nominations
 from gangsched_framework.objects import Pod
 from gangsched_framework.pod_spec import PodSpec
+from gangsched_framework.runtime.capabilities import NodePlugin, alike
 from gangsched_framework.state.node_classes import NodeClasses
 from gangsched_framework.state.node_table import NodeTable
 
@@ -77,7 +78,6 @@ class ColumnCache:
     _signatures: dict[PodSpec, tuple[Hashable, Hashable]] = field(factory=dict)
     _numbers: dict[tuple[object, ...], int] = field(factory=dict)
     _numbered: int = 0
-    _particular: dict[str, tuple[ParticularColumns, ...]] = field(factory=dict)
     _known: dict[PodSpec, _Known] = field(factory=dict)
     _facts: FactsOfTable = field(init=False)
 
@@ -91,9 +91,7 @@ class ColumnCache:
         known = self._known.get(pod.spec)
         if known is not None and known.serves(pod, framework, self.table):
             return known.column if known.column.usable() else None
-        plugins = self._particular.get(framework.profile.scheduler_name)
-        if plugins is None:
-            plugins = self._look_for_particular(framework)
+        plugins = framework.capabilities.particular
         versions = tuple((plugin, plugin.column_version(self.table)) for plugin in plugins)  # asked before the keys
         column = self._find(framework, pod, plugins)
         if isinstance(column, str):
@@ -122,21 +120,13 @@ class ColumnCache:
 
     def versions(self, framework: Framework) -> tuple[Hashable, ...]:
         """What tells whether the pods of a kind may have come to be of different kinds."""
-        plugins = self._particular.get(framework.profile.scheduler_name)
-        if plugins is None:
-            plugins = self._look_for_particular(framework)
+        plugins = framework.capabilities.particular
         return tuple(plugin.column_version(self.table) for plugin in plugins)
 
     def numbered(self, number: int) -> SignatureColumn | None:
         """The column of that number, if it is still kept."""
         column = self._columns.get(number)
         return column if isinstance(column, SignatureColumn) else None
-
-    def _look_for_particular(self, framework: Framework) -> tuple[ParticularColumns, ...]:
-        asked = (each.plugin for each in framework.node_plugins)
-        plugins = tuple(plugin for plugin in asked if isinstance(plugin, ParticularColumns))
-        self._particular[framework.profile.scheduler_name] = plugins
-        return plugins
 
     def _find(self, framework: Framework, pod: Pod, plugins: Sequence[ParticularColumns]) -> SignatureColumn | str:
         keys = tuple(plugin.column_key(pod, self.table) for plugin in plugins)
@@ -195,7 +185,7 @@ class ColumnCache:
         if known is None or known.classes is not self.table.classes:
             slots: list[Slot | None] = []
             asked: list[tuple[int, NodePlugin]] = []
-            for at, each in enumerate(framework.node_plugins):
+            for at, each in enumerate(framework.capabilities.node_plugins):
                 slots.append(None)
                 if not getattr(each.plugin, "ignores_requests", False):
                     asked.append((at, each))
@@ -213,18 +203,6 @@ class ColumnCache:
     def _check(self) -> None:
         """Assert that what is remembered of the table's rows is so (tests only)."""
         self._facts._check()
-
-
-def alike(pod: Pod, other: Pod) -> bool:
-    """Whether a column that one of the waiting pods has is for certain the other's, too, at the same time."""
-    return (
-        pod.spec is other.spec
-        and (pod.labels is other.labels or pod.labels == other.labels)
-        and pod.owner == other.owner
-        and pod.namespace == other.namespace
-        and pod.scheduler_name == other.scheduler_name
-        and pod.node_name == other.node_name
-    )
 
 
 def signature_of(spec: PodSpec) -> tuple[Hashable, Hashable]:

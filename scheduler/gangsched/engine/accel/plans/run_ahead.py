@@ -7,11 +7,11 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from gangsched.engine.accel.columns.columns import alike
 from gangsched.engine.accel.columns.signature_column import INFEASIBLE, SignatureColumn
 from gangsched.engine.cluster.world import World
 from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.objects import Pod
+from gangsched_framework.runtime.capabilities import alike
 
 START = 32
 """Pods placed one after another before a plan is made."""

@@ -1,0 +1,166 @@
+"""Which shortcuts the plugins of one profile allow, and which plugin rules out each of the others.
+
+Plugins opt in through the attributes in ``declarations.py``. A plugin that declares nothing is always correct; it only
+switches shortcuts off.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import Any
+
+from attrs import frozen
+
+from gangsched_framework.columns import ColumnarPlugin, ParticularColumns
+from gangsched_framework.declarations import JudgesPodAlone
+from gangsched_framework.interface import Plugin, PodsPlacementScorePlugin
+from gangsched_framework.objects import Pod
+from gangsched_framework.profile import Profile
+
+
+@frozen
+class NodePlugin:
+    """A plugin asked about nodes: whether it filters, its score weight (0 = it does not score).
+
+    ``columnar`` is the plugin if its columnar form may be used: it has one, and where it filters or scores the profile
+    also runs its PreFilter or PreScore, as that form assumes.
+    """
+
+    plugin: Plugin
+    filters: bool
+    weight: int
+    columnar: ColumnarPlugin | None
+
+
+@frozen
+class Blocker:
+    """Why a capability is off. ``plugin`` is empty if the cause is a setting of the profile."""
+
+    plugin: str
+    reason: str
+
+    def __str__(self) -> str:
+        return f"{self.plugin or 'the profile'} {self.reason}"
+
+
+@frozen(eq=False, kw_only=True)
+class Capabilities:
+    """What the engine may assume about one profile."""
+
+    node_plugins: tuple[NodePlugin, ...]
+    """Every plugin that filters or scores nodes, in Filter order."""
+    particular: tuple[ParticularColumns, ...]
+    """Those whose columns depend on more than the pod's spec."""
+    pod_judges: tuple[JudgesPodAlone, ...]
+    """PreFilter plugins that never read nodes. They run even when columns choose the node."""
+    reserves: bool
+    """Some plugin runs at Reserve."""
+    hears_of_bindings: bool
+    """Some plugin runs at PostBind."""
+
+    blockers: Mapping[str, tuple[Blocker, ...]]
+    """By the name of each flag below that is False: what switches it off."""
+    all_nodes: bool
+    """Every node is filtered and scored, so the result does not depend on where the search starts."""
+    columns: bool
+    """Every node plugin has a columnar form. A plugin may still decline it for a single pod."""
+    post_filters_prepare: bool
+    """Every PostFilter plugin runs PreFilter itself if it needs the cycle state."""
+    binds_plainly: bool
+    """No plugin can stop a pod between the choice of its node and the Bind decision."""
+    goes_on_when_placed: bool
+    """Placing a child cannot make a PlacementFeasible plugin stop the group, so no check is needed between children."""
+    keeps_to_placements: bool
+    """Given columns, a group's result in a placement depends on that placement's nodes alone, so it can be cached."""
+    refuses_by_kind: bool
+    """Given columns and equal answers from ``pod_judges``, equal trees fail in the same way on an equal cluster."""
+
+    @classmethod
+    def of(cls, profile: Profile, at: Callable[[str], Sequence[Any]]) -> Capabilities:
+        """Read the declarations. ``at`` returns the plugins that run at an extension point."""
+        judges = tuple(plugin for plugin in at("preFilter") if getattr(plugin, "judges_pod_alone", False))
+        node_plugins = _node_plugins(profile, at, judges)
+        blockers = _blockers(profile, at, judges, node_plugins)
+        return cls(
+            node_plugins=node_plugins,
+            particular=tuple(each.plugin for each in node_plugins if isinstance(each.plugin, ParticularColumns)),
+            pod_judges=judges,
+            reserves=bool(at("reserve")),
+            hears_of_bindings=bool(at("postBind")),
+            blockers={flag: tuple(dict.fromkeys(found)) for flag, found in blockers.items() if found},
+            **{flag: not found for flag, found in blockers.items()},
+        )
+
+
+def alike(pod: Pod, other: Pod) -> bool:
+    """True if two waiting pods are sure to get the same columns from every plugin at the same moment.
+
+    Specs are compared by identity, so False promises nothing. Priority and status are not compared: they matter to
+    nominations and to what a pod uses once it is placed, and no column reads them.
+    """
+    return (
+        pod.spec is other.spec
+        and (pod.labels is other.labels or pod.labels == other.labels)
+        and pod.owner == other.owner
+        and pod.namespace == other.namespace
+        and pod.scheduler_name == other.scheduler_name
+        and pod.node_name == other.node_name
+    )
+
+
+def _node_plugins(
+    profile: Profile, at: Callable[[str], Sequence[Any]], judges: Sequence[Plugin]
+) -> tuple[NodePlugin, ...]:
+    weights = {
+        plugin.name: ref.weight for plugin, ref in zip(at("score"), profile.points.get("score", ()), strict=True)
+    }
+    pre_filter, filtering, pre_score = at("preFilter"), at("filter"), at("preScore")
+    asked = (*filtering, *(plugin for plugin in pre_filter if plugin not in judges), *at("score"))
+    found = []
+    for plugin in {id(plugin): plugin for plugin in asked}.values():  # a plugin need not be hashable
+        filters, weight = plugin in filtering, weights.get(plugin.name, 0)
+        prepared = filters == (plugin in pre_filter) or not hasattr(plugin, "pre_filter")
+        prepared &= bool(weight) == (plugin in pre_score) or not hasattr(plugin, "pre_score")
+        columnar = plugin if prepared and isinstance(plugin, ColumnarPlugin) else None
+        found.append(NodePlugin(plugin, filters, weight, columnar))
+    return tuple(found)
+
+
+def _blockers(
+    profile: Profile, at: Callable[[str], Sequence[Any]], judges: Sequence[Plugin], node_plugins: Sequence[NodePlugin]
+) -> dict[str, list[Blocker]]:
+    """For each flag of ``Capabilities``, what switches it off."""
+    sampling = [] if at("score") else [Blocker("", "has no Score plugin")]
+    if profile.percentage_of_nodes_to_score < 100:
+        sampling.append(Blocker("", "sets percentageOfNodesToScore below 100"))
+    reserve = _each(at("reserve"), "runs at Reserve")
+    bind = _undeclared(at("bind")[:1], "binds_always") if at("bind") else [Blocker("", "has no Bind plugin")]
+    scorers = at("placementScore")
+    impure = (scorer for scorer in scorers if not isinstance(scorer, PodsPlacementScorePlugin))
+    placements = [
+        *_undeclared((*at("placementGenerate")[:1], *at("placementFeasible"), *scorers), "keeps_to_placement"),
+        *_each(impure, "is not a PodsPlacementScorePlugin"),
+        *sampling,
+        *reserve,
+    ]
+    per_node = (each.plugin for each in node_plugins if each.columnar is None)
+    return {
+        "all_nodes": sampling,
+        "columns": _each(per_node, "has no columnar form in this profile"),
+        "post_filters_prepare": _undeclared(at("postFilter"), "prepares_state"),
+        "binds_plainly": reserve
+        + _each(at("permit"), "runs at Permit")
+        + _each(at("preBind"), "runs at PreBind")
+        + bind,
+        "goes_on_when_placed": _undeclared(at("placementFeasible"), "keeps_to_placement"),
+        "keeps_to_placements": placements + _each(judges, "may refuse a pod whatever the nodes"),
+        "refuses_by_kind": placements + _undeclared(at("podGroupPostFilter"), "powerless"),
+    }
+
+
+def _undeclared(plugins: Iterable[Plugin], attribute: str) -> list[Blocker]:
+    return _each((each for each in plugins if not getattr(each, attribute, False)), f"does not declare {attribute}")
+
+
+def _each(plugins: Iterable[Plugin], reason: str) -> list[Blocker]:
+    return [Blocker(plugin.name, reason) for plugin in plugins]
