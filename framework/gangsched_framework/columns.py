@@ -16,10 +16,9 @@ from numpy.typing import NDArray
 
 from gangsched_framework.interface import Plugin
 from gangsched_framework.objects import Node, Pod
-from gangsched_framework.refusals import Rows
 from gangsched_framework.state.node_classes import NodeClass
 from gangsched_framework.state.node_table import NodeTable
-from gangsched_framework.status import Status
+from gangsched_framework.status import Rows, Status
 from gangsched_framework.values import value
 
 Mask = NDArray[np.bool_]

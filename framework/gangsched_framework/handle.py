@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from typing import TYPE_CHECKING, Protocol
+from typing import Any, Protocol
 
+from gangsched_framework.accounting.accounts import Accounts
+from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.objects import EntityKey, Namespace, Pod, PodDisruptionBudget, SelectorOwner
-
-if TYPE_CHECKING:
-    from gangsched_framework.accounting.accounts import Accounts
-    from gangsched_framework.framework import Framework
-    from gangsched_framework.state.hierarchy import Forest
-    from gangsched_framework.state.snapshot import Snapshot
+from gangsched_framework.state.hierarchy import Forest
+from gangsched_framework.state.node_info import NodeInfo
+from gangsched_framework.state.snapshot import Snapshot
+from gangsched_framework.status import Status
 
 
 class Clock(Protocol):
@@ -58,6 +58,20 @@ class Nominations(Protocol):
     def nominated_node(self, pod: Pod) -> str:
         """The node the pod is nominated to, or ''."""
         ...
+
+
+class PluginRunner(Protocol):
+    """The part of a profile's ``Framework`` that a plugin needs to test a pod on a node, as preemption does."""
+
+    @property
+    def filter_plugins(self) -> Sequence[Any]: ...
+    def prepare(self, state: CycleState, pod: Pod, nodes: Sequence[NodeInfo]) -> None:
+        """Run PreFilter, unless it has run on this state."""
+        ...
+
+    def run_filter_with_nominated_pods(self, state: CycleState, pod: Pod, node: NodeInfo) -> Status | None: ...
+    def run_add_pod(self, state: CycleState, pod: Pod, other: Pod, node: NodeInfo) -> Status | None: ...
+    def run_remove_pod(self, state: CycleState, pod: Pod, other: Pod, node: NodeInfo) -> Status | None: ...
 
 
 class Handle(Protocol):
@@ -116,7 +130,7 @@ class Handle(Protocol):
 
     @property
     def feature_gates(self) -> Mapping[str, bool]: ...
-    def framework_for(self, scheduler_name: str) -> Framework | None:
+    def framework_for(self, scheduler_name: str) -> PluginRunner | None:
         """The framework of a profile, None when no profile has that name."""
         ...
 

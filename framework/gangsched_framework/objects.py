@@ -116,6 +116,17 @@ class Pod(_PodFields):
             return self.spec.requests
         return requests_of_assigned(self)
 
+    @property
+    def status_amounts(self) -> Mapping[str, StatusAmounts]:
+        """What the status reports by container name; '' stands for the whole pod."""
+        return self.status.allocated
+
+    @property
+    def resize_infeasible(self) -> bool:
+        """True if the kubelet has refused the pod's in-place resize for good."""
+        resize = self.condition("PodResizePending")
+        return resize is not None and resize.reason == "Infeasible"
+
     def condition(self, kind: str) -> Condition | None:
         """The condition of type ``kind``, if any."""
         return next((c for c in self.status.conditions if c.type == kind), None)

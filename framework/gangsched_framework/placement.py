@@ -6,7 +6,7 @@ import numpy as np
 from attrs import field, frozen
 
 from gangsched_framework.objects import Pod
-from gangsched_framework.refusals import Rows
+from gangsched_framework.status import Rows
 from gangsched_framework.values import value
 
 

@@ -8,8 +8,9 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Mapping
 from functools import lru_cache, reduce
-from typing import TYPE_CHECKING
+from typing import Protocol
 
+from gangsched_framework.containers import Container
 from gangsched_framework.quantity import MILLI, UNIT, round_up_to_milli
 from gangsched_framework.resources import (
     CPU,
@@ -22,10 +23,6 @@ from gangsched_framework.resources import (
     Resources,
     StatusAmounts,
 )
-
-if TYPE_CHECKING:  # specs have their vectors made here
-    from gangsched_framework.objects import Pod
-    from gangsched_framework.pod_spec import Container, PodSpec
 
 __all__ = [
     "amounts_of_pod",
@@ -52,26 +49,50 @@ Amounts = Mapping[str, int]
 """Resource name -> nano-units."""
 
 
-def requests_of_spec(spec: PodSpec) -> PodRequests:
+class SpecAmounts(Protocol):
+    """The containers and amounts of a ``PodSpec``. That class calls this module, so it cannot be imported here."""
+
+    @property
+    def containers(self) -> tuple[Container, ...]: ...
+    @property
+    def init_containers(self) -> tuple[Container, ...]: ...
+    @property
+    def overhead(self) -> Amounts: ...
+    @property
+    def resources(self) -> Amounts | None: ...
+
+
+class PodAmounts(Protocol):
+    """The same for a ``Pod``, whose status may report other amounts than its spec."""
+
+    @property
+    def spec(self) -> SpecAmounts: ...
+    @property
+    def status_amounts(self) -> Mapping[str, StatusAmounts]: ...
+    @property
+    def resize_infeasible(self) -> bool: ...
+
+
+def requests_of_spec(spec: SpecAmounts) -> PodRequests:
     """Request vectors of a pod to be placed, or of an assigned one without resized containers."""
     return _requests(spec, *_totals(spec, _written), pod_level_requests(spec))
 
 
-def requests_of_assigned(pod: Pod) -> PodRequests:
+def requests_of_assigned(pod: PodAmounts) -> PodRequests:
     """Request vectors of a pod as it counts on its node, with what its status shows (spec §3.5)."""
     return _requests(pod.spec, *_counted(pod))
 
 
-def amounts_of_pod(pod: Pod) -> Amounts:
+def amounts_of_pod(pod: PodAmounts) -> Amounts:
     """What a pod requests, by resource name, in nano-units before any rounding (spec §3.4, §3.5)."""
-    if not pod.status.allocated:
+    if not pod.status_amounts:
         spec = pod.spec
         return _sum({**_aggregate(spec, _written), **pod_level_requests(spec)}, spec.overhead)
     bare, _, pod_level = _counted(pod)
     return _sum({**bare, **pod_level}, pod.spec.overhead)
 
 
-def _counted(pod: Pod) -> tuple[Amounts, Amounts, Amounts]:
+def _counted(pod: PodAmounts) -> tuple[Amounts, Amounts, Amounts]:
     """The most of what the spec of a pod asks, what is allocated and what its containers have.
 
     Those of its containers, the same with the NonZero vector's defaults, and those of the pod as a whole.
@@ -80,9 +101,8 @@ def _counted(pod: Pod) -> tuple[Amounts, Amounts, Amounts]:
     container whose status is silent has what its spec asks allocated; an infeasible resize leaves the spec out. Of a
     pod whose status alone speaks of the whole, that is what is allocated and what it has.
     """
-    spec, shown = pod.spec, pod.status.allocated
-    resize = pod.condition("PodResizePending")
-    infeasible = resize is not None and resize.reason == "Infeasible"
+    spec, shown = pod.spec, pod.status_amounts
+    infeasible = pod.resize_infeasible
 
     def allocated(container: Container) -> Amounts:
         amounts = shown.get(container.name, _SILENT).allocated
@@ -109,12 +129,12 @@ def _counted(pod: Pod) -> tuple[Amounts, Amounts, Amounts]:
     return bare, defaulted, pod_level
 
 
-def pod_level_requests(spec: PodSpec) -> Amounts:
+def pod_level_requests(spec: SpecAmounts) -> Amounts:
     """What the spec requests for the pod as a whole, of the resources that count there (spec §3.4.4)."""
     return _pod_level(spec.resources) if spec.resources else {}
 
 
-def containers_need(spec: PodSpec) -> Amounts:
+def containers_need(spec: SpecAmounts) -> Amounts:
     """Nano-units the containers of a pod need together, without pod-level resources and overhead (spec §3.4.1-3)."""
     return _aggregate(spec, _written)
 
@@ -137,12 +157,12 @@ def _is_extended(name: str) -> bool:
     return match is not None and len(match[1]) <= _MAX_PREFIX and len(match[2]) <= _MAX_NAME
 
 
-def _totals(spec: PodSpec, amounts_of: Callable[[Container], Amounts]) -> tuple[Amounts, Amounts]:
+def _totals(spec: SpecAmounts, amounts_of: Callable[[Container], Amounts]) -> tuple[Amounts, Amounts]:
     """What the containers need together, and the same with the NonZero vector's defaults for each container."""
     return _aggregate(spec, amounts_of), _aggregate(spec, lambda container: _with_defaults(amounts_of(container)))
 
 
-def _requests(spec: PodSpec, bare: Amounts, defaulted: Amounts, pod_level: Amounts) -> PodRequests:
+def _requests(spec: SpecAmounts, bare: Amounts, defaulted: Amounts, pod_level: Amounts) -> PodRequests:
     overhead = spec.overhead
     plain, nonzero = (_sum(bare, overhead), _sum(defaulted, overhead)) if overhead else (bare, defaulted)
     score_cpu, score_memory = -(-nonzero.get(CPU, 0) // MILLI), -(-nonzero.get(MEMORY, 0) // UNIT)
@@ -163,7 +183,7 @@ def _requests(spec: PodSpec, bare: Amounts, defaulted: Amounts, pod_level: Amoun
     )
 
 
-def _aggregate(spec: PodSpec, amounts_of: Callable[[Container], Amounts]) -> Amounts:
+def _aggregate(spec: SpecAmounts, amounts_of: Callable[[Container], Amounts]) -> Amounts:
     """What the containers need together: the running ones, or more while an init container runs (spec §3.4.1-3)."""
     if not spec.init_containers and len(spec.containers) == 1:
         return amounts_of(spec.containers[0])

@@ -11,6 +11,8 @@ from collections.abc import Mapping
 
 from attrs import Factory, define, field, frozen
 
+from gangsched_framework.containers import Container as Container
+from gangsched_framework.containers import ContainerPort as ContainerPort
 from gangsched_framework.pod_requests import requests_of_spec
 from gangsched_framework.resources import PodRequests
 
@@ -108,28 +110,6 @@ class TopologySpreadConstraint:
     node_affinity_policy: str = "Honor"
     node_taints_policy: str = "Ignore"
     match_label_keys: tuple[str, ...] = ()
-
-
-@frozen
-class ContainerPort:
-    """A port of a container; ``host_port`` 0 = none on the node."""
-
-    host_port: int = 0
-    container_port: int = 0
-    protocol: str = "TCP"
-    host_ip: str = ""
-
-
-@frozen
-class Container:
-    """``requests`` and ``limits`` map resource names to nano-units. ``restart_policy`` "Always" marks a sidecar."""
-
-    name: str
-    image: str = ""
-    requests: Mapping[str, int] = {}
-    limits: Mapping[str, int] = {}
-    ports: tuple[ContainerPort, ...] = ()
-    restart_policy: str = ""
 
 
 @define(frozen=True, eq=False)

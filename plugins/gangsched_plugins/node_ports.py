@@ -13,10 +13,9 @@ from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.events import Action, ClusterEvent, ClusterEventWithHint, Hint, Resource
 from gangsched_framework.handle import Handle
 from gangsched_framework.objects import Pod
-from gangsched_framework.refusals import Rows
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.state.node_table import NodeTable
-from gangsched_framework.status import Status, skip, unschedulable
+from gangsched_framework.status import Rows, Status, skip, unschedulable
 from gangsched_plugins.names import NODE_PORTS
 
 _TAKEN = unschedulable("node(s) didn't have free ports for the requested pod ports", plugin=NODE_PORTS)

@@ -15,11 +15,10 @@ from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.handle import Handle
 from gangsched_framework.interface import MAX_NODE_SCORE
 from gangsched_framework.objects import Pod
-from gangsched_framework.refusals import Rows
 from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, MEMORY, Resources
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.state.node_table import NodeTable
-from gangsched_framework.status import Status, skip
+from gangsched_framework.status import Rows, Status, skip
 from gangsched_plugins.common.by_nodes import ByNodes
 from gangsched_plugins.common.float_columns import EXACT, MANY, FloatColumns
 from gangsched_plugins.names import NODE_RESOURCES_BALANCED_ALLOCATION

@@ -34,7 +34,7 @@ class Accounts:
 
     def __init__(self, forest: Forest, steps: Sequence[Step] = ()) -> None:
         """``steps``: the undo log of the cycles, which is followed."""
-        self.tentative = Tentative(self, steps)
+        self.tentative = Tentative(self._charge_of, steps)
         self.names: list[str] = [CPU, MEMORY]
         self.total: Vector = ()
         self.moved = Moved({}, {}, {})
@@ -98,6 +98,11 @@ class Accounts:
             self._sum()
         like = self._waiting.get(pod_key) or self._placed.get(pod_key)
         return like.job if like is not None else None
+
+    def _charge_of(self, pod: Pod) -> tuple[str, Vector]:
+        """The tenant that a pod counts for, and its request. Both are empty for an orphan."""
+        job = self.job_of(pod.key)
+        return ("", ()) if job is None else (job.tenant.name, self.vector(pod))
 
     def is_placed(self, pod_key: str) -> bool | None:
         """Whether a pod that counts is assigned or assumed; None when it does not count."""

@@ -2,14 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Sequence
 
 from gangsched_framework.accounting.vectors import Vector, minus, plus
-
-if TYPE_CHECKING:
-    from gangsched_framework.accounting.accounts import Accounts
-    from gangsched_framework.state.snapshot import Step
+from gangsched_framework.objects import Pod
+from gangsched_framework.state.snapshot import Step
 
 
 class Tentative:
@@ -19,8 +16,8 @@ class Tentative:
     and rollbacks since the last time.
     """
 
-    def __init__(self, accounts: Accounts, steps: Sequence[Step]) -> None:
-        self._accounts = accounts
+    def __init__(self, charge_of: Callable[[Pod], tuple[str, Vector]], steps: Sequence[Step]) -> None:
+        self._charge_of = charge_of
         self._steps = steps
         self._seen: list[tuple[Step, str, Vector]] = []
         self._amounts: dict[str, Vector] = {}
@@ -33,11 +30,8 @@ class Tentative:
             self._amounts[name] = minus(self._amounts[name], change)
         for step in steps[len(seen) :]:
             sign, pod, _, _ = step
-            job = self._accounts.job_of(pod.key)
-            name, change = "", ()  # of one who counts for nobody
-            if job is not None:
-                name, vector = job.tenant.name, self._accounts.vector(pod)
-                change = vector if sign > 0 else minus((), vector)
+            name, request = self._charge_of(pod)
+            change = request if sign > 0 else minus((), request)
             seen.append((step, name, change))
             self._amounts[name] = plus(self._amounts.get(name, ()), change)
         return self._amounts.get(tenant, ())

@@ -12,9 +12,8 @@ from collections.abc import Iterable, Iterator, Mapping
 from gangsched_framework.infos import PodGroupInfo
 from gangsched_framework.objects import EntityKey, Group, Pod, PodGroup
 from gangsched_framework.state import readiness
-from gangsched_framework.state.readiness import Record
+from gangsched_framework.state.readiness import Record, tree_of
 from gangsched_framework.state.tally import Tally
-from gangsched_framework.state.trees import tree_of
 
 MAX_PARENT_LINKS = 4
 """Deepest legal path: four parent links from a leaf to its root (DIV-18)."""

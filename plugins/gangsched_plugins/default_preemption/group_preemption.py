@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from gangsched_framework.framework import Framework
-from gangsched_framework.handle import Handle
+from gangsched_framework.handle import Handle, PluginRunner
 from gangsched_framework.infos import PoppedPodGroupInfo
 from gangsched_framework.interface import PodGroupPostFilterResult, RootAttempt, SchedulingFunction
 from gangsched_framework.status import Code, Status, error, unresolvable, unschedulable
@@ -27,7 +26,7 @@ class GroupPreemption:
     def __init__(
         self,
         handle: Handle,
-        framework: Framework,
+        framework: PluginRunner,
         root: PoppedPodGroupInfo,
         lesser: LesserUnits,
         *,

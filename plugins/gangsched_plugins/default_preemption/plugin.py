@@ -9,8 +9,7 @@ from attrs import evolve
 
 from gangsched_framework.cycle_state import CycleState, PodGroupCycleState
 from gangsched_framework.events import Action, ClusterEvent, ClusterEventWithHint, Hint, Resource
-from gangsched_framework.framework import Framework
-from gangsched_framework.handle import Handle
+from gangsched_framework.handle import Handle, PluginRunner
 from gangsched_framework.infos import PoppedPodGroupInfo
 from gangsched_framework.interface import PodGroupPostFilterResult, PostFilterResult, SchedulingFunction
 from gangsched_framework.objects import EntityKey, Pod
@@ -93,7 +92,7 @@ class DefaultPreemption:
         units = UnitFinder(self._handle.forest, self._handle.snapshot)
         return not units.any_below(priority) and not units.any_lost()
 
-    def _framework(self, pod: Pod) -> Framework:
+    def _framework(self, pod: Pod) -> PluginRunner:
         framework = self._handle.framework_for(pod.scheduler_name)
         assert framework is not None
         return framework

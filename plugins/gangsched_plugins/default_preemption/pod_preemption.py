@@ -8,13 +8,11 @@ from functools import cached_property
 import numpy as np
 
 from gangsched_framework.cycle_state import CycleState
-from gangsched_framework.framework import Framework
-from gangsched_framework.handle import Handle
+from gangsched_framework.handle import Handle, PluginRunner
 from gangsched_framework.interface import PostFilterResult
 from gangsched_framework.objects import Pod
-from gangsched_framework.refusals import GroupedRefusals
 from gangsched_framework.state.node_info import NodeInfo
-from gangsched_framework.status import Code, FitError, Status, error, unresolvable, unschedulable
+from gangsched_framework.status import Code, FitError, GroupedRefusals, Status, error, unresolvable, unschedulable
 from gangsched_plugins.default_preemption.candidates import Candidate
 from gangsched_plugins.default_preemption.disruption import Budgets
 from gangsched_plugins.default_preemption.dry_runs import DryRun, still
@@ -36,7 +34,7 @@ class PodPreemption:
     def __init__(
         self,
         handle: Handle,
-        framework: Framework,
+        framework: PluginRunner,
         state: CycleState,
         popped: Pod,
         pod: Pod,

@@ -7,8 +7,7 @@ from collections.abc import Iterable, Sequence
 from attrs import frozen
 
 from gangsched_framework.cycle_state import CycleState
-from gangsched_framework.framework import Framework
-from gangsched_framework.handle import Handle
+from gangsched_framework.handle import Handle, PluginRunner
 from gangsched_framework.objects import Pod
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.status import Status, error
@@ -40,7 +39,7 @@ class Refused:
         return f"{self.seat.pod.key} on {self.seat.node.name}: {self.status.message}"
 
 
-def is_local(framework: Framework, state: CycleState) -> bool:
+def is_local(framework: PluginRunner, state: CycleState) -> bool:
     """Whether every Filter that is asked about the pod looks at one node alone (architecture.md §5)."""
     return all(
         getattr(plugin, "locality", "global") == "node"
@@ -52,7 +51,7 @@ def is_local(framework: Framework, state: CycleState) -> bool:
 class Trial:
     """Changes the snapshot only; the caller rolls it back, to where it was when the trial was made."""
 
-    def __init__(self, framework: Framework, handle: Handle) -> None:
+    def __init__(self, framework: PluginRunner, handle: Handle) -> None:
         self._framework = framework
         self._handle = handle
         self.snapshot = handle.snapshot

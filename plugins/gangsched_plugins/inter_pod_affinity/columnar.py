@@ -15,9 +15,8 @@ from numpy.typing import NDArray
 from gangsched_framework.columns import DomainFilter, DomainScore, FilterColumn, Refusals, Scores, View
 from gangsched_framework.interface import MAX_NODE_SCORE
 from gangsched_framework.objects import Pod
-from gangsched_framework.refusals import Rows
 from gangsched_framework.state.node_table import NodeTable
-from gangsched_framework.status import Status
+from gangsched_framework.status import Rows, Status
 from gangsched_plugins.common.pod_sums import Domains, DomainSums, Mask, RowSums, SumsCache, Totals, domains_of
 from gangsched_plugins.inter_pod_affinity.templates import Regard, Templates
 from gangsched_plugins.inter_pod_affinity.terms import NO_LABELS, PodTerms, Term, Terms, matches_all, preferences

@@ -10,10 +10,9 @@ from numpy.typing import NDArray
 
 from gangsched_framework.columns import FilterColumn, Refusals
 from gangsched_framework.objects import Pod
-from gangsched_framework.refusals import Rows
 from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, MEMORY, PODS
 from gangsched_framework.state.node_table import NodeTable
-from gangsched_framework.status import Status
+from gangsched_framework.status import Rows, Status
 from gangsched_framework.values import value
 from gangsched_plugins.common.by_nodes import ByNodes
 from gangsched_plugins.common.float_columns import EXACT, FloatColumns

@@ -16,9 +16,9 @@ from numpy.typing import NDArray
 from gangsched_framework.columns import ScoreColumn
 from gangsched_framework.interface import MAX_NODE_SCORE
 from gangsched_framework.objects import Pod
-from gangsched_framework.refusals import Rows
 from gangsched_framework.resources import CPU, MEMORY, PodRequests
 from gangsched_framework.state.node_table import NodeTable
+from gangsched_framework.status import Rows
 from gangsched_plugins.common.by_nodes import ByNodes
 from gangsched_plugins.common.float_columns import EXACT, FloatColumns, Floats
 from gangsched_plugins.node_resources_fit.columnar import Vector, view

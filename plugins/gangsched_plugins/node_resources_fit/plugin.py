@@ -15,11 +15,10 @@ from gangsched_framework.infos import PodGroupInfo
 from gangsched_framework.objects import Node, Pod
 from gangsched_framework.placement import Assignment, Placement
 from gangsched_framework.pod_spec import PodSpec
-from gangsched_framework.refusals import Rows
 from gangsched_framework.state.node_classes import NodeClasses
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.state.node_table import NodeTable
-from gangsched_framework.status import Status
+from gangsched_framework.status import Rows, Status
 from gangsched_plugins.common.by_nodes import ByNodes
 from gangsched_plugins.names import NODE_RESOURCES_FIT
 from gangsched_plugins.node_resources_fit.arguments import read_arguments

@@ -12,7 +12,7 @@ from numpy.typing import NDArray
 
 from gangsched.engine.accel.plans.bulk_plan import can_plan, plan
 from gangsched_framework.columns import FilterColumn, Refusals, ScoreColumn
-from gangsched_framework.refusals import Rows
+from gangsched_framework.status import Rows
 
 Numbers = NDArray[np.int64]
 Offers = list[list[int]]

@@ -17,7 +17,7 @@ from numpy.typing import NDArray
 
 from gangsched_framework.columns import DomainFilter, DomainScore, ScoreColumn, Scores, Split, View
 from gangsched_framework.interface import MAX_NODE_SCORE
-from gangsched_framework.refusals import Rows
+from gangsched_framework.status import Rows
 
 MAX_CLASSES = 256
 """Classes up to which the best row of each is kept."""

@@ -16,9 +16,8 @@ from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.framework import Framework
 from gangsched_framework.handle import Nominations
 from gangsched_framework.objects import Pod
-from gangsched_framework.refusals import Rows
 from gangsched_framework.state.node_table import NodeTable
-from gangsched_framework.status import Status
+from gangsched_framework.status import Rows, Status
 
 
 class PromisedRoom:

@@ -21,9 +21,8 @@ from gangsched.engine.accel.columns.row_facts import FactsOfTable, RowFacts
 from gangsched.engine.accel.plans.bulk_plan import can_plan, plan, room_of
 from gangsched_framework.columns import Columns, DomainScore, FilterColumn
 from gangsched_framework.objects import Pod
-from gangsched_framework.refusals import GroupedRefusals, Rows
 from gangsched_framework.state.node_table import NodeTable
-from gangsched_framework.status import Status
+from gangsched_framework.status import GroupedRefusals, Rows, Status
 
 REBUILD_ABOVE = 16
 """Stale rows from which one vector pass is cheaper than repairs, with a fortieth of the nodes on top (measured)."""

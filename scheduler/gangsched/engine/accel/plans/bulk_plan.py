@@ -14,7 +14,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gangsched_framework.columns import FilterColumn, ScoreColumn
-from gangsched_framework.refusals import Rows
+from gangsched_framework.status import Rows
 
 MIN_RUN = 16
 """Pods from which a plan is cheaper than choosing one by one (measured)."""

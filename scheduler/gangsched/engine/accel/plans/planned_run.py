@@ -13,8 +13,8 @@ from attrs import define, field
 from gangsched.engine.accel.columns.signature_column import SignatureColumn
 from gangsched.engine.accel.plans.bulk_plan import MIN_RUN
 from gangsched_framework.objects import Pod
-from gangsched_framework.refusals import Rows
 from gangsched_framework.state.node_table import NodeTable
+from gangsched_framework.status import Rows
 
 START = 64
 """Pods from which a plan for the gangs to come is cheaper than choosing for each gang (measured)."""

@@ -1,0 +1,29 @@
+"""The containers of a pod. Plugins import them from ``pod_spec``."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from attrs import frozen
+
+
+@frozen
+class ContainerPort:
+    """A port of a container; ``host_port`` 0 = none on the node."""
+
+    host_port: int = 0
+    container_port: int = 0
+    protocol: str = "TCP"
+    host_ip: str = ""
+
+
+@frozen
+class Container:
+    """``requests`` and ``limits`` map resource names to nano-units. ``restart_policy`` "Always" marks a sidecar."""
+
+    name: str
+    image: str = ""
+    requests: Mapping[str, int] = {}
+    limits: Mapping[str, int] = {}
+    ports: tuple[ContainerPort, ...] = ()
+    restart_policy: str = ""
