@@ -5,11 +5,23 @@ from __future__ import annotations
 from collections.abc import Iterable
 from difflib import get_close_matches
 from operator import index
-from typing import SupportsIndex
+from typing import Any, SupportsIndex
 
 
 class GangschedError(Exception):
     """Base of every error caused by input or use; its text is fit to be shown to a user as it stands."""
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        # By default pickle calls the constructor with the finished text, which subclasses do not accept.
+        return _unpickle_error, (type(self), self.args), vars(self)
+
+
+def _unpickle_error(cls: type[GangschedError], args: tuple[object, ...]) -> GangschedError:
+    return cls.__new__(cls, *args)
+
+
+class GangschedWarning(UserWarning):
+    """A configuration is accepted but probably does not do what its author meant."""
 
 
 class InvariantError(AssertionError):

@@ -27,6 +27,8 @@ class Registry:
     def __init__(self, plugins: Mapping[str, type[Any]] | None = None) -> None:
         self._classes: dict[str, type[Any]] = {}
         self._guests: set[str] = set()
+        self.supplied: dict[str, type[Any]] = {}
+        """The plugins added by ``supply``, in order."""
         for name, cls in (plugins or {}).items():
             self._add(name, cls)
 
@@ -38,6 +40,20 @@ class Registry:
         """
         self._add(name, cls)
         self._guests.add(name)
+
+    def supply(self, cls: type[Any]) -> None:
+        """Add a class that a user passes directly. It replaces an installed plugin of its name.
+
+        It may leave out ``name`` (the class name is used) and the constructor. Raises like ``register``.
+        """
+        name = getattr(cls, "name", None)
+        name = name if isinstance(name, str) else cls.__name__
+        if self._classes.get(name) is not cls:
+            if name in self.supplied or (name in self._classes and name not in self._guests):
+                raise ConfigurationError(f'plugin name "{name}" is taken: set another name in class {cls.__name__}')
+            self._classes.pop(name, None)
+            self.register(name, _completed(cls, name))
+        self.supplied[name] = cls
 
     def _add(self, name: str, cls: type[Any]) -> None:
         if name in self._classes:
@@ -78,6 +94,12 @@ class Registry:
     def __iter__(self) -> Iterator[str]:
         return iter(self._classes)
 
+    def class_of(self, name: str) -> type[Any]:
+        return self._classes[name]
+
+    def is_third_party(self, name: str) -> bool:
+        return name in self._guests
+
     def implements(self, name: str, point: str) -> bool:
         """Whether the plugin has the methods of extension point ``point``."""
         if point == "queueSort" and self.sorts_dynamically(name):
@@ -108,6 +130,22 @@ class Registry:
         if called != name:  # statuses, rejector sets and profiles must speak of the same plugin
             raise ConfigurationError(f'plugin "{name}" calls itself "{called}"')
         return plugin
+
+
+def _completed(cls: type[Any], name: str) -> type[Any]:
+    """The class, or a subclass that adds the name and the ``(args, handle)`` constructor it lacks."""
+    body: dict[str, Any] = {} if getattr(cls, "name", None) == name else {"name": name}
+    takes = _positional(cls, bound=True)
+    # Parameters that all have defaults, like the fields of a dataclass, are the plugin's own settings.
+    if takes is not None and 0 in takes and (2 not in takes or "handle" not in inspect.signature(cls).parameters):
+
+        def construct(self: Any, args: Mapping[str, Any], _handle: Handle) -> None:
+            if args and not inspect.signature(cls).parameters:
+                raise ConfigurationError("it is given args, so it needs a constructor that takes (args, handle)")
+            cls.__init__(self, **args)
+
+        body["__init__"] = construct
+    return type(cls.__name__, (cls,), {**body, "__module__": cls.__module__}) if body else cls
 
 
 def _guarded(guard: Guard) -> Callable[..., Any]:

@@ -3,10 +3,16 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Mapping, Sequence
+import warnings
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, Literal, get_args
 
+from attrs import evolve
+
 from gangsched.config import FeatureGates, SchedulerConfig, check_choices, default_config, load_config, override
+from gangsched.config.plugin_loading import PluginSource, plugin_sources
+from gangsched.config.plugin_loading import plugin_registry as plugin_registry
+from gangsched.config.user_plugins import enable_supplied
 from gangsched.engine.explain import Explanation, explain
 from gangsched.engine.model.decisions import Bind, Decision, Evict
 from gangsched.engine.model.report import CycleReport, changes
@@ -17,24 +23,16 @@ from gangsched.manifests import Decoder, read_files
 from gangsched.manifests.context import GROUPS
 from gangsched.updates import merged
 from gangsched_framework.accounting.shares import SharesView
-from gangsched_framework.errors import GangschedError, did_you_mean, whole
+from gangsched_framework.errors import GangschedError, GangschedWarning, did_you_mean, whole
 from gangsched_framework.objects import ClusterObject, CompositePodGroup, EntityKey, Pod, PodGroup
+from gangsched_framework.plain import plain_document
 from gangsched_framework.queue_state import QueueState
-from gangsched_framework.registry import Registry
-from gangsched_plugins.default_registry import default_registry
 from gangsched_plugins.fairshare.view import ShareWatch
 
 Source = str | os.PathLike[str] | Mapping[str, Any] | ClusterObject
 """A file or directory name, a manifest as a dict, or a framework object."""
 
 _OBJECTS = get_args(ClusterObject)
-
-
-def plugin_registry() -> Registry:
-    """The in-tree plugins and those that installed distributions register."""
-    registry = default_registry()
-    registry.load_entry_points()
-    return registry
 
 
 class Engine:
@@ -44,12 +42,15 @@ class Engine:
     base set. ``node_order``: ``name`` or ``upstream``; ``group_scheduling``: choices by their names in a configuration
     (docs/choices.md), such as ``{"childOrder": "smallest"}``; both override the configuration. Raises GangschedError
     for bad input.
+
+    ``plugins``: classes or ``file.py:Class``. Each is enabled at every point it serves, unless ``config`` enables it.
     """
 
     def __init__(
         self,
         config: str | os.PathLike[str] | Mapping[str, Any] | SchedulerConfig | None = None,
         *,
+        plugins: Iterable[PluginSource] = (),
         feature_gates: Mapping[str, bool] | None = None,
         node_order: Literal["name", "upstream"] | None = None,
         group_scheduling: Mapping[str, str | bool] | None = None,
@@ -63,12 +64,17 @@ class Engine:
             raise GangschedError(
                 f"config: found a {type(config).__name__}, allowed a file name, a mapping, SchedulerConfig"
             )
-        gates = FeatureGates(feature_gates or {})
-        registry = plugin_registry()
+        base = config.gates if isinstance(config, SchedulerConfig) else FeatureGates.BASE
+        gates = FeatureGates(feature_gates or {}, start=base)
+        self._plugins = plugin_sources(plugins)
+        self.registry = registry = plugin_registry(self._plugins)
         if config is None:
             config = default_config(gates)
         elif not isinstance(config, SchedulerConfig):
             config = load_config(config, gates, registry)
+        config = enable_supplied(evolve(config, gates=gates), registry)
+        for warning in config.warnings:
+            warnings.warn(warning, GangschedWarning, stacklevel=2)
         self.config = config = override(config, check_choices(group_scheduling or {}))
         settings = Settings(
             initial_backoff=config.initial_backoff,
@@ -99,6 +105,10 @@ class Engine:
             for obj in objects:
                 known = None if replaces else self.core.known(obj)
                 self.core.add(obj if known is None else merged(known, obj))
+                if isinstance(obj, Pod) and obj.key in self.bindings:
+                    pod = self.core.pod(obj.key)
+                    if pod is None or pod.node_name != self.bindings[obj.key]:
+                        del self.bindings[obj.key]
 
     def delete(self, source: Source) -> None:
         """Remove an object, or those of a file or manifest: only their identity is looked at; unknown ones are ignored.
@@ -115,7 +125,7 @@ class Engine:
         if isinstance(source, str | os.PathLike):
             return read_files([os.fspath(source)], decoder=self.decoder, now=self.core.now).objects
         if isinstance(source, Mapping):
-            return tuple(self.decoder.decode(source, now=self.core.now))
+            return tuple(self.decoder.decode(plain_document(source), now=self.core.now))
         if isinstance(source, _OBJECTS):
             if not self.config.gates[GROUPS]:
                 _refuse_group(call, source)

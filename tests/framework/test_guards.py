@@ -97,7 +97,7 @@ WRONG: dict[str, tuple[str, object, str]] = {
         "generate_placements returned (), allowed (tuple of Placement, Status or None)",
     ),
     "placement_feasible says yes": ("placement_feasible", True, f"placement_feasible returned bool, {STATUS}"),
-    "a key that is a number": ("sort_key", 1, "sort_key returned int, allowed tuple of int"),
+    "a key that is text": ("sort_key", "a", "sort_key returned str, allowed a number or a tuple of numbers"),
     "a reason that is None": ("overused", None, "overused returned None, allowed str"),
     "events without hints": (
         "events_to_register",

@@ -8,10 +8,12 @@ looked at.
 from __future__ import annotations
 
 import inspect
+import math
 import sys
 import traceback
 from collections.abc import Callable, Hashable, Iterator, Mapping
 from contextlib import contextmanager
+from numbers import Real
 from types import new_class
 from typing import Any, cast
 
@@ -23,6 +25,7 @@ from gangsched_framework.events import ClusterEvent, ClusterEventWithHint, Hint
 from gangsched_framework.interface import PodGroupPostFilterResult, PostFilterResult, PreHint
 from gangsched_framework.objects import Pod
 from gangsched_framework.placement import Placement
+from gangsched_framework.plain import plain_scalar
 from gangsched_framework.status import Code, Status
 
 
@@ -75,7 +78,15 @@ def _is_placements(found: object) -> bool:
 
 
 def _is_order(found: object) -> bool:
-    return isinstance(found, tuple) and all(_is_int(each) for each in found)
+    """NaN is refused: it is neither before nor after any key, so it would silently break the order."""
+    return isinstance(found, tuple) and all(isinstance(each, Real) and each == each for each in found)
+
+
+def _as_sort_key(found: object) -> object:
+    if isinstance(found, tuple | list):
+        return tuple(map(plain_scalar, found))
+    found = plain_scalar(found)
+    return (found,) if isinstance(found, Real) else found
 
 
 def _is_events(found: object) -> bool:
@@ -90,12 +101,14 @@ class Method:
     """``parameters``: how many arguments it is given. ``allowed``, ``fits``: what it may return, in words, as a test.
 
     ``scores_in_place``: its last argument is a list of integers that it may change, but not their number.
+    ``convert`` turns what it returns into what the engine computes with, before the test.
     """
 
     parameters: int
     allowed: str
     fits: Callable[[Any], bool]
     scores_in_place: bool = False
+    convert: Callable[[Any], Any] = plain_scalar
 
 
 def _ignored(parameters: int) -> Method:
@@ -111,7 +124,7 @@ def _of(kind: type, parameters: int, words: str = "") -> Method:
 
 
 CONTRACT: Mapping[str, Method] = {
-    "sort_key": Method(1, "tuple of int", _is_order),
+    "sort_key": Method(1, "a number or a tuple of numbers", _is_order, convert=_as_sort_key),
     "tenant_key": _of(tuple, 1),
     "key_in_branch": _of(tuple, 1),
     "branch": _of(tuple, 1),
@@ -212,7 +225,9 @@ class Guard:
         def guard(*arguments: Any) -> Any:
             count = len(arguments[-1]) if contract.scores_in_place else 0
             with self.blaming(method):
-                found = call(*arguments)
+                found = contract.convert(call(*arguments))
+            if contract.scores_in_place:
+                arguments[-1][:] = map(plain_scalar, arguments[-1])
             if not contract.fits(found):
                 raise self._broken(f"{method} returned {_kind(found)}, allowed {contract.allowed}")
             if contract.scores_in_place and not (len(arguments[-1]) == count and all(map(_is_int, arguments[-1]))):
@@ -282,6 +297,8 @@ def _place(failure: BaseException, cls: type[Any]) -> str:
 def _kind(found: object) -> str:
     if found is None:
         return "None"
+    if isinstance(found, float) and math.isnan(found):
+        return "NaN"
     if isinstance(found, tuple):
         inner = ", ".join(_kind(each) for each in found[:4])
         return f"({inner}{', …' if len(found) > 4 else ''})"

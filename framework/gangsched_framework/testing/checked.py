@@ -12,6 +12,7 @@ from typing import Any, Literal, TypeVar, Union, cast, get_args, get_origin, get
 from attrs import frozen
 
 from gangsched_framework.errors import GangschedError, did_you_mean, on_one_line
+from gangsched_framework.plain import plain_document, plain_scalar
 
 _Builder = TypeVar("_Builder")
 _Function = TypeVar("_Function", bound=Callable[..., Any])
@@ -47,22 +48,28 @@ def checked_call(function: _Function) -> _Function:
     keys = [name for name in kinds if name not in ("self", more, others)]
     kinds_of: dict[str, _Kind] = {}
 
-    def check(name: str, kind: _Kind, argument: object) -> None:
+    def check(name: str, kind: _Kind, argument: object) -> object:
+        if argument.__class__ in kind.classes:
+            return argument
+        argument = kind.converted(argument)
         if argument.__class__ not in kind.classes and not kind.takes(argument):
             raise _mistake(function, name, _shown(argument), kind.text(), kind.meant(argument))
+        return argument
 
     @wraps(function)
     def call(*args: Any, **keywords: Any) -> Any:
         if not kinds_of:  # annotations may name what stands further below in the module
             kinds_of.update({name: _Kind.of(hint) for name, hint in get_type_hints(function).items()})
-        for name, argument in zip(chain(positional, repeat(more)) if more else positional, args, strict=False):
+        values = list(args)
+        names = chain(positional, repeat(more)) if more else positional
+        for at, (name, argument) in enumerate(zip(names, args, strict=False)):
             if name != "self":
-                check(name, kinds_of[name], argument)
+                values[at] = check(name, kinds_of[name], argument)
         for name, argument in keywords.items():
             if name not in keys and not others:
                 raise _mistake(function, name, "an unknown keyword", ", ".join(keys), did_you_mean(name, keys))
-            check(name, kinds_of[name if name in keys else others], argument)
-        return function(*args, **keywords)
+            keywords[name] = check(name, kinds_of[name if name in keys else others], argument)
+        return function(*values, **keywords)
 
     return cast("_Function", call)
 
@@ -84,10 +91,17 @@ class _Kind:
             any(get_origin(part) is Mapping for part in parts),
         )
 
+    def converted(self, value: object) -> object:
+        """A numpy value as Python's own, and 8.0 as 8: a DataFrame row that has one float holds only floats."""
+        value = plain_document(value) if isinstance(value, Mapping) else plain_scalar(value)
+        return int(value) if isinstance(value, float) and value.is_integer() and int in self.classes else value
+
     def takes(self, value: object) -> bool:
         if isinstance(value, Mapping):
             return self.labels and all(isinstance(text, str) for pair in value.items() for text in pair)
-        return value in self.words or (isinstance(value, self.classes) and not isinstance(value, bool))
+        if isinstance(value, str) and value in self.words:
+            return True
+        return isinstance(value, self.classes) and not isinstance(value, bool)
 
     def text(self) -> str:
         labels = ["a mapping of texts to texts"] if self.labels else []

@@ -9,7 +9,7 @@ import click
 
 from gangsched.api import plugin_registry
 from gangsched.cli.inputs import warn
-from gangsched.cli.options import Words, config_option, gates_option, groups_option
+from gangsched.cli.options import Words, config_option, gates_option, groups_option, plugin_option
 from gangsched.cli.output import print_document
 from gangsched.config import (
     Description,
@@ -21,6 +21,7 @@ from gangsched.config import (
     override,
     parse_choices,
 )
+from gangsched.config.user_plugins import enable_supplied
 from gangsched.report.columns import columns
 
 
@@ -34,18 +35,19 @@ def config(context: click.Context) -> None:
 
 @config.command()
 @config_option
+@plugin_option
 @gates_option
 @groups_option
 @click.option("-o", "--output", type=Words(["table", "json", "yaml"]), default="table", show_default=True)
-def view(config: str | None, gates: str, groups: str, output: str) -> None:
+def view(config: str | None, plugins: tuple[str, ...], gates: str, groups: str, output: str) -> None:
     """Print the effective configuration: settings, gates, plugins with points, weights, arguments, origins.
 
     Exit code 0, 2 for bad input.
     """
-    registry = plugin_registry()
+    registry = plugin_registry(plugins)
     switched = FeatureGates.parse(gates)
     effective = default_config(switched, registry) if config is None else load_config(config, switched, registry)
-    effective = override(effective, parse_choices(groups))
+    effective = override(enable_supplied(effective, registry), parse_choices(groups))
     warn(effective.warnings)
     description = describe(effective, registry)
     if output == "table":

@@ -6,7 +6,7 @@ import click
 
 from gangsched.api import Engine
 from gangsched.cli.inputs import apply_files
-from gangsched.cli.options import Words, config_option, gates_option, groups_option, nodes_option
+from gangsched.cli.options import Words, config_option, gates_option, groups_option, nodes_option, plugin_option
 from gangsched.cli.output import print_document
 from gangsched.config import FeatureGates, parse_choices
 from gangsched.report.explain_text import explain_document, explain_text
@@ -30,6 +30,7 @@ _KINDS = {
 @click.option("--no-run", is_flag=True, help="Explain the state the files describe, before any cycle.")
 @nodes_option
 @config_option
+@plugin_option
 @gates_option
 @groups_option
 @click.option("-o", "--output", type=Words(_OUTPUTS), default="table", show_default=True)
@@ -41,6 +42,7 @@ def explain(
     no_run: bool,
     nodes: str | None,
     config: str | None,
+    plugins: tuple[str, ...],
     gates: str,
     groups: str,
     output: str,
@@ -57,7 +59,9 @@ def explain(
     subject = _subject(what, namespace)
     if not files and not more:
         raise click.UsageError("nothing to explain: name manifests with -f FILE")
-    engine = Engine(config, feature_gates=FeatureGates.parse(gates), group_scheduling=parse_choices(groups))
+    engine = Engine(
+        config, plugins=plugins, feature_gates=FeatureGates.parse(gates), group_scheduling=parse_choices(groups)
+    )
     apply_files(engine, (*files, *more), nodes)
     reports = [] if no_run else engine.run()
     if subject.kind != POD:

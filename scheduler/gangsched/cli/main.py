@@ -6,12 +6,13 @@ import importlib
 import io
 import os
 import sys
+import warnings
 from collections.abc import Sequence
 from typing import Any
 
 import click
 
-from gangsched_framework.errors import GangschedError, on_one_line
+from gangsched_framework.errors import GangschedError, GangschedWarning, on_one_line
 
 VERBS = {
     "run": "gangsched.cli.run:run",
@@ -52,7 +53,8 @@ class Gangsched(click.Group):
     ) -> None:
         """Run a command line and leave the process with its exit code."""
         extra["standalone_mode"] = False
-        sys.exit(self._run(args, prog_name, extra))
+        with warnings.catch_warnings(action="ignore", category=GangschedWarning):  # each verb prints them itself
+            sys.exit(self._run(args, prog_name, extra))
 
     def _run(self, args: Sequence[str] | None, prog_name: str | None, extra: dict[str, Any]) -> int:
         for stream in (sys.stdout, sys.stderr):

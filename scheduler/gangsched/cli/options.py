@@ -26,6 +26,12 @@ def config_option(command: Command) -> Command:
     return click.option("-c", "--config", metavar="FILE", help=text)(command)
 
 
+def plugin_option(command: Command) -> Command:
+    """``--plugin FILE.py:CLASS``, any number of times, as a tuple for ``Engine(plugins=…)``."""
+    text = "Your own plugin, enabled at every extension point it serves. May be repeated."
+    return click.option("--plugin", "plugins", multiple=True, metavar="FILE.py:CLASS", help=text)(command)
+
+
 def gates_option(command: Command) -> Command:
     """``--feature-gates Name=true,…``, as text for ``FeatureGates.parse``."""
     text = "Gates to switch, as in kube-scheduler."

@@ -7,7 +7,15 @@ import click
 from gangsched.api import Engine
 from gangsched.cli.inputs import apply_files
 from gangsched.cli.logs import configure_logging
-from gangsched.cli.options import Words, config_option, gates_option, groups_option, nodes_option, verbose_option
+from gangsched.cli.options import (
+    Words,
+    config_option,
+    gates_option,
+    groups_option,
+    nodes_option,
+    plugin_option,
+    verbose_option,
+)
 from gangsched.cli.output import print_document, show_cycles
 from gangsched.config import FeatureGates, parse_choices
 from gangsched.engine.model.report import CycleReport
@@ -23,6 +31,7 @@ _OUTPUTS = ("table", "wide", "json", "yaml")
 @click.option("--once", is_flag=True, help="One scheduling cycle only.")
 @nodes_option
 @config_option
+@plugin_option
 @gates_option
 @groups_option
 @click.option("-o", "--output", type=Words(_OUTPUTS), default="table", show_default=True)
@@ -36,6 +45,7 @@ def run(
     once: bool,
     nodes: str | None,
     config: str | None,
+    plugins: tuple[str, ...],
     gates: str,
     groups: str,
     output: str,
@@ -52,6 +62,7 @@ def run(
     configure_logging(verbose)
     engine = Engine(
         config,
+        plugins=plugins,
         feature_gates=FeatureGates.parse(gates),
         group_scheduling=parse_choices(groups),
         tracing=trace,

@@ -6,7 +6,7 @@ import click
 
 from gangsched.api import Engine
 from gangsched.cli.inputs import apply_files
-from gangsched.cli.options import Words, config_option, gates_option, nodes_option
+from gangsched.cli.options import Words, config_option, gates_option, nodes_option, plugin_option
 from gangsched.cli.output import print_document
 from gangsched.config import FeatureGates
 from gangsched.report.share_metrics import metrics_text
@@ -22,6 +22,7 @@ _OUTPUTS = ("table", "wide", "json", "yaml", "metrics")
 @click.option("--no-run", is_flag=True, help="Show the state the files describe, before any cycle.")
 @nodes_option
 @config_option
+@plugin_option
 @gates_option
 @click.option("-o", "--output", type=Words(_OUTPUTS), default="table", show_default=True)
 def top(
@@ -31,6 +32,7 @@ def top(
     no_run: bool,
     nodes: str | None,
     config: str | None,
+    plugins: tuple[str, ...],
     gates: str,
     output: str,
 ) -> None:
@@ -45,7 +47,7 @@ def top(
     """
     if not files and not more:
         raise click.UsageError("nothing to show: name manifests with -f FILE")
-    engine = Engine(config, feature_gates=FeatureGates.parse(gates))
+    engine = Engine(config, plugins=plugins, feature_gates=FeatureGates.parse(gates))
     apply_files(engine, (*files, *more), nodes)
     if not no_run:
         engine.run()

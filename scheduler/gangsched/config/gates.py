@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from types import MappingProxyType
 from typing import ClassVar
 
 from gangsched_framework.errors import ConfigurationError, did_you_mean
+from gangsched_framework.plain import plain_document
 
 # Defaults of v1.37 (node-plugins.md §0.1, podgroup-scheduling.md §0.3).
 _UPSTREAM: dict[str, bool] = {
@@ -94,7 +94,7 @@ class FeatureGates(Mapping[str, bool]):
             raise ConfigurationError(
                 f"feature gates: found a {type(changes).__name__}, allowed a mapping of names to bool"
             )
-        for name, value in (changes or {}).items():
+        for name, value in plain_document(changes or {}).items():
             if name not in values:
                 raise ConfigurationError(f"unrecognized feature gate: {name}{did_you_mean(name, values)}")
             if not isinstance(value, bool):
@@ -113,7 +113,7 @@ class FeatureGates(Mapping[str, bool]):
             if values[name] and missing:
                 off = f"which {'is' if len(missing) == 1 else 'are'} off; turn {name} off too"
                 raise ConfigurationError(f"feature gate {name} is on but needs {' and '.join(missing)}, {off}")
-        self._values = MappingProxyType(dict(sorted(values.items())))
+        self._values = dict(sorted(values.items()))
 
     @classmethod
     def parse(cls, text: str, *, start: Mapping[str, bool] = _BASE) -> FeatureGates:

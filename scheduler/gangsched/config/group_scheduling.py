@@ -15,6 +15,7 @@ from gangsched.config.problems import Problem
 from gangsched.config.schema import Bool, Fields, OneOf, Shape, read
 from gangsched.engine.model.settings import ChildOrder, Evaluation, ExtraPodPreemption, GroupScheduling
 from gangsched_framework.errors import ConfigurationError, on_one_line
+from gangsched_framework.plain import plain_document
 
 SECTION = "groupScheduling"
 
@@ -63,7 +64,7 @@ def parse_choices(text: str) -> dict[str, str | bool]:
 def check_choices(values: Mapping[str, Any]) -> dict[str, str | bool]:
     """The values, if they are a section. Raises ConfigurationError for the first that is wrong."""
     problems: list[Problem] = []
-    found: dict[str, str | bool] = read(values, GROUP_SCHEDULING, (SECTION,), problems)
+    found: dict[str, str | bool] = read(plain_document(values), GROUP_SCHEDULING, (SECTION,), problems)
     for problem in problems:
         hint = problem.hint or ("" if problem.path[-1] in (*_SHAPES, SECTION) else f"; allowed: {', '.join(_SHAPES)}")
         raise ConfigurationError(on_one_line(f"{problem.text}{hint}"))

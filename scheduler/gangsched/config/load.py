@@ -15,12 +15,15 @@ from gangsched.config.gates import FeatureGates
 from gangsched.config.group_scheduling import SECTION, chosen, fields_of
 from gangsched.config.halves import halved
 from gangsched.config.model import NodeOrder, SchedulerConfig
+from gangsched.config.plugin_loading import plugin_registry
 from gangsched.config.problems import ConfigFileError, Problem, Source, dotted
+from gangsched.config.user_plugins import never_called
 from gangsched.config.validate import problems
 from gangsched.documents.strict_yaml import read_text
 from gangsched.documents.yaml_lines import ValuePath, lines
 from gangsched.engine.model.settings import GroupScheduling
 from gangsched_framework.errors import ConfigurationError, InputError, did_you_mean
+from gangsched_framework.plain import plain_document
 from gangsched_framework.profile import PluginRef, Profile
 from gangsched_framework.registry import Registry
 from gangsched_plugins import names
@@ -46,7 +49,7 @@ def default_config(
     left_out = () if dynamic_resources else (Entry(names.DYNAMIC_RESOURCES),)
     profile = WrittenProfile((), DEFAULT_SCHEDULER_NAME, plugins={"multiPoint": PluginSet(disabled=left_out)})
     document = Document(Source(_GIVEN), {}, (profile,))
-    return _Builder(document, gates or FeatureGates.BASE, registry or default_registry()).config(node_order)
+    return _Builder(document, FeatureGates(gates), registry or default_registry()).config(node_order)
 
 
 def load_config(
@@ -63,7 +66,9 @@ def load_config(
     """
     if isinstance(source, Mapping):
         place = Source(_GIVEN)
-        content: object = source
+        content: object = plain_document(source)
+    elif not isinstance(source, str | os.PathLike):
+        raise ConfigurationError(f"config: found a {type(source).__name__}, allowed a file name or a mapping")
     else:
         name = os.fspath(source)
         try:
@@ -72,7 +77,7 @@ def load_config(
             raise ConfigurationError(str(error)) from None
         content = parse_document(place)
     document = read_document(content, place)
-    return _Builder(document, gates or FeatureGates.BASE, registry or default_registry()).config(node_order)
+    return _Builder(document, FeatureGates(gates), registry or plugin_registry()).config(node_order)
 
 
 class _Builder:
@@ -111,7 +116,7 @@ class _Builder:
             node_order=node_order or document.node_order or "name",
             group_scheduling=groups,
             origins=self._origins,
-            warnings=(*self._misspelt(), *self._halved(written, profiles)),
+            warnings=(*self._misspelt(), *self._halved(written, profiles), *dict.fromkeys(self._unused(profiles))),
         )
 
     def _profiles(self, written: Sequence[WrittenProfile], settings: Mapping[str, int]) -> tuple[Profile, ...]:
@@ -136,7 +141,7 @@ class _Builder:
         multi_point = merge(available, written.plugins.get("multiPoint", PluginSet()))
         needed = {entry.name for entry in multi_point}
         needed.update(entry.name for plugins in written.plugins.values() for entry in plugins.enabled)
-        args = self._arguments(written, name, needed)
+        args = self._arguments(written, name, needed | set(self._registry.supplied))
         points = with_fair_share(expand(multi_point, written.plugins, self._registry), written.plugins, self._registry)
         for point, limit, text in (
             ("queueSort", 1, f'only one queue sort plugin required for profile with scheduler name "{name}", but got '),
@@ -195,6 +200,17 @@ class _Builder:
                 if name != "*" and name not in self._registry and name not in KNOWN_PLUGINS:
                     hint = did_you_mean(name, self._registry)
                     yield f'{self._origin(path)}: {dotted(path)}: there is no plugin "{name}"{hint}'
+
+    def _unused(self, profiles: Sequence[Profile]) -> Iterator[str]:
+        """Third-party plugins that are named but will have no effect, or less than their author expects."""
+        registry = self._registry
+        for written in self._document.profiles:
+            enabled = {entry.name: entry for plugins in written.plugins.values() for entry in plugins.enabled}
+            for name, entry in enabled.items():
+                yield from (f"{self._origin(entry.path)}: {text}" for text in never_called([name], profiles, registry))
+            for item in written.plugin_config:
+                if registry.is_third_party(item.name) and item.name not in (*enabled, *registry.supplied):
+                    yield f'{self._origin(item.path)}: plugin "{item.name}" has arguments but is not enabled'
 
     def _halved(self, written: Sequence[WrittenProfile], profiles: Sequence[Profile]) -> Iterator[str]:
         for item, profile in zip(written, profiles, strict=True):

@@ -1,0 +1,43 @@
+"""Turns numpy values, such as the cells of a DataFrame, into Python's own.
+
+The engine computes with unbounded integers. A numpy integer that got in would overflow silently in nano-units.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+import numpy as np
+
+_MAX_DEPTH = 40
+"""No manifest or configuration has a field this deep. The limit ends the walk of a value that contains itself."""
+
+
+def plain_scalar(value: Any) -> Any:
+    """A numpy number, bool or string as the Python value that prints the same; anything else unchanged."""
+    if not isinstance(value, np.generic) or isinstance(value, np.datetime64 | np.timedelta64):
+        return value
+    # float32(0.1).item() is 0.10000000149, which as a CPU request would round up to 101m.
+    return float(str(value)) if isinstance(value, np.floating) else value.item()
+
+
+def plain_document(document: object) -> Any:
+    """A copy of a manifest or configuration written in Python, made of dicts, lists and Python scalars."""
+    copies: dict[int, tuple[object, Any]] = {}  # YAML aliases repeat one value, so each is copied once
+
+    def copy(value: Any, depth: int) -> Any:
+        if type(value) is str or depth > _MAX_DEPTH:
+            return value
+        if id(value) in copies:
+            return copies[id(value)][1]
+        if isinstance(value, Mapping):
+            made: Any = {plain_scalar(key): copy(item, depth + 1) for key, item in value.items()}
+        elif isinstance(value, list | tuple) or (isinstance(value, np.ndarray) and value.ndim):
+            made = [copy(item, depth + 1) for item in value]
+        else:
+            return plain_scalar(value)
+        copies[id(value)] = value, made
+        return made
+
+    return copy(document, 0)

@@ -1,0 +1,90 @@
+"""Finds plugin classes: in-tree, installed, and those a user passes as a class or as ``file.py:Class``."""
+
+from __future__ import annotations
+
+import hashlib
+import importlib
+import os
+import sys
+import traceback
+from collections.abc import Iterable
+from pathlib import Path
+from types import ModuleType
+from typing import Any
+
+from gangsched_framework.errors import ConfigurationError, did_you_mean, on_one_line, unreadable
+from gangsched_framework.registry import Registry
+from gangsched_plugins.default_registry import default_registry
+
+PluginSource = type[Any] | str
+"""A plugin class, ``path/to/file.py:Class`` or ``package.module:Class``."""
+
+
+def plugin_registry(plugins: Iterable[PluginSource] = ()) -> Registry:
+    """The in-tree plugins, those that installed distributions register, and ``plugins``."""
+    registry = default_registry()
+    registry.load_entry_points()
+    for source in plugin_sources(plugins):
+        registry.supply(_load_class(source) if isinstance(source, str) else source)
+    return registry
+
+
+def plugin_sources(plugins: Iterable[PluginSource] | None) -> tuple[PluginSource, ...]:
+    """The plugins, each once, with absolute file names so that another process finds them too."""
+    if plugins is None:
+        return ()
+    given = plugins if isinstance(plugins, Iterable) and not isinstance(plugins, str) else [plugins]
+    return tuple(dict.fromkeys(map(_checked, given)))
+
+
+def _checked(source: object) -> PluginSource:
+    if isinstance(source, type):
+        return source
+    if not isinstance(source, str | os.PathLike):
+        raise ConfigurationError(
+            f"plugins: found a {type(source).__name__} object, allowed a class (not an instance) or 'file.py:Class'"
+        )
+    where, _, name = str(source).rpartition(":")
+    if not where or not name.isidentifier():
+        raise ConfigurationError(f"plugin: found {str(source)!r}, allowed file.py:Class or package.module:Class")
+    return f"{os.path.abspath(os.path.expanduser(where))}:{name}" if where.endswith(".py") else str(source)
+
+
+def _load_class(source: str) -> type[Any]:
+    where, _, name = source.rpartition(":")
+    try:
+        module = _run_file(Path(where)) if where.endswith(".py") else importlib.import_module(where)
+    except ConfigurationError:
+        raise
+    except (Exception, SystemExit) as failure:  # a user's module may raise anything while it is imported
+        lines = [step.lineno for step in traceback.extract_tb(failure.__traceback__) if step.filename == where]
+        place = f"{where}:{lines[-1]}" if lines else where
+        text = f'{place}: plugin "{name}" cannot be loaded: {type(failure).__name__}: {failure}'
+        raise ConfigurationError(on_one_line(text)) from failure
+    classes = {key: value for key, value in vars(module).items() if isinstance(value, type)}
+    if name not in classes:
+        own = ", ".join(key for key, cls in classes.items() if cls.__module__ == module.__name__)
+        hint = did_you_mean(name, classes) or f"; it defines {own or 'none'}"
+        raise ConfigurationError(f'{where}: there is no class "{name}"{hint}')
+    return classes[name]
+
+
+def _run_file(path: Path) -> ModuleType:
+    """The module of a file. It runs once for each content: its classes share their globals, and an edit is seen."""
+    try:
+        text = path.read_bytes()
+    except OSError as problem:
+        raise ConfigurationError(f"{path}: {unreadable(problem)}") from None
+    # Not the file's own name: a queue.py must not replace the standard library's.
+    name = f"gangsched_plugin_{hashlib.sha256(bytes(path) + text).hexdigest()[:16]}"
+    if name not in sys.modules:
+        module = sys.modules[name] = ModuleType(name)
+        module.__file__ = str(path)
+        if str(path.parent) not in sys.path:
+            sys.path.append(str(path.parent))  # like a script, it may import the files next to it
+        try:
+            exec(compile(text, path, "exec", dont_inherit=True), vars(module))
+        except BaseException:
+            del sys.modules[name]
+            raise
+    return sys.modules[name]

@@ -1,0 +1,128 @@
+"""Enables the plugins a user passes, and reports plugins and methods that would never be called."""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+from attrs import evolve
+
+from gangsched.config.model import SchedulerConfig
+from gangsched_framework.errors import ConfigurationError, did_you_mean
+from gangsched_framework.profile import POINTS, PluginRef, Profile
+from gangsched_framework.registry import Registry
+from gangsched_framework.runtime.guards import CONTRACT
+from gangsched_plugins import names
+
+_FIRST_ANSWER_WINS = ("queueSort", "postFilter", "bind", "placementGenerate", "podGroupPostFilter")
+"""Points where a plugin behind the in-tree one might never be asked, so a user's plugin goes first."""
+
+_SPELLINGS = {
+    **{point.lower(): methods[0] for point, methods in POINTS.items()},
+    **{method.replace("_", ""): method for method in CONTRACT},
+    "less": "sort_key",
+    "normalizescores": "normalize_score",
+    "normalisescore": "normalize_score",
+}
+"""A method's name in Go or in a configuration, in lower case and without underscores -> its name here."""
+
+_NEEDS = {
+    "reserve": "unreserve",
+    "unreserve": "reserve",
+    "add_pod": "remove_pod",
+    "remove_pod": "add_pod",
+    "normalize_score": "score",
+    "normalize_placement_score": "score_placement",
+    "export_state": "restore_state",
+    "restore_state": "export_state",
+}
+"""A method that is only called when the class has another one too."""
+
+
+def enable_supplied(config: SchedulerConfig, registry: Registry) -> SchedulerConfig:
+    """Enable ``registry.supplied`` in every profile, at every point they serve.
+
+    A plugin that the configuration already enables keeps the profiles, points and weight given there.
+    """
+    enabled = {name for profile in config.profiles for name in profile.plugin_names()}
+    for name in registry.supplied:
+        if not _points_of(name, registry):
+            raise ConfigurationError(_serves_nothing(name, registry))
+    added = [name for name in registry.supplied if name not in enabled]
+    if not added:
+        return config
+    profiles = tuple(_enable(profile, added, registry) for profile in config.profiles)
+    origins = {
+        f"profiles.{profile.scheduler_name}.{point}.{name}": "option"
+        for profile in profiles
+        for name in added
+        for point in _points_of(name, registry)
+    }
+    warnings = dict.fromkeys((*config.warnings, *never_called(added, profiles, registry)))
+    return evolve(config, profiles=profiles, origins={**config.origins, **origins}, warnings=tuple(warnings))
+
+
+def _enable(profile: Profile, added: Sequence[str], registry: Registry) -> Profile:
+    points = {}
+    for point in POINTS:
+        new = tuple(PluginRef(name) for name in added if registry.implements(name, point))
+        old = profile.points.get(point, ())
+        if new and point == "queueSort":
+            old = tuple(ref for ref in old if registry.sorts_dynamically(ref.name))
+            _check_one_order([ref.name for ref in (*new, *old)], registry)
+        if new or old:
+            points[point] = (*new, *old) if point in _FIRST_ANSWER_WINS else (*old, *new)
+    return evolve(profile, points=points)
+
+
+def _check_one_order(sorts: Sequence[str], registry: Registry) -> None:
+    if len(sorts) > 1 and not all(map(registry.sorts_dynamically, sorts)):
+        raise ConfigurationError(
+            f"queueSort plugins {', '.join(sorts)} cannot be combined: a plugin with sort_key orders the queue alone; "
+            "to order jobs within fair sharing, define job_key instead"
+        )
+
+
+def never_called(plugins: Sequence[str], profiles: Sequence[Profile], registry: Registry) -> Iterator[str]:
+    """A warning for each of these enabled plugins, or method of one, that the scheduler will never call."""
+    for name in plugins:
+        if not registry.is_third_party(name):
+            continue
+        if not _points_of(name, registry):
+            yield _serves_nothing(name, registry)
+            continue
+        yield from (f'plugin "{name}": {text}' for text in _unused_methods(registry.class_of(name)))
+        for profile in profiles:
+            for point in ("bind", "placementGenerate"):
+                order = [ref.name for ref in profile.points.get(point, ())]
+                if name in order[1:] and (point != "bind" or order[0] == names.DEFAULT_BINDER):
+                    yield f'plugin "{name}" is never called at {point}: {order[0]} answers first; disable that there'
+
+
+def _points_of(name: str, registry: Registry) -> list[str]:
+    return [point for point in POINTS if registry.implements(name, point)]
+
+
+def _serves_nothing(name: str, registry: Registry) -> str:
+    cls = registry.class_of(name)
+    near = (f"{method} is never called{hint}" for method in _methods(cls) if (hint := _nearest(method)))
+    why = next(_unused_methods(cls), "") or next(near, "define a method such as filter, score or sort_key")
+    return f'plugin "{name}" serves no extension point: {why}'
+
+
+def _nearest(method: str) -> str:
+    return "" if method in CONTRACT else did_you_mean(method, CONTRACT)
+
+
+def _unused_methods(cls: type[Any]) -> Iterator[str]:
+    for method in _methods(cls):
+        meant = _SPELLINGS.get(method.replace("_", "").lower())
+        if meant is not None and not hasattr(cls, meant):
+            yield f'{method} is never called; did you mean "{meant}"?'
+        elif method in _NEEDS and not hasattr(cls, _NEEDS[method]):
+            yield f"{method} is never called without {_NEEDS[method]}"
+
+
+def _methods(cls: type[Any]) -> list[str]:
+    return [name for name, _ in inspect.getmembers(cls, inspect.isroutine) if not name.startswith("_")]
