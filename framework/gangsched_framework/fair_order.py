@@ -13,9 +13,8 @@ from typing import Any, Protocol, runtime_checkable
 
 from attrs import define, field
 
-from gangsched_framework.accounting.account import TenantAccount
+from gangsched_framework.accounting.account import Branch, TenantAccount
 from gangsched_framework.accounting.accounts import Accounts
-from gangsched_framework.accounting.moved import Branch
 from gangsched_framework.accounting.vectors import Vector
 from gangsched_framework.interface import Plugin, Sortable
 from gangsched_framework.objects import DEFAULT_QUEUE, QUEUE_NAME, EntityKey, Group, Pod, Queue

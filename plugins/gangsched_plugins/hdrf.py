@@ -5,8 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from gangsched_framework.accounting.account import TenantAccount
-from gangsched_framework.accounting.moved import Branch
+from gangsched_framework.accounting.account import Branch, TenantAccount
 from gangsched_framework.accounting.vectors import Vector
 from gangsched_framework.fair_order import Job, Key
 from gangsched_framework.handle import Handle

@@ -10,8 +10,8 @@ import pytest
 from attrs import evolve
 
 from gangsched.engine.cluster.world import World
+from gangsched_framework.accounting.account import Moved
 from gangsched_framework.accounting.accounts import Accounts
-from gangsched_framework.accounting.moved import Moved
 from gangsched_framework.fair_order import FairOrder, Key
 from gangsched_framework.objects import QUEUE_NAME, EntityKey, Pod, PodGroup, Queue
 from gangsched_framework.state.hierarchy import Forest

@@ -55,3 +55,23 @@ class Like:
             and (self.annotations is None or self.annotations is pod.annotations)
             and self.group_key == pod.group_key
         )
+
+
+Branch = tuple[str, ...]
+"""Tenants that stand together: changes above them move them as one."""
+
+
+@define(eq=False)
+class Moved:
+    """Tenants and jobs whose key may have changed. ``tenants``: True = there may be more room than before.
+
+    ``branches``: what their tenants have in common may have changed.
+    """
+
+    tenants: dict[str, bool]
+    jobs: dict[EntityKey, None]
+    branches: dict[Branch, None]
+
+    def note(self, tenant: str, grew: bool) -> None:
+        """The key of a tenant may have changed; ``grew``: it, or somebody below it, may take more than before."""
+        self.tenants[tenant] = grew or self.tenants.get(tenant, False)

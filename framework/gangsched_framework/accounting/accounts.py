@@ -15,8 +15,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from functools import reduce
 
-from gangsched_framework.accounting.account import JobAccount, Like, TenantAccount
-from gangsched_framework.accounting.moved import Moved
+from gangsched_framework.accounting.account import JobAccount, Like, Moved, TenantAccount
 from gangsched_framework.accounting.tentative import Tentative
 from gangsched_framework.accounting.vectors import Vector, minus, plus, stored_amounts, times
 from gangsched_framework.objects import DEFAULT_QUEUE, QUEUE_NAME, EntityKey, Node, Pod, PodSpec, Queue

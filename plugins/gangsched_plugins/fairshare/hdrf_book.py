@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from gangsched_framework.accounting.account import JobAccount
+from gangsched_framework.accounting.account import Branch, JobAccount
 from gangsched_framework.accounting.accounts import Accounts
-from gangsched_framework.accounting.moved import Branch
 from gangsched_framework.objects import EntityKey, Queue
 from gangsched_plugins.fairshare.book import Book
 from gangsched_plugins.fairshare.hdrf import HdrfTree, Mode

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator
 
 from attrs import define, field
 
-from gangsched_framework.accounting.moved import Moved
+from gangsched_framework.accounting.account import Moved
 from gangsched_framework.accounting.vectors import Vector
 from gangsched_framework.fair_order import FairOrder, Key
 from gangsched_framework.infos import QueuedPodInfo

@@ -5,7 +5,7 @@ from __future__ import annotations
 from bisect import bisect_left, insort
 from typing import Any, Generic, Protocol, TypeVar
 
-from gangsched_framework.accounting.moved import Branch
+from gangsched_framework.accounting.account import Branch
 from gangsched_framework.fair_order import FairOrder, Key
 
 Name = TypeVar("Name", str, Branch)

@@ -1,0 +1,71 @@
+"""Released import paths keep working, and our own imports form no circle."""
+
+import pkgutil
+from graphlib import CycleError, TopologicalSorter
+
+import pytest
+
+from gangsched import Engine
+from gangsched_framework.testing import make_snapshot
+from tests.test_house import PACKAGES, ROOT, imported_modules, python_files
+
+RE_EXPORTS = {
+    f"gangsched_framework.{name}"
+    for name in ("node_info", "node_table", "snapshot", "hierarchy", "accounts", "account", "vectors")
+}
+
+
+def import_graph(root):
+    """Module -> our modules that it imports anywhere, under TYPE_CHECKING and inside functions too."""
+    paths = {
+        ".".join(path.relative_to(root / folder).with_suffix("").parts).removesuffix(".__init__"): path
+        for folder in PACKAGES
+        for path in python_files(root / folder)
+    }
+    return {
+        module: {name if name in paths else name.rpartition(".")[0] for _, name in imported_modules(path)} & set(paths)
+        for module, path in paths.items()
+    }
+
+
+def circle(graph):
+    try:
+        TopologicalSorter(graph).prepare()
+    except CycleError as found:
+        return found.args[1][::-1]
+    return []
+
+
+@pytest.fixture(scope="module")
+def graph():
+    return import_graph(ROOT)
+
+
+def test_every_released_name_is_still_there():
+    engine, snapshot = Engine(), make_snapshot([])
+    instances = {type(each): each for each in (engine, snapshot, snapshot.table, *engine.core.frameworks.values())}
+    missing = []
+    for line in (ROOT / "tests/public_names.txt").read_text(encoding="utf-8").splitlines():
+        if not line.startswith("#"):
+            path, *names = line.split()
+            owner = pkgutil.resolve_name(path)
+            missing += [f"{path}.{name}" for name in names if not hasattr(instances.get(owner, owner), name)]
+    assert missing == []
+
+
+def test_our_own_code_does_not_use_the_re_exports(graph):
+    assert graph.keys() >= RE_EXPORTS
+    assert {module: used & RE_EXPORTS for module, used in graph.items() if used & RE_EXPORTS} == {}
+
+
+def test_imports_form_no_circle(graph):
+    assert not circle(graph), " imports ".join(circle(graph))
+
+
+@pytest.mark.parametrize("back", ["if TYPE_CHECKING:\n    from toy.a import A", "def f():\n    import toy.a"])
+def test_a_hidden_circle_is_found(back, tmp_path):
+    package = tmp_path / "framework/toy"
+    package.mkdir(parents=True)
+    (package / "a.py").write_text("from toy import b")
+    (package / "b.py").write_text(back)
+    assert set(circle(import_graph(tmp_path))) == {"toy.a", "toy.b"}
