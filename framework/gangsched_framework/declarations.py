@@ -18,6 +18,17 @@ class DeclaresInertPoints(Plugin, Protocol):
 
 
 @runtime_checkable
+class StableKey(Plugin, Protocol):
+    """A QueueSort plugin whose ``sort_key`` or ``job_key`` stays the same while a job and its pods do.
+
+    It reads neither ``timestamp`` nor the clock, so a replay can predict where a retry stands in the queue.
+    """
+
+    @property
+    def stable_key(self) -> bool: ...
+
+
+@runtime_checkable
 class ReadsPreparedState(Plugin, Protocol):
     """A plugin that fails at ``filter`` or ``score`` where the profile disables the Pre point that prepares its state.
 

@@ -15,6 +15,7 @@ class DRF:
     """QueueSort of jobs by the dominant share of what their pods hold. Takes no arguments."""
 
     name = names.DRF
+    stable_key = True
 
     def __init__(self, args: Mapping[str, Any], handle: Handle) -> None:
         self.book = DominantBook(handle.accounts)

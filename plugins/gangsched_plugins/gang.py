@@ -20,6 +20,7 @@ class Gang:
     """
 
     name = names.GANG
+    stable_key = True
 
     def __init__(self, args: Mapping[str, Any], handle: Handle) -> None:
         self._forest = handle.forest

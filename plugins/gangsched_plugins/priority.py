@@ -14,6 +14,7 @@ class Priority:
     """QueueSort of jobs by the priority of their root. Takes no arguments."""
 
     name = names.PRIORITY
+    stable_key = True
 
     def __init__(self, args: Mapping[str, Any], handle: Handle) -> None:
         pass

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterable
+from collections.abc import Iterable
 
 from gangsched_framework.entity_key import key_of_pod
 from gangsched_framework.errors import InvariantError
@@ -14,7 +14,6 @@ from gangsched_framework.queue_state import QueueState
 from gangsched_framework.state.hierarchy import Forest
 from gangsched_framework.status import Code, Status
 from gangsched_queue import views
-from gangsched_queue.dormant import DormantTrees
 from gangsched_queue.entities import Entity, QueuedPodGroupInfo
 from gangsched_queue.member_gates import Kind
 from gangsched_queue.nominations import PodNominator
@@ -89,7 +88,7 @@ class SchedulingQueue:
         elif leaf is None:
             self._update_plain(old, new)
         else:
-            found = self._find_member(leaf, new.key)
+            found = self._find_member(leaf, new.key, status_only)
             if found is None:
                 self.add(new, announce=False)
                 return
@@ -199,14 +198,14 @@ class SchedulingQueue:
         return root
 
     def _find_member(
-        self, leaf: EntityKey, pod_key: str
+        self, leaf: EntityKey, pod_key: str, status_only: bool = False
     ) -> tuple[QueuedPodInfo, QueuedPodGroupInfo | None, Place | None] | None:
         """A member that waits, the tree that holds it and where that is (None, None: incomplete or pending)."""
         root = self.forest.roots.get(leaf)
         if root is None or root == self.last_popped:
             info = (self.incomplete if root is None else self.pending).get(leaf, pod_key)
             return (info, None, None) if info is not None else None
-        found = self.waiting.trees.get(root) or self.waiting.find_tree(root)
+        found = self.waiting.find_tree(root, status_only)
         if found is None:
             return None
         entity, place = found
@@ -221,17 +220,16 @@ class SchedulingQueue:
         root = self.forest.root(group.key)
         if root is None:
             return
-        if root in self.waiting.dormant:
-            self.waiting.rouse(root)
+        self.resume(root)
         pods = [(leaf, info) for leaf in self.forest.leaves_below(group.key) for info in self.incomplete.take(leaf)]
         pods.sort(key=lambda each: (each[1].timestamp, each[1].pod.key))
         for leaf, info in pods:
             self._place_member(leaf, info)
 
-    def update_group(self, group: Group) -> None:
+    def update_group(self, group: Group, status_only: bool = False) -> None:
         """A group changes. One whose parent changed is to be deleted and added instead."""
         root = self.forest.root(group.key) if group.parent_name else group.key
-        found = self.waiting.find_tree(root) if root is not None else None
+        found = self.waiting.find_tree(root, status_only) if root is not None else None
         if found is None:
             return
         entity, place = found
@@ -378,25 +376,24 @@ class SchedulingQueue:
         """The attempt of one pod is over; unknown UIDs do nothing."""
         self.in_flight.done(uid)
 
-    # --- dormant trees: retries that pass without being carried out -------------------------------------------------
+    # --- suspended trees ----------------------------------------------------------------------------------------------
 
-    @property
-    def dormant(self) -> DormantTrees:
-        """Refused trees that sleep; any operation on one of them rouses it first."""
-        return self.waiting.dormant
+    def suspend(self, root: EntityKey) -> QueuedPodGroupInfo | None:
+        """Hand the backoff timer of a rejected tree to the caller. Returns its record, or None if it has to stay.
 
-    def lay_down(self, key: EntityKey, kind: Hashable, outcome: object, version: int) -> None:
-        """Let a tree that has just been refused sleep, if nothing but time brings it back."""
-        self.waiting.lay_down(key, kind, outcome, version)
+        Any operation on the tree resumes it, and calls ``waiting.before_resume`` first.
+        """
+        return self.waiting.suspend(root)
 
-    def rouse(self, keys: Iterable[EntityKey]) -> None:
-        """Bring dormant trees back to the backoff queue, their retries made up."""
-        for key in keys:
-            self.waiting.rouse(key)
+    def resume(self, root: EntityKey) -> None:
+        """Take a tree's timer back; does nothing if the tree is not suspended."""
+        self.waiting.resume(root)
 
-    def as_popped(self, key: EntityKey) -> PoppedPodGroupInfo:
-        """A dormant tree as a pop would give it, left where it is."""
-        return self.dormant.entity(key).as_popped(self.forest)
+    def resume_all(self) -> None:
+        for root in list(self.waiting.suspended):
+            self.resume(root)
+
+    # --- views --------------------------------------------------------------------------------------------------------
 
     def rehearsed(self, key: EntityKey) -> QueuedPodInfo | PoppedPodGroupInfo | None:
         """A waiting entity as a pop would give it, left where it is; None when it is not waiting, or gated."""
@@ -405,13 +402,6 @@ class SchedulingQueue:
             return None
         entity = found[0]
         return entity if isinstance(entity, QueuedPodInfo) else entity.as_popped(self.forest)
-
-    def head(self) -> tuple[tuple[int, ...], EntityKey] | None:
-        """Sort key and key of the active queue's head; None when it is empty."""
-        head = self.waiting.active.head()
-        return (head[0], head[1].key) if head is not None else None
-
-    # --- views ----------------------------------------------------------------------------------------------------
 
     def has_ready(self) -> bool:
         """Whether the active queue has anybody to pop; under a dynamic QueueSort all may be passed over."""
@@ -423,8 +413,8 @@ class SchedulingQueue:
         return head[1].key if head is not None else None
 
     def state(self) -> QueueState:
-        """Every container as frozen values; rouses all dormant trees. O(everything in the queue)."""
-        self.rouse(self.dormant.keys())
+        """Every container as frozen values; resumes all suspended trees. O(everything in the queue)."""
+        self.resume_all()
         return views.queue_state(self.forest, self.waiting, self.incomplete, self.pending, self.in_flight)
 
     def _check(self) -> None:

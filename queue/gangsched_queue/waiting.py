@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable
+from collections.abc import Callable
 from enum import Enum
 from typing import Protocol
 
@@ -10,14 +10,12 @@ from gangsched_framework.handle import Clock
 from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.objects import EntityKey, Pod
 from gangsched_framework.state.hierarchy import Forest
-from gangsched_queue.dormant import DormantTrees
 from gangsched_queue.entities import Entity, QueuedPodGroupInfo
 from gangsched_queue.fair.fair_backoff import FairBackoffQueue
 from gangsched_queue.fair.fair_tenants import FairTenants, Shares
 from gangsched_queue.pre_enqueue import PreEnqueue
-from gangsched_queue.settings import SECOND, QueueSettings
+from gangsched_queue.settings import QueueSettings
 from gangsched_queue.stores.active_queue import ActiveQueue, ReadyEntities
-from gangsched_queue.stores.backoff import backoff_duration, expiration, release_time
 from gangsched_queue.stores.backoff_queue import BackoffQueue
 from gangsched_queue.stores.unschedulable_entities import UnschedulableEntities
 from gangsched_queue.wakeup.registrations import Frameworks
@@ -64,7 +62,10 @@ class WaitingEntities:
             self.active = FairTenants(shares, forest)
             self.backoff = FairBackoffQueue(settings, sort.sort_key, shares, forest)
         self.parked = UnschedulableEntities()
-        self.dormant = DormantTrees()
+        self.suspended: dict[EntityKey, QueuedPodGroupInfo] = {}
+        """Trees in backoff whose timers the caller runs. They are in none of the three containers."""
+        self.before_resume: Callable[[QueuedPodGroupInfo], None] = lambda _: None
+        """Called before a suspended tree is read or changed, so that the caller can bring its record up to date."""
         self._containers: dict[Place, _Container] = {
             ACTIVE: self.active,
             BACKOFF: self.backoff,
@@ -81,39 +82,35 @@ class WaitingEntities:
                 return entity, place
         return None
 
-    def find_tree(self, root: EntityKey) -> tuple[QueuedPodGroupInfo, Place] | None:
-        """The waiting tree of a root and where it is; a dormant one is roused."""
-        found = self.trees.get(root)
-        if found is None and root in self.dormant.bucket_of:
-            self.rouse(root)
-            return self.trees[root]
-        return found
+    def find_tree(self, root: EntityKey, status_only: bool = False) -> tuple[QueuedPodGroupInfo, Place] | None:
+        """The waiting tree of a root and where it is.
 
-    def rouse(self, key: EntityKey) -> None:
-        """Bring a dormant tree back to the backoff queue, its retries made up."""
-        entity = self.dormant.rouse(key, self._forest)
+        A suspended tree resumes, unless the caller only records the status that the tree's attempt has just written.
+        """
+        if root in self.suspended:
+            if status_only and self.suspended[root].timestamp == self._clock.time:
+                return self.suspended[root], BACKOFF
+            self.resume(root)
+        return self.trees.get(root)
+
+    def suspend(self, root: EntityKey) -> QueuedPodGroupInfo | None:
+        """Take a rejected tree out of backoff, if all its pods wait in it and PreEnqueue will not run on its return."""
+        entity = self.backoff.error_heap.get(root)
+        if not isinstance(entity, QueuedPodGroupInfo) or entity.consecutive_errors:
+            return None
+        known = sum(len(self._forest.pods(leaf)) for leaf in self._forest.leaves_below(root))
+        if known != entity.size or not self._settings.pop_from_backoff:
+            return None
+        self.take(root)
+        self.suspended[root] = entity
+        return entity
+
+    def resume(self, root: EntityKey) -> None:
+        """Put a suspended tree back in backoff, or in the active queue if its backoff has expired."""
+        entity = self.suspended.pop(root, None)
         if entity is not None:
-            self._put(entity, BACKOFF)
-
-    def lay_down(self, key: EntityKey, kind: Hashable, outcome: object, version: int) -> None:
-        """Let a tree sleep if only time can bring it back: refused, not broken, every pod of it waiting here."""
-        entity = self.backoff.error_heap.get(key)
-        if not isinstance(entity, QueuedPodGroupInfo) or entity.consecutive_errors or entity.timestamp % SECOND:
-            return
-        if not self._settings.pop_from_backoff:
-            return
-        known = sum(len(self._forest.pods(leaf)) for leaf in self._forest.leaves_below(key))
-        if known == entity.size:
-            self.take(key)
-            self.dormant.add(entity, kind, self._periods(entity), outcome, version)
-
-    def _periods(self, entity: QueuedPodGroupInfo) -> tuple[int, ...]:
-        """Times from one refusal to the next attempt, from now on until they grow no more; attempts fall on seconds."""
-        count, periods, longest = entity.unschedulable_count, [], -1
-        while (duration := backoff_duration(count, entity.size, self._settings)) > longest:
-            periods.append(release_time(expiration(0, duration, self._settings)))
-            count, longest = count + 1, duration
-        return tuple(periods)
+            self.before_resume(entity)
+            self._put(entity, BACKOFF if self.backoff.is_backing_off(entity, self._clock.time) else ACTIVE)
 
     def take(self, key: EntityKey) -> None:
         """Remove an entity from where it is, if it is waiting at all."""
@@ -235,7 +232,6 @@ class WaitingEntities:
         self.active._check()
         self.backoff._check()
         self.parked._check()
-        self.dormant._check()
         found = self.entities()
         assert len({entity.key for entity, _ in found}) == len(found), "an entity is in two containers"
         trees = [(entity, place) for entity, place in found if not isinstance(entity, QueuedPodInfo)]

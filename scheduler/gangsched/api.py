@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import warnings
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from typing import Any, Literal, get_args
 
 from attrs import evolve
@@ -15,7 +15,7 @@ from gangsched.config.plugin_loading import plugin_registry as plugin_registry
 from gangsched.config.user_plugins import enable_supplied
 from gangsched.engine.explain import Explanation, explain
 from gangsched.engine.model.decisions import Bind, Decision, Evict
-from gangsched.engine.model.report import CycleReport, changes
+from gangsched.engine.model.report import CycleReport, SkippedRetries, changes
 from gangsched.engine.model.settings import SECOND, Settings
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host import Host
@@ -91,6 +91,7 @@ class Engine:
         self.decoder.heed_gates(self.gates)
         self._watch: ShareWatch | None = None
         self.on_report: list[Callable[[CycleReport], None]] = []
+        self.on_skipped: list[Callable[[SkippedRetries], None]] = []
 
     # --- objects ------------------------------------------------------------------------------------------------------
 
@@ -117,7 +118,7 @@ class Engine:
         """
         for obj in self._read("delete", source):
             self.core.delete(obj)
-            self.host.carry_out(self.core.settle())
+            self._settle()
             if isinstance(obj, Pod):
                 self.host.bindings.pop(obj.key, None)
 
@@ -150,9 +151,49 @@ class Engine:
         if report is None:
             return None
         report = report.with_decisions(self.host.carry_out(report.decisions))
+        if self.on_skipped:
+            self._report_skipped()
         for listener in self.on_report:
             listener(report)
         return report
+
+    def run_until(self, time: int, events: Callable[[], object] | None = None) -> list[SkippedRetries]:
+        """Move the clock to ``time`` (nanoseconds) and run the retries on the way, then all that is ready.
+
+        ``events`` is called at ``time``, before timers fire and cycles run, to add and delete objects. With ``idle``,
+        retries that are known to fail are skipped. A job's skipped retries are returned by the call in which it is next
+        tried or changed; ``on_skipped`` hears of them at that moment, before the job's next report.
+        """
+        time = whole("run_until", time, "nanoseconds")
+        if time < self.now:
+            raise GangschedError(f"run_until: found {time}, allowed a time from {self.now} on")
+        skipped: list[SkippedRetries] = []
+        self.on_skipped.append(skipped.append)
+        try:
+            while (due := self.core.next_due()) is not None and due < time:
+                self._instant(due, None)
+            self._instant(time, events)
+        finally:
+            self.on_skipped.remove(skipped.append)
+        return skipped
+
+    def _instant(self, time: int, events: Callable[[], object] | None) -> None:
+        self.core.jump(time)
+        if events is not None:
+            events()
+        self.core.flush()
+        self.run_ready()
+
+    def _settle(self) -> None:
+        if decisions := self.core.settle():
+            self.host.carry_out(decisions)
+        if self.on_skipped:
+            self._report_skipped()
+
+    def _report_skipped(self) -> None:
+        for retries in self.core.take_skipped():
+            for listener in self.on_skipped:
+                listener(retries)
 
     def run_ready(self, max_cycles: int | None = None) -> list[CycleReport]:
         """Cycles at the present instant, until each ready entity was tried since the last change of state."""
@@ -170,7 +211,7 @@ class Engine:
         while max_cycles is None or len(reports) < max_cycles:
             head = self.core.peek()
             if head is None or head in tried:
-                if not wait or not self._untried(tried) or not self._wait():
+                if not wait or not self.has_untried(tried) or not self._wait():
                     break
                 continue
             report = self.step()
@@ -196,10 +237,11 @@ class Engine:
         pod = self.core.pod(decision.pod)
         return pod is None or pod.uid != decision.uid or pod.deleting  # gone, another of its name, or leaving
 
-    def _untried(self, tried: Mapping[EntityKey, None]) -> bool:
-        """Whether an entity that may still be popped was not tried since the last change of state."""
-        state = self.core.queue_state()
-        waiting = (*state.active, *state.backoff, *(e for e in state.parked if not e.gated_by))
+    def has_untried(self, tried: Container[EntityKey]) -> bool:
+        """Whether waiting could still get an entity popped that is not in ``tried``; if not, a run is over."""
+        state = self.queue_state()
+        ready = (entity for entity in state.active if not entity.reason)  # the others wait for a change, not for time
+        waiting = (*ready, *state.backoff, *(e for e in state.parked if not e.gated_by))
         return any(entity.key not in tried for entity in waiting)
 
     def _wait(self) -> bool:
@@ -266,7 +308,7 @@ class Engine:
     def queue_state(self) -> QueueState:
         """Every waiting entity and where it stands."""
         state = self.core.queue_state()
-        self.host.carry_out(self.core.settle())
+        self._settle()
         return state
 
 

@@ -138,8 +138,8 @@ MUTATIONS: tuple[Mutation, ...] = (
     _queue(
         "scheduling_queue",
         "leftovers of a success wait for an event",
-        "self.waiting.requeue(entity, IMMEDIATELY)\n            return",
-        "self.waiting.requeue(entity, SKIP)\n            return",
+        "self.waiting.requeue(entity, IMMEDIATELY)\n            return\n",
+        "self.waiting.requeue(entity, SKIP)\n            return\n",
     ),
     # --- members and groups -----------------------------------------------------------------------------------------
     _queue(
@@ -680,13 +680,8 @@ MUTATIONS: tuple[Mutation, ...] = (
         "kube/extra_pods", "a gang preempts before it has its minimum", " or not _satisfied(result.info, forest):", ":"
     ),
     # --- refused again ----------------------------------------------------------------------------------------------
-    _queue(
-        "buckets",
-        "the turn of a bucket in parts is had twice",
-        "            stretches, rounds, last = self._now, rounds + 1, self.due\n",
-        "            stretches, rounds, last = self._now, rounds, self.due\n",
-    ),
-    _queue("buckets", "turns that are skipped leave the clock", "        self.due += rounds * self.period\n", ""),
+    _engine("accel/retries/batches", "trees of merged batches count each other's retries", "+= shift", "+= 0"),
+    _engine("accel/retries/batches", "a retry at the target time is skipped", "(until - 1 - due)", "(until - due)"),
     # --- verdicts ---------------------------------------------------------------------------------------------------
     _engine(
         "kube/complete",

@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.objects import EntityKey
-from gangsched_queue.entities import Entity
+from gangsched_queue.entities import Entity, QueuedPodGroupInfo
 from gangsched_queue.settings import QueueSettings
 from gangsched_queue.stores.backoff import backoff_count, backoff_duration, expiration, is_served, release_time
 from gangsched_queue.stores.entity_heap import EntityHeap, SortKey
@@ -32,6 +32,14 @@ class BackoffQueue:
             duration = backoff_duration(count, members, self._settings)
             entity.backoff_expiration = expiration(entity.timestamp, duration, self._settings)
         return not is_served(entity.backoff_expiration, now, self._settings)
+
+    def durations(self, entity: QueuedPodGroupInfo) -> tuple[int, ...]:
+        """The tree's backoff now and after each further rejection, until it stops growing."""
+        count, found, longest = entity.unschedulable_count, [], -1
+        while (duration := backoff_duration(count, entity.size, self._settings)) > longest:
+            found.append(duration)
+            count, longest = count + 1, duration
+        return tuple(found)
 
     def add(self, entity: Entity) -> None:
         """Enter an entity that is backing off."""

@@ -51,6 +51,8 @@ class Waker:
         ``pre_check`` must hold for some pod of an entity, else the entity is passed by.
         """
         parked, in_flight = self.waiting.parked, self.in_flight
+        if self.waiting.suspended and isinstance(new, Pod) and (root := self._tree_of(new)):
+            self.waiting.resume(root)  # an assigned pod counts towards the minimum of its group
         if not parked.waits_for and not in_flight.marks:
             return  # nobody to wake, nobody to remember it for
         if event.wildcard:

@@ -11,7 +11,7 @@ from gangsched.engine.given_up import give_up
 from gangsched.engine.kube.complete import NOMINATION_CLEARED, Failure
 from gangsched.engine.kube.cycle import CYCLES, AnyCycle, Cycle, rehearse
 from gangsched.engine.model.decisions import Decision, RecordEvent
-from gangsched.engine.model.report import CycleReport, MadeUp
+from gangsched.engine.model.report import CycleReport, SkippedRetries
 from gangsched.engine.model.settings import SECOND, Settings
 from gangsched.engine.model.stage_log import StageLog
 from gangsched.engine.model.trace import TraceStep
@@ -59,7 +59,7 @@ class Scheduler:
         self._events = parts.events
         self._outbox = tools.outbox
         self._submitter = tools.submitter
-        self._idle = tools.idle
+        self._skipper = tools.idle
         self._hears_of_bindings = any(framework.hears_of_bindings for framework in self.frameworks.values())
         self._popped = 0
 
@@ -155,7 +155,7 @@ class Scheduler:
     def advance(self, nanoseconds: int) -> None:
         """Move the clock. At each whole second on the way what is due is flushed: backoff, and every 30 s leftovers."""
         target = self.clock.time + whole("advance", nanoseconds, "nanoseconds")
-        self.queue.rouse(self.queue.dormant.keys())
+        self.queue.resume_all()
         while (due := self.queue.next_due()) is not None and due <= target:
             self.clock.time = max(self.clock.time, due)
             self.flush()
@@ -166,8 +166,8 @@ class Scheduler:
 
         The caller jumps over no instant of ``next_due``.
         """
-        if self._idle is not None:
-            self._idle.pass_time(time)
+        if self._skipper is not None:
+            self._skipper.pass_time(time)
         self.clock.time = time
 
     def flush(self) -> None:
@@ -179,30 +179,32 @@ class Scheduler:
     def next_due(self) -> int | None:
         """Engine time at which waiting alone would move something, None when nothing waits for time."""
         due = self.queue.next_due()
-        idle = self._idle.next_due() if self._idle is not None else None
+        idle = self._skipper.next_due() if self._skipper is not None else None
         return due if idle is None else idle if due is None else min(due, idle)
 
     @property
     def idle_retries(self) -> int:
         """Attempts that passed without being carried out, because they would have been refused again."""
-        return self.queue.dormant.retries
+        return 0 if self._skipper is None else self._skipper.skipped
 
-    def take_made_up(self) -> list[MadeUp]:
-        """Retries made up since the last call, for the host's records."""
-        return [] if self._idle is None else self._idle.take_made_up()
+    def take_skipped(self) -> list[SkippedRetries]:
+        """The skipped retries of the trees that resumed since the last call, for the host's records."""
+        return [] if self._skipper is None else self._skipper.take_skipped()
+
+    take_made_up = take_skipped  # its name in 0.1.0
 
     def settle(self) -> tuple[Decision, ...]:
-        """Writes that retries not carried out would have made, of trees that have been roused since."""
-        if self._idle is not None:
-            self._idle.settle()
+        """The conditions that skipped retries would have written, for the trees that have resumed since."""
+        if self._skipper is not None:
+            self._skipper.settle()
         return self._outbox.take()
 
     # --- cycles -------------------------------------------------------------------------------------------------------
 
     def peek(self) -> EntityKey | None:
         """Key of the entity ``pop`` would take; None when nothing is ready."""
-        if self._idle is not None:
-            self._idle.attend()
+        if self._skipper is not None:
+            self._skipper.before_pop()
         return self.queue.peek()
 
     def pop(self) -> Cycle | None:
@@ -219,14 +221,14 @@ class Scheduler:
     def _next(self) -> AnyCycle | None:
         if self._open is not None:
             self.require_closed("pop")
-        if self._idle is not None and self._idle.stirs:
-            self._idle.attend()
-            self._idle.settle()
+        if self._skipper is not None:
+            self._skipper.before_pop()
+            self._skipper.settle()
         entity = self.queue.pop()
         if entity is None:
             return None
         self._popped += 1
-        number = self._popped if self._idle is None else self._popped + self._idle.retries
+        number = self._popped if self._skipper is None else self._popped + self._skipper.skipped
         if self.tracer.on:
             self.tracer.add("pop", entity.key, f"attempt {entity.attempts}")
         if self._tools.log.on:

@@ -10,8 +10,9 @@ from gangsched.engine.accel.columns.column_search import ColumnSearch
 from gangsched.engine.accel.columns.columns import ColumnCache
 from gangsched.engine.accel.placements.placement_board import PlacementBoards
 from gangsched.engine.accel.plans.run_ahead import RunAhead
-from gangsched.engine.accel.retries.idle import IdleRetries
 from gangsched.engine.accel.retries.memo import Memo
+from gangsched.engine.accel.retries.order import RetryOrder
+from gangsched.engine.accel.retries.skipper import RetrySkipper
 from gangsched.engine.cluster.handle import EngineClock, EngineHandle
 from gangsched.engine.cluster.world import World
 from gangsched.engine.kube.event_handlers import EventHandlers
@@ -79,7 +80,7 @@ def wire(
         policy_gate=gates.get("PodGroupPreemptionPolicy", False),
     )
     if settings.idle and not settings.tracing:
-        tools.idle = _idle_retries(handle, settings, queue, tools.memo, outbox)
+        tools.idle = _retry_skipper(handle, settings, queue, tools.memo, outbox)
     return Parts(clock, handle, EventHandlers(world, queue, handle.frameworks), tools, columns)
 
 
@@ -100,17 +101,14 @@ def _queue(handle: EngineHandle, settings: Settings) -> SchedulingQueue:
     return SchedulingQueue(handle.forest, handle.frameworks, handle.clock, handle.world.nominator, queue_settings)
 
 
-def _idle_retries(
+def _retry_skipper(
     handle: EngineHandle, settings: Settings, queue: SchedulingQueue, memo: Memo | None, outbox: Outbox
-) -> IdleRetries | None:
-    """None where retries cannot be foreseen: no memo, other orders of queue or children, asynchronous evictions."""
+) -> RetrySkipper | None:
+    """None where retries cannot be foreseen: no memo, a changing order of children, asynchronous evictions."""
     if memo is None or settings.groups.child_order not in ("name", "creation"):
         return None
-    frameworks = handle.frameworks.values()
-    if any(framework.fair_order is not None for framework in frameworks):
-        memo.lasting = True  # every retry runs, but most find their failure cached
-    sorts = {ref.name for framework in frameworks for ref in framework.profile.points.get("queueSort", ())}
-    if sorts != {"PrioritySort"} or handle.feature_gates.get("SchedulerAsyncPreemption", False):
+    if handle.feature_gates.get("SchedulerAsyncPreemption", False):
         return None
     memo.lasting = True
-    return IdleRetries(handle.world, queue, memo, handle.clock, outbox)
+    order = RetryOrder(next(iter(handle.frameworks.values())))  # one QueueSort serves all profiles
+    return RetrySkipper(handle.world, queue, memo, order, outbox)

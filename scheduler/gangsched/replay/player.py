@@ -8,7 +8,7 @@ from attrs import define, field, frozen
 
 from gangsched.api import Engine
 from gangsched.engine.model.decisions import Bind, Evict
-from gangsched.engine.model.report import CycleReport, GroupVerdict, PodVerdict
+from gangsched.engine.model.report import CycleReport, GroupVerdict, PodVerdict, SkippedRetries
 from gangsched.manifests.errors import found
 from gangsched.replay.annotations import at, check_group, duration_of, tidied
 from gangsched.replay.check import check_bindings
@@ -101,12 +101,14 @@ class Player:
         self._evictions = Evictions(self.engine, self.ledger, self._departures, self.evicted, self.grace)
         self.engine.host.evict = self._evictions.carry_out
         self.engine.on_report.append(self._on_report)
+        self.engine.on_skipped.append(self._on_skipped)
         for obj in present:
             self._add(Identity.of(obj), obj)
         self._stream = stream
         self._next_event = next(stream, None)
         while (time := self._next_instant()) is not None:
-            self._instant(time)
+            self.ledger.advance(time)
+            self.engine.run_until(time, self._apply_events)
             if self.watch is not None:
                 self.watch(self)
         return self._result()
@@ -118,39 +120,28 @@ class Player:
         if self._departures.next_time is not None:
             coming.append(self._departures.next_time)
         # With nothing ahead but retries, the end has come when each waiting entity was tried and nothing changed.
-        # That question rouses dormant trees, so what is due is asked after it.
-        if (coming or self._untried()) and (due := self.engine.core.next_due()) is not None:
+        # That question resumes suspended trees, so what is due is asked after it.
+        if (coming or self.engine.has_untried(self._tried)) and (due := self.engine.core.next_due()) is not None:
             coming.append(due)
         time = min(coming, default=None)
         return None if time is None or (self.until is not None and time > self.until) else time
 
-    def _untried(self) -> bool:
-        state = self.engine.queue_state()
-        self._note_made_up()
-        waiting = (*state.active, *state.backoff, *(entity for entity in state.parked if not entity.gated_by))
-        return any(entity.key not in self._tried for entity in waiting)
-
-    def _instant(self, time: int) -> None:
-        self.ledger.advance(time)
-        self.engine.core.jump(time)
+    def _apply_events(self) -> None:
+        time = self.engine.now
         self._complete(time)
         if self._next_event is not None and self._next_event.time == time:
             self.ledger.mark_arrival()
         while self._next_event is not None and self._next_event.time == time:
             self._deliver(self._next_event)
             self._next_event = next(self._stream, None)
-        self.engine.core.flush()
-        self.engine.run_ready()
-        self._note_made_up()
 
-    def _note_made_up(self) -> None:
-        """Retries that passed without being carried out belong to the records all the same."""
-        for retries in self.engine.core.take_made_up():
-            if self.log is not None:
-                self.log.repeat(retries.entity, retries.count, retries.last)
-            if retries.serial > self._retries_before:
-                self._tried[retries.entity] = None
-            self._note_refusals(retries.groups, retries.pods)
+    def _on_skipped(self, retries: SkippedRetries) -> None:
+        """Skipped retries go into the records like those that ran."""
+        if self.log is not None:
+            self.log.repeat(retries.entity, retries.count, retries.last)
+        if retries.serial > self._retries_before:
+            self._tried[retries.entity] = None
+        self._note_refusals(retries.groups, retries.pods)
 
     def _happened(self) -> None:
         """The cluster changed: whoever waits may hope again."""
@@ -190,7 +181,6 @@ class Player:
     def _forget(self, key: EntityKey) -> None:
         self._hash.forget(key)
         if self.log is not None:
-            self._note_made_up()
             self.log.end(key)
 
     # --- arrivals ---------------------------------------------------------------------------------------------------
@@ -286,7 +276,6 @@ class Player:
     # --- decisions --------------------------------------------------------------------------------------------------
 
     def _on_report(self, report: CycleReport) -> None:
-        self._note_made_up()
         self.tries += 1
         if report.changed:
             self._happened()
@@ -326,12 +315,12 @@ class Player:
     # --- the end ----------------------------------------------------------------------------------------------------
 
     def _result(self) -> ReplayResult:
-        waiting = self.engine.queue_state()
-        self._note_made_up()
         end = self._end
         if self.until is not None and (self._next_event is not None or self._departures):
             end = self.until
             self.ledger.advance(end)
+            self.engine.run_until(end)  # counts the retries that are skipped up to the cut
+        waiting = self.engine.queue_state()
         if self.log is not None:
             self.log.close()
         return ReplayResult(

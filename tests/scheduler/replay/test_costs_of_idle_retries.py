@@ -62,7 +62,7 @@ def test_the_queue_is_looked_through_only_when_nothing_lies_ahead(
     plain = SchedulingQueue.state
 
     def counted(queue: SchedulingQueue) -> QueueState:
-        looked.append(len(queue.dormant))
+        looked.append(len(queue.waiting.suspended))
         return plain(queue)
 
     monkeypatch.setattr(SchedulingQueue, "state", counted)

@@ -85,7 +85,7 @@ class EventHandlers:
             self.queue.move_all(_NODE_DELETE, known, None)
         elif isinstance(known, PodGroup | CompositePodGroup):
             root = self.world.forest.root(known.key)
-            self._rouse(root)
+            self._resume(root)
             self.world.forest.delete_group(known.key)
             self.world.regroup(known.key)
             self.queue.delete_group(known.key, root)
@@ -95,11 +95,11 @@ class EventHandlers:
         else:
             del self._store(known)[_store_key(known)]
 
-    def _rouse(self, key: EntityKey | None) -> None:
-        """The retries of a dormant tree are made up before it changes its shape: they were those of the old one."""
+    def _resume(self, key: EntityKey | None) -> None:
+        """Resume a suspended tree before its shape changes: its skipped retries belong to the old shape."""
         root = self.world.forest.root(key) if key is not None else None
         if root is not None:
-            self.queue.rouse((root,))
+            self.queue.resume(root)
 
     def known(self, obj: ClusterObject) -> ClusterObject | None:
         """The core's version of an object with the same identity."""
@@ -120,7 +120,7 @@ class EventHandlers:
             self.delete(old)  # a deletion and a creation seen as one (§3.4)
             old = None
         if old is None:
-            self._rouse(new.parent_key)
+            self._resume(new.parent_key)
             forest.add_group(new)
             self.world.regroup(new.key)
             self.queue.add_group(new)
@@ -138,10 +138,10 @@ class EventHandlers:
         if old is not None:
             new = old.with_condition(condition)
             forest.renew_group(new)
-            self._tell_of_group(old, new)
+            self._tell_of_group(old, new, status_only=True)
 
-    def _tell_of_group(self, old: Group, new: Group) -> None:
-        self.queue.update_group(new)
+    def _tell_of_group(self, old: Group, new: Group, status_only: bool = False) -> None:
+        self.queue.update_group(new, status_only)
         # DIV-16: a changed CompositePodGroup is an event too (v1.37.2 sends none)
         self.queue.move_all(_POD_GROUP_UPDATE if isinstance(new, PodGroup) else _COMPOSITE_UPDATE, old, new)
 

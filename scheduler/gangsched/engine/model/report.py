@@ -7,14 +7,12 @@ from typing import Any, ClassVar
 
 from attrs import frozen
 
-from gangsched.engine.accel.retries.memo import Refusal
 from gangsched.engine.model.decisions import Bind, Decision, RecordEvent, SetCondition, SetGroupCondition
 from gangsched.engine.model.trace import TraceStep
 from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.objects import EntityKey
 from gangsched_framework.status import Code, Status
 from gangsched_framework.values import value
-from gangsched_queue.dormant import Roused
 
 
 @value
@@ -112,10 +110,10 @@ def changes(decision: Decision) -> bool:
 
 
 @frozen(eq=False)
-class MadeUp:
-    """Retries of one entity that passed without being carried out: how many, when the last, and how that ended.
+class SkippedRetries:
+    """Retries of one entity that were counted but not run: how many, the time of the last, and how it would have ended.
 
-    ``serial`` is what ``Scheduler.idle_retries`` counted when the last one had passed.
+    ``serial`` exceeds every value that ``Scheduler.idle_retries`` had before that last retry, and no later value.
     """
 
     entity: EntityKey
@@ -123,14 +121,4 @@ class MadeUp:
     last: int
     serial: int
     groups: Mapping[EntityKey, GroupVerdict]
-    pods: Mapping[str, PodVerdict]
-
-    @classmethod
-    def of(cls, roused: Roused, refusal: Refusal) -> MadeUp:
-        """From the queue's record of a tree and the refusal its last retry met."""
-        groups = {key: GroupVerdict(status) for key, status in zip(roused.groups, refusal.groups, strict=True)}
-        errors = [failure.fit_error for failure in refusal.pods]
-        plugins = [() if error is None else tuple(sorted(error.unschedulable_plugins)) for error in errors]
-        ends = zip(roused.pods, refusal.pods, plugins, strict=True)
-        pods = {pod.key: Refused(failure.status, "", rejectors) for pod, failure, rejectors in ends}
-        return cls(roused.key, roused.retries, roused.last, roused.serial, groups, pods)
+    pods: Mapping[str, Refused]

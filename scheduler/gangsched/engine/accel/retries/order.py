@@ -1,0 +1,40 @@
+"""Where a suspended tree would stand in the active queue.
+
+A tree that is placed changes what the trees behind it find, so a retry may only be skipped when its turn has come.
+A position is a *rank*, which the trees of a batch share and which may change, and then a fixed ``Member``.
+"""
+
+from __future__ import annotations
+
+from gangsched.engine.accel.retries.batches import Member
+from gangsched_framework.fair_order import Key
+from gangsched_framework.framework import Framework
+from gangsched_plugins.priority_sort import PrioritySort
+from gangsched_queue.entities import Entity
+
+
+class RetryOrder:
+    """Positions under one profile's QueueSort.
+
+    ``known`` is False if a plugin's key may change with a failed attempt, so that positions cannot be predicted.
+    """
+
+    def __init__(self, framework: Framework) -> None:
+        plugins = [framework.plugins[ref.name] for ref in framework.profile.points["queueSort"]]
+        self._fair = fair = framework.fair_order
+        self._by_last_attempt = type(plugins[0]) is PrioritySort
+        of_jobs = [plugin for plugin in plugins if fair is None or hasattr(plugin, "job_key")]
+        self._stable = all(getattr(plugin, "stable_key", False) for plugin in of_jobs)
+        self._key = framework.sort_key if fair is None else fair.job_key
+        self.known = self._stable or self._by_last_attempt
+
+    def tenant(self, entity: Entity) -> str:
+        return "" if self._fair is None else self._fair.tenant_of(entity)
+
+    def rank(self, entity: Entity, last_attempt: int) -> Key:
+        if self._fair is not None:
+            return self._fair.tenant_key(self._fair.tenant_of(entity))
+        return (-entity.priority, last_attempt) if self._by_last_attempt else ()
+
+    def member(self, entity: Entity) -> Member:
+        return self._key(entity) if self._stable else (), entity.key

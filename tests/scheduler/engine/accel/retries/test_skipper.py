@@ -1,0 +1,97 @@
+"""Replays that skip retries against replays that run them, under queue orders other than PrioritySort."""
+
+from __future__ import annotations
+
+import io
+from random import Random
+
+import pytest
+
+from gangsched import Engine
+from gangsched.replay.complaints import Complaints
+from gangsched.replay.decision_log import OutcomeLog
+from gangsched.replay.formats import open_trace
+from gangsched.replay.nodes import nodes_of
+from gangsched.replay.player import Player
+from gangsched_framework.errors import GangschedError
+from gangsched_framework.testing import make_node, make_pod, make_pod_group
+
+SECOND = 1_000_000_000
+
+
+class LastTriedFirst:
+    def sort_key(self, job):
+        return (-job.timestamp,)
+
+
+class ByLastLetter:
+    stable_key = True
+
+    def sort_key(self, job):
+        return (ord(job.key[-1]),)
+
+
+def tiers(*names):
+    profile = {"plugins": {"queueSort": {"enabled": [{"name": name} for name in names]}}}
+    head = {"apiVersion": "kubescheduler.config.k8s.io/v1", "kind": "KubeSchedulerConfiguration"}
+    return {"config": {**head, "profiles": [profile]}}
+
+
+ORDERS = {
+    "proportion": tiers("DRF", "Proportion"),
+    "hdrf": tiers("Priority", "Gang", "HDRF"),
+    "capacity": tiers("DRF", "Capacity"),
+    "undeclared": {"plugins": [LastTriedFirst]},
+    "stable": {"plugins": [ByLastLetter]},
+}
+
+
+def play(path, rows, order, *, idle, until=None):
+    path.write_text("\n".join(("submit_s,duration_s,num_gpus,vc", *rows)) + "\n")
+    complaints, log, engine = Complaints(str(path), False), io.StringIO(), Engine(idle=idle, **ORDERS[order])
+    source = open_trace(complaints)
+    player = Player(engine, source.header, complaints, log=OutcomeLog(log), declare_queues=True, until=until)
+    result = player.play(source.events(), nodes_of("3x8gpu"))
+    engine.core._check()
+    conditions = {key: pod.status.conditions for key, pod in engine.core.world.pods.items()}
+    lines = sorted(log.getvalue().splitlines())
+    return (result.decisions_hash, result.tries, result.end, result.waiting, conditions, lines), player.tries
+
+
+@pytest.mark.parametrize("order", ORDERS)
+@pytest.mark.parametrize("seeds", [range(2), pytest.param(range(2, 30), marks=pytest.mark.slow)], ids=["few", "many"])
+def test_skipping_changes_nothing(tmp_path, order, seeds):
+    for seed in seeds:
+        rng, rows, time = Random(seed), [], 0
+        for _ in range(18):
+            time += rng.choice((0, 0, 0, 0.5, 1, 11))
+            rows.append(f"{time},{rng.choice((11, 22, 47))},{rng.choice((1, 5, 8, 8, 12, 16))},{rng.choice('abc')}")
+        until = 70 * SECOND if seed % 2 else None
+
+        (fast, few), (plain, many) = (play(tmp_path / "t.csv", rows, order, idle=on, until=until) for on in (1, 0))
+
+        assert fast == plain, seed
+        assert few <= many
+
+
+@pytest.mark.parametrize("order", ORDERS)
+def test_a_year_of_waiting_costs_a_few_cycles(tmp_path, order):
+    rows = [*["0,31536000,5,a"] * 3, "1,60,8,a"]
+
+    (_, attempts, end, *_), cycles = play(tmp_path / "t.csv", rows, order, idle=True)
+
+    assert attempts > 2_800_000
+    assert 31_536_060 <= end / SECOND <= 31_536_071
+    assert cycles < 10
+
+
+def test_run_until_returns_the_skipped_retries():
+    engine, pod = Engine(idle=True), make_pod("p").requests(cpu=200).in_group("g").obj()
+    objects = make_node("n").obj(), make_pod_group("g").min_count(1).obj(), pod
+
+    assert engine.run_until(0, lambda: engine.apply(*objects)) == []
+    (skipped,) = engine.run_until(40 * SECOND, lambda: engine.delete(pod))
+
+    assert (skipped.count, skipped.last) == (5, 30 * SECOND)  # at 2, 5, 10, 19 and 30 s
+    with pytest.raises(GangschedError, match="allowed a time from 40000000000 on"):
+        engine.run_until(0)
