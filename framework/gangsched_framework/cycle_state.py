@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Any, Protocol
 
+from gangsched_framework.saved_state import State, detached
+
 
 class StateData(Protocol):
     """What a plugin stores: anything that can copy itself, so that nominated pods can be tried on a copy."""
@@ -61,6 +63,14 @@ class CycleState(_Store):
         self.placement = placement
         self.prepared = False
         self.skip_filter = self.skip_score = _NOBODY
+
+    def export_state(self) -> State:
+        """What Unreserve may still read. Like upstream's, the caches of an attempt have keys that name their point."""
+        kept = {key: value for key, value in self._data.items() if not key.startswith(("PreFilter", "PreScore"))}
+        return {key: value.clone() if hasattr(value, "clone") else detached(value) for key, value in kept.items()}
+
+    def restore_state(self, state: State) -> None:
+        self._data = state
 
     def clone(self) -> CycleState:
         """A copy whose values can change without showing here (values offering ``clone`` are cloned)."""

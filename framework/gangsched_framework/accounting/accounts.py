@@ -20,6 +20,7 @@ from gangsched_framework.accounting.tentative import Tentative
 from gangsched_framework.accounting.vectors import Vector, minus, plus, stored_amounts, times
 from gangsched_framework.objects import DEFAULT_QUEUE, QUEUE_NAME, EntityKey, Node, Pod, PodSpec, Queue
 from gangsched_framework.resources import CPU, MEMORY
+from gangsched_framework.saved_state import State
 from gangsched_framework.state.hierarchy import Forest
 from gangsched_framework.state.snapshot import Step
 
@@ -334,6 +335,18 @@ class Accounts:
             for note in self.on_total:
                 note()
         return tuple(amounts.get(name, 0) for name in self.names)
+
+    # --- fork and checkpoint ----------------------------------------------------------------------------------------
+
+    def export_state(self) -> State:
+        """Only the order of resources and tenants, in which policies add floats. The world recounts the amounts."""
+        return {"resources": self.names.copy(), "tenants": list(self.tenants)}
+
+    def restore_state(self, state: State) -> None:
+        for name in state["resources"]:
+            self._as_vector({name: 0})
+        for name in state["tenants"]:
+            self._tenant(name)
 
     def _check(self) -> None:
         """Assert that every sum equals a recount (tests only)."""

@@ -161,6 +161,8 @@ CONTRACT: Mapping[str, Method] = {
     "pod_group_post_filter": Method(
         3, "(PodGroupPostFilterResult or None, Status or None)", lambda found: _with_status(found, _is_group_room)
     ),
+    "export_state": _ignored(0),
+    "restore_state": _ignored(1),
     "clears": _of(bool, 1),
     "rests_on": _of(Hashable, 1, "something hashable"),
     "powerless": _of(bool, 1),

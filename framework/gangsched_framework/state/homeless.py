@@ -7,6 +7,7 @@ from collections.abc import Iterable, Mapping
 from attrs import define, field
 
 from gangsched_framework.objects import Pod
+from gangsched_framework.saved_state import State
 
 Port = tuple[str, str, int]
 """(ip, protocol, port)."""
@@ -57,6 +58,15 @@ class Homeless:
     def move_out(self, node_name: str) -> tuple[dict[str, Pod], dict[Port, int]]:
         """The node's pods and the ports in use there, when it has a row now."""
         return self.pods.pop(node_name), self.ports.pop(node_name, {})
+
+    def export_state(self) -> State:
+        return {
+            "pods": {node: pods.copy() for node, pods in self.pods.items()},
+            "ports": {node: ports.copy() for node, ports in self.ports.items()},
+        }
+
+    def restore_state(self, state: State) -> None:
+        self.pods, self.ports = state["pods"], state["ports"]
 
     def _free(self, node_name: str, ports: Iterable[Port]) -> None:
         used = self.ports.get(node_name, {})

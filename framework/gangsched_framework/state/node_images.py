@@ -5,6 +5,7 @@ from __future__ import annotations
 from attrs import define, field
 
 from gangsched_framework.objects import Node
+from gangsched_framework.saved_state import State
 
 
 @define
@@ -32,6 +33,13 @@ class ImageIndex:
                     known.nodes.pop(node.name, None)
                     if not known.nodes:
                         del self._images[name]
+
+    def export_state(self) -> State:
+        """A size may come from a node that is gone, so the nodes alone do not give it."""
+        return {name: (image.size, list(image.nodes)) for name, image in self._images.items()}
+
+    def restore_state(self, state: State) -> None:
+        self._images = {name: _Image(size, dict.fromkeys(nodes)) for name, (size, nodes) in state.items()}
 
     def spread(self, name: str) -> int:
         """Number of nodes that report image ``name``."""

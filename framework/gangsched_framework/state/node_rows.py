@@ -14,6 +14,7 @@ from attrs import frozen
 
 from gangsched_framework.objects import EntityKey, Pod
 from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, MEMORY, PODS, PodRequests
+from gangsched_framework.saved_state import Derived, State
 from gangsched_framework.state.node_images import ImageIndex
 
 FIXED = (CPU, MEMORY, EPHEMERAL_STORAGE, PODS)
@@ -177,6 +178,31 @@ class NodeRows:
             array("q", [column[at] if at >= 0 else 0 for at in old]) for column in columns
         )
         self.used = dict(zip(self.used, used, strict=True))
+
+    def export_state(self) -> State:
+        used = {resource: column[:] for resource, column in self.counted().used.items()}
+        affinity = {row: pods.copy() for row, pods in self.affinity_pods.items()}
+        return {
+            "pods": [pods.copy() for pods in self.pods],
+            "ports": {row: ports.copy() for row, ports in self.ports.items()},
+            "images": self.images.export_state(),
+            "sums": Derived((used, self.nonzero_cpu[:], self.nonzero_memory[:], self._any_large, affinity)),
+        }
+
+    def restore_state(self, state: State) -> None:
+        """The rows exist already and are empty. The table holds the same containers, so they are filled in place."""
+        self.pods[:] = state["pods"]
+        self.ports.update(state["ports"])
+        self.images.restore_state(state["images"])
+        if state["sums"] is not None:
+            self.used, self.nonzero_cpu, self.nonzero_memory, self._any_large, affinity = state["sums"].value
+            self.affinity_pods.update(affinity)
+            return
+        for row, pods in enumerate(self.pods):
+            for key, pod in pods.items():
+                self.count(row, pod.usage, 1)
+                if pod.spec.has_affinity:
+                    self.affinity_pods.setdefault(row, {})[key] = pod
 
     def _check(self) -> None:
         """Assert that every sum equals a recount of the pods by row, when all is counted (tests only)."""

@@ -14,6 +14,7 @@ from attrs import frozen
 
 from gangsched_framework.errors import GangschedError, InvariantError
 from gangsched_framework.objects import Node, Pod
+from gangsched_framework.saved_state import State
 from gangsched_framework.state.change_log import ChangeLog, Cursor
 from gangsched_framework.state.homeless import Homeless
 from gangsched_framework.state.node_classes import NodeClasses
@@ -393,6 +394,27 @@ class NodeTable:
         self.ports.pop(row, None)
         if ports:
             self.ports[row] = ports
+
+    # --- fork and checkpoint ----------------------------------------------------------------------------------------
+
+    def export_state(self) -> State:
+        """Does not ``settle``: until the next cycle, plugins still see the rows of the last one."""
+        return {
+            "known": self._known.copy(),
+            "nodes": self.nodes.copy(),
+            "stale": self._stale,
+            "rows": self._rows.export_state(),
+            "without_row": self.homeless.export_state(),
+            "priorities": dict(self.priorities),
+        }
+
+    def restore_state(self, state: State) -> None:
+        self._known = {node.name: node for node in state["nodes"]}
+        self._renumber(list(self._known))
+        self._known, self._stale = state["known"], state["stale"]
+        self._rows.restore_state(state["rows"])
+        self.homeless.restore_state(state["without_row"])
+        self.priorities.update(state["priorities"])
 
     def _check(self) -> None:
         """Assert that every sum equals a recount (tests only, O(everything))."""

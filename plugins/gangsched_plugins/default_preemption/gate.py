@@ -6,6 +6,7 @@ from collections.abc import Iterable
 
 from gangsched_framework.handle import Handle
 from gangsched_framework.objects import EntityKey, Pod
+from gangsched_framework.saved_state import State
 
 
 class EvictionGate:
@@ -34,6 +35,12 @@ class EvictionGate:
             return True
         del self._victims[preemptor]
         return False
+
+    def export_state(self) -> State:
+        return {"victims": self._victims.copy()}
+
+    def restore_state(self, state: State) -> None:
+        self._victims = state["victims"]
 
     def _untouched(self, victim: Pod, node_name: str) -> bool:
         node = self._handle.snapshot.node(node_name)

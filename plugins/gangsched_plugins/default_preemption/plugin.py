@@ -13,6 +13,7 @@ from gangsched_framework.handle import Handle, PluginRunner
 from gangsched_framework.infos import PoppedPodGroupInfo
 from gangsched_framework.interface import PodGroupPostFilterResult, PostFilterResult, SchedulingFunction
 from gangsched_framework.objects import EntityKey, Pod
+from gangsched_framework.saved_state import State
 from gangsched_framework.status import Status, error, unresolvable
 from gangsched_plugins import names
 from gangsched_plugins.default_preemption.dry_runs import DryRun
@@ -41,6 +42,12 @@ class DefaultPreemption:
         self._gate = EvictionGate(handle)
         self._dry_runs: RowMemo[DryRun] | None = None if handle.oracle else RowMemo(handle)
         self._lesser = LesserUnits(handle)
+
+    def export_state(self) -> State:
+        return self._gate.export_state()
+
+    def restore_state(self, state: State) -> None:
+        self._gate.restore_state(state)
 
     # --- queueing ---------------------------------------------------------------------------------------------------
 

@@ -7,6 +7,7 @@ from typing import TypeVar
 
 from gangsched_framework.handle import NO_PRIORITY
 from gangsched_framework.objects import EntityKey, Pod
+from gangsched_framework.saved_state import State
 
 K = TypeVar("K")
 
@@ -114,6 +115,13 @@ class Nominator:
 
     def nominated_node(self, pod: Pod) -> str:
         return self.node_of.get(pod.uid, "")
+
+    def export_state(self) -> State:
+        return {uid: (self._by_node[node][uid], node) for uid, node in self.node_of.items()}
+
+    def restore_state(self, state: State) -> None:
+        for pod, node in state.values():
+            self._put(pod, node)
 
     def _check(self) -> None:
         listed = {uid: (node, pod) for node, pods in self._by_node.items() for uid, pod in pods.items()}

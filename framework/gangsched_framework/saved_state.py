@@ -1,0 +1,40 @@
+"""What the owners of state share to make an engine forkable.
+
+Each owner has ``export_state()``, which changes nothing, and ``restore_state(state)``, which is called once on a newly
+built owner. A state is made of new dicts, lists, tuples and sets that hold scalars and frozen API objects. The restored
+owner may keep those containers, so one export serves one restore.
+
+The keys of a state are the checkpoint format. Read a key that an earlier release did not write with ``state.get``.
+"""
+
+from __future__ import annotations
+
+from copy import deepcopy
+from typing import Any
+
+from attrs import frozen, has
+
+State = dict[str, Any]
+
+_SCALARS = (str, int, float, type(None))
+
+
+@frozen
+class Derived:
+    """A value that can be recomputed from the rest of a state. A fork takes it over; a checkpoint stores None."""
+
+    value: Any
+
+
+def detached(value: Any) -> Any:
+    """A deep copy that shares the framework's frozen objects."""
+    kind = type(value)
+    if isinstance(value, _SCALARS) or (has(kind) and kind.__module__.startswith("gangsched_framework.")):
+        return value
+    if kind is dict:
+        if set(map(type, value.values())).issubset(_SCALARS):  # often one entry per pod: copy at C speed
+            return value.copy()
+        return {key: detached(item) for key, item in value.items()}
+    if kind in (list, tuple, set, frozenset):
+        return kind(map(detached, value))
+    return deepcopy(value)
