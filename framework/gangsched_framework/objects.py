@@ -28,6 +28,7 @@ from gangsched_framework.resources import NOTHING, PodRequests, Resources, Statu
 from gangsched_framework.values import value
 
 DEFAULT_SCHEDULER = "default-scheduler"
+KUBE_GROUP_API = "scheduling.k8s.io"
 
 _new = object.__new__
 
@@ -74,6 +75,9 @@ class _PodFields:
     node_name: str = ""
     owner: tuple[str, str] | None = None  # (kind, name) of the controller, for default spread constraints
     status: PodStatus = PodStatus()
+    priority_class_name: str = ""
+    workload: tuple[str, str] | None = None
+    """(kind, name) of the workload that the user wrote, such as ``("PyTorchJob", "train")``, in the same namespace."""
     key: str = field(init=False, repr=False, default=Factory(lambda p: f"{p.namespace}/{p.name}", takes_self=True))
     group_key: EntityKey | None = field(
         init=False,
@@ -156,6 +160,8 @@ class Pod(_PodFields):
         copy.group_name = self.group_name
         copy.node_name = node_name
         copy.owner = self.owner
+        copy.priority_class_name = self.priority_class_name
+        copy.workload = self.workload
         copy.status = self.status if status is None else status
         copy.key = self.key
         copy.group_key = self.group_key
@@ -231,6 +237,16 @@ class _Group:
     creation_timestamp: int = 0
     generation: int = 1
     conditions: tuple[Condition, ...] = ()
+    api_group: str = KUBE_GROUP_API
+    """The project whose PodGroup this is. Only Kubernetes demands one priority of a group and all its pods."""
+    min_resources: Mapping[str, int] | None = None
+    """Volcano's ``minResources`` in nano-units; None = unset."""
+    min_task_member: Mapping[str, int] = {}
+    """Volcano's ``minTaskMember``, by the ``volcano.sh/task-spec`` of the pods."""
+    phase: str = ""
+    """Volcano's ``status.phase``."""
+    workload: tuple[str, str] | None = None
+    """As ``Pod.workload``."""
     key: EntityKey = field(
         init=False,
         repr=False,
@@ -275,6 +291,11 @@ class _Group:
         copy.creation_timestamp = self.creation_timestamp
         copy.generation = self.generation
         copy.conditions = replace_condition(self.conditions, condition)
+        copy.api_group = self.api_group
+        copy.min_resources = self.min_resources
+        copy.min_task_member = self.min_task_member
+        copy.phase = self.phase
+        copy.workload = self.workload
         copy.key = self.key
         copy.required = self.required
         copy.effective_priority = self.effective_priority
@@ -306,6 +327,7 @@ __all__ = [
     "COMPOSITE_POD_GROUP",
     "DEFAULT_QUEUE",
     "DEFAULT_SCHEDULER",
+    "KUBE_GROUP_API",
     "POD",
     "POD_GROUP",
     "PREEMPT_LOWER_PRIORITY",

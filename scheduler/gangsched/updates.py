@@ -61,6 +61,7 @@ def updated_group(current: Group, new: Group) -> Group:
         creation_timestamp=current.creation_timestamp,
         generation=current.generation + 1,
         conditions=current.conditions,
+        phase=current.phase,
     )
 
 

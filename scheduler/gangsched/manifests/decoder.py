@@ -43,6 +43,11 @@ class Decoder:
         self._templates.forget()
 
     @property
+    def context(self) -> Context:
+        """The settings of this decoder and all that it remembers."""
+        return self._context
+
+    @property
     def groups(self) -> bool:
         """Whether there are groups, by the gates it heeds."""
         return self._context.groups

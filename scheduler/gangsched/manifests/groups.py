@@ -12,6 +12,14 @@ from gangsched.manifests.pod_status import read_condition
 from gangsched.manifests.validation.groups import validate_group
 from gangsched_framework.objects import CompositePodGroup, PodGroup
 
+VOLCANO_API = "scheduling.volcano.sh"
+COSCHEDULING_API = "scheduling.x-k8s.io"
+
+
+def gang_policy(minimum: int) -> Raw:
+    """The ``schedulingPolicy`` that stands for another project's ``minMember``, where 0 means no minimum."""
+    return {"gang": {"minCount": minimum}} if minimum > 0 else {"basic": {}}
+
 
 def read_pod_group(context: Context, manifest: Raw, meta: Metadata) -> PodGroup:
     """A leaf group; ``gang.minCount`` is its minimum."""
@@ -61,6 +69,7 @@ def _fields(context: Context, manifest: Raw, meta: Metadata, minimum: str) -> di
         "annotations": meta.annotations,
         "creation_timestamp": meta.creation_timestamp,
         "generation": meta.generation,
+        "workload": meta.owner,
         "conditions": each(status, "conditions", lambda condition: read_condition(context, condition)),
     }
 

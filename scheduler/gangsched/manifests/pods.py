@@ -39,8 +39,10 @@ class PodReader:
     context: Context
     templates: Templates
 
-    def read(self, manifest: Raw, meta: Metadata, now: int, current: object | None) -> Pod:
-        """The pod of ``manifest``. Raises InputError with paths from the manifest down."""
+    def read(
+        self, manifest: Raw, meta: Metadata, now: int, current: object | None, workload: tuple[str, str] | None = None
+    ) -> Pod:
+        """The pod of ``manifest``, expanded from ``workload``. Raises InputError with paths from the manifest down."""
         for name in manifest:
             if name not in _FIELDS:
                 raise unknown_field(name, "Pod", _FIELDS)
@@ -84,6 +86,8 @@ class PodReader:
             node_name=node_name,
             owner=meta.owner,
             status=status,
+            priority_class_name=template.priority_class_name,
+            workload=workload or meta.owner,
         )
 
     def check_spec(self, raw: Raw) -> None:

@@ -6,11 +6,13 @@ import math
 from collections.abc import Mapping
 from itertools import combinations
 
+from attrs import evolve
+
 from gangsched.manifests.amounts import amounts_of
 from gangsched.manifests.context import Context
 from gangsched.manifests.errors import InputError, describe, found
 from gangsched.manifests.fields import Raw, one_of, part
-from gangsched.manifests.groups import read_pod_group
+from gangsched.manifests.groups import VOLCANO_API, gang_policy, read_pod_group
 from gangsched.manifests.metadata import Metadata
 from gangsched_framework.objects import DEFAULT_QUEUE, QUEUE_NAME, PodGroup, Queue
 
@@ -32,6 +34,8 @@ def read_queue(context: Context, manifest: Raw, meta: Metadata) -> Queue:
         part(manifest, "status", lambda raw: one_of(raw, "state", _STATES))
     if spec.get("weight") == 0:
         context.warn_once("Queue weight", "spec.weight: 0 counts as 1, as Volcano's admission makes it")
+    if spec.get("affinity"):
+        context.warn_once("Queue affinity", "spec.affinity: is not modelled and decides nothing here")
     amounts = {name: _amounts(spec, name) for name in ("capability", "deserved")}
     return Queue(
         name=meta.name,
@@ -55,24 +59,18 @@ def read_volcano_pod_group(context: Context, manifest: Raw, meta: Metadata) -> P
     minimum = spec.get("minMember") or 0
     if context.strict and minimum < 0:
         raise found(describe(minimum), "at least 0", "spec", "minMember")
-    for name in ("minResources", "minTaskMember", "networkTopology", "subGroupPolicy"):
+    for name in ("networkTopology", "subGroupPolicy"):
         if spec.get(name):
             context.warn_once(f"PodGroup {name}", f"spec.{name}: is not modelled and decides nothing here")
-    policy: Raw = {"gang": {"minCount": minimum}} if minimum else {"basic": {}}
-    group = {"schedulingPolicy": policy, "priorityClassName": spec.get("priorityClassName")}
-    queue = {QUEUE_NAME: spec.get("queue") or DEFAULT_QUEUE}
-    identity = Metadata(
-        meta.namespace,
-        meta.name,
-        meta.uid,
-        meta.labels,
-        {**meta.annotations, **queue},
-        meta.creation_timestamp,
-        meta.deletion_timestamp,
-        meta.generation,
-        meta.owner,
+    group = {"schedulingPolicy": gang_policy(minimum), "priorityClassName": spec.get("priorityClassName")}
+    return evolve(
+        read_pod_group(context, {"apiVersion": manifest["apiVersion"], "spec": group}, meta),
+        api_group=VOLCANO_API,
+        annotations={**meta.annotations, QUEUE_NAME: spec.get("queue") or DEFAULT_QUEUE},
+        min_resources=_amounts(spec, "minResources"),
+        min_task_member={task: count or 0 for task, count in (spec.get("minTaskMember") or {}).items()},
+        phase=(manifest.get("status") or {}).get("phase") or "",
     )
-    return read_pod_group(context, {"apiVersion": manifest["apiVersion"], "spec": group}, identity)
 
 
 def _amounts(spec: Raw, name: str) -> Mapping[str, int] | None:

@@ -118,8 +118,8 @@ def test_a_podgroup_of_volcano_is_a_gang_in_its_queue() -> None:
 
 def test_what_a_podgroup_of_volcano_asks_for_in_vain_is_named() -> None:
     decoder = Decoder()
-    decode("PodGroup", {"minMember": 1, "minTaskMember": {"a": 1}}, decoder=decoder)
-    assert decoder.warnings == ["PodGroup/team-a: spec.minTaskMember: is not modelled and decides nothing here"]
+    decode("PodGroup", {"minMember": 1, "networkTopology": {"mode": "hard"}}, decoder=decoder)
+    assert decoder.warnings == ["PodGroup/team-a: spec.networkTopology: is not modelled and decides nothing here"]
 
 
 def test_pods_join_a_podgroup_of_volcano_by_annotation() -> None:

@@ -5,19 +5,27 @@ The group bears the name of the job; Volcano appends its uid. Its queue stands i
 
 from __future__ import annotations
 
+from collections import Counter
+
+from attrs import evolve
+
+from gangsched.manifests.amounts import amount_of
+from gangsched.manifests.containers import containers
 from gangsched.manifests.context import GROUPS
 from gangsched.manifests.errors import InputError, describe, found, missing
 from gangsched.manifests.fields import Raw, each, unique
-from gangsched.manifests.groups import read_pod_group
-from gangsched.manifests.metadata import Metadata
+from gangsched.manifests.groups import VOLCANO_API, gang_policy
 from gangsched.manifests.names import DNS_LABEL
 from gangsched.manifests.workloads.workload import Member, Workload
 from gangsched_framework.objects import ClusterObject, PodGroup
+from gangsched_framework.pod_requests import containers_need
+from gangsched_framework.pod_spec import PodSpec
 
 DEFAULT_SCHEDULER = "volcano"
 DEFAULT_QUEUE = "default"
 QUEUE_ANNOTATION = "scheduling.volcano.sh/queue-name"
 GROUP_ANNOTATION = "scheduling.k8s.io/group-name"
+_PREEMPTABLE = "volcano.sh/preemptable"
 
 
 def expand_volcano_job(workload: Workload) -> list[ClusterObject]:
@@ -63,6 +71,9 @@ def _member(workload: Workload, spec: Raw, task: str, number: int) -> Member:
         "volcano.sh/task-spec": task,
         "volcano.sh/template-uid": f"{job}-{task}",
     }
+    for own, inherited in ((labels, workload.meta.labels), (annotations, workload.meta.annotations)):
+        if _PREEMPTABLE in inherited:
+            own[_PREEMPTABLE] = inherited[_PREEMPTABLE]
     return Member(f"{job}-{task}-{number}", labels=labels, annotations=annotations)
 
 
@@ -70,34 +81,63 @@ def _group(workload: Workload, spec: Raw, tasks: list[Raw], replicas: list[int])
     if not workload.context.groups:
         workload.context.warn_off(GROUPS, "spec.minAvailable")
         return None
-    least = [
+    minimum = spec.get("minAvailable") or sum(
         count if task.get("minAvailable") is None else task["minAvailable"]
         for task, count in zip(tasks, replicas, strict=True)
-    ]
-    minimum = spec.get("minAvailable") or sum(least)
-    policy = {"gang": {"minCount": minimum}} if minimum > 0 else {"basic": {}}
-    group = {"schedulingPolicy": policy, "priorityClassName": spec.get("priorityClassName")}
-    meta = workload.meta
-    queue = {QUEUE_ANNOTATION: spec.get("queue") or DEFAULT_QUEUE}
-    identity = Metadata(
-        meta.namespace,
-        meta.name,
-        workload.context.new_uid("PodGroup", f"{meta.namespace}/{meta.name}"),
-        meta.labels,
-        {**meta.annotations, **queue},
-        meta.creation_timestamp,
-        None,
-        1,
-        ("Job", meta.name),
     )
-    return read_pod_group(workload.context, {"spec": group}, identity)
+    group = {"schedulingPolicy": gang_policy(minimum), "priorityClassName": spec.get("priorityClassName")}
+    return evolve(
+        workload.group(workload.meta.name, group, "spec"),
+        api_group=VOLCANO_API,
+        annotations={**workload.meta.annotations, QUEUE_ANNOTATION: spec.get("queue") or DEFAULT_QUEUE},
+        min_task_member={task["name"]: _task_minimum(task) for task in tasks},
+        min_resources=_min_resources(workload, tasks, minimum),
+    )
+
+
+def _task_minimum(task: Raw) -> int:
+    """``minAvailable`` of a task, as Volcano's webhook defaults it."""
+    if task.get("minAvailable") is not None:
+        return int(task["minAvailable"])
+    policy = task.get("partitionPolicy") or {}
+    return (policy.get("minPartitions") or 0) * (policy.get("partitionSize") or 0) or task.get("replicas") or 0
+
+
+def _min_resources(workload: Workload, tasks: list[Raw], minimum: int) -> dict[str, int]:
+    """The requests of the first ``minimum`` pods, tasks of higher priority first (calcPGMinResources).
+
+    If the job's minimum covers the minimums of all tasks, those pods come first. The controller reads the templates as
+    written, so a limit without a request adds nothing.
+    """
+
+    def pod_spec(task: Raw) -> Raw:
+        return (task.get("template") or {}).get("spec") or {}
+
+    def priority(task: Raw) -> int:
+        known = workload.context.priority_classes.get(pod_spec(task).get("priorityClassName") or "")
+        return known.value if known else 0
+
+    covered = minimum >= sum(map(_task_minimum, tasks))
+    first = [(task, _task_minimum(task) if covered else 0) for task in sorted(tasks, key=priority, reverse=True)]
+    rest = [(task, (task.get("replicas") or 0) - count) for task, count in first]
+    total: Counter[str] = Counter()
+    for task, available in (*first, *rest):
+        count = min(available, minimum)
+        if count > 0:
+            minimum -= count
+            raw = pod_spec(task)
+            spec = PodSpec(containers(raw, "containers", False), containers(raw, "initContainers", False))
+            requests = {**containers_need(spec), "pods": amount_of(1)}
+            total.update({name: amount * count for name, amount in requests.items()})
+    return dict(total)
 
 
 def _name_unmodelled(workload: Workload, spec: Raw, tasks: list[Raw]) -> None:
-    if spec.get("networkTopology"):
-        workload.unmodelled("spec.networkTopology")
-    for name in ("dependsOn", "partitionPolicy", "topologyPolicy", "minAvailable"):
-        if any(task.get(name) is not None and task.get(name) != task.get("replicas") for task in tasks):
+    for name in ("networkTopology", "volumes"):
+        if spec.get(name):
+            workload.unmodelled(f"spec.{name}")
+    for name in ("dependsOn", "partitionPolicy", "topologyPolicy"):
+        if any(task.get(name) for task in tasks):
             workload.unmodelled(f"spec.tasks[].{name}")
 
 

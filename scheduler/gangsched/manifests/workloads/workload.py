@@ -10,10 +10,11 @@ from attrs import define, field, frozen
 from gangsched.manifests.context import Context
 from gangsched.manifests.errors import InputError, Step, describe, found, missing
 from gangsched.manifests.fields import Raw, texts
+from gangsched.manifests.groups import read_pod_group
 from gangsched.manifests.metadata import Metadata, Scope, read_metadata
 from gangsched.manifests.own_annotations import warn_of_unread
 from gangsched.manifests.pods import PodReader
-from gangsched_framework.objects import Pod
+from gangsched_framework.objects import Pod, PodGroup
 
 MAX_PODS = 100_000
 """Most pods of one object: a slip of the finger must not fill the memory."""
@@ -57,6 +58,11 @@ class Workload:
         if spec is None:
             raise missing("spec", "a spec")
         return spec  # type: ignore[no-any-return]
+
+    @property
+    def identity(self) -> tuple[str, str]:
+        """(kind, name), which every pod and group of the workload carries."""
+        return self.manifest["kind"], self.meta.name
 
     @property
     def owner(self) -> Owner:
@@ -111,7 +117,18 @@ class Workload:
 
     def _pod(self, spec: Raw, metadata: Raw) -> Pod:
         manifest = {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}
-        return self.reader.read(manifest, read_metadata(self.context, _POD, manifest, self.now, None), self.now, None)
+        meta = read_metadata(self.context, _POD, manifest, self.now, None)
+        return self.reader.read(manifest, meta, self.now, None, self.identity)
+
+    def group(self, name: str, spec: Raw, *path: Step) -> PodGroup:
+        """A PodGroup with the workload's labels and annotations. Errors in ``spec`` are reported below ``path``."""
+        uid = self.context.new_uid("PodGroup", f"{self.meta.namespace}/{name}")
+        meta = self.meta._replace(name=name, uid=uid, generation=1, owner=self.identity)
+        try:
+            return read_pod_group(self.context, {"spec": spec}, meta)
+        except InputError as error:
+            error.path = (*path, *error.path[1:])
+            raise
 
     def count(self, raw: Raw, name: str, default: int, *path: Step) -> int:
         """A number of replicas: ``raw[name]``, at least 0; ``path`` leads to ``raw``."""
