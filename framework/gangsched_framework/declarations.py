@@ -7,6 +7,7 @@ from typing import Protocol, runtime_checkable
 
 from gangsched_framework.interface import Plugin, PreFilterPlugin
 from gangsched_framework.objects import Pod
+from gangsched_framework.pod_spec import PodSpec
 
 
 @runtime_checkable
@@ -124,3 +125,15 @@ class DeclaresLocality(Plugin, Protocol):
 
     @property
     def locality(self) -> str: ...
+
+
+@runtime_checkable
+class AppliesToSomePods(Plugin, Protocol):
+    """A plugin that has work only for some pods, such as those with volume claims.
+
+    ``applies_to`` must depend on the spec alone. False promises that the plugin refuses nothing, scores all nodes the
+    same and keeps nothing for such a pod, from PreFilter to PreBind, and that it cannot help the pod at PostFilter.
+    The engine may then leave the plugin out. It may also still call it.
+    """
+
+    def applies_to(self, spec: PodSpec) -> bool: ...

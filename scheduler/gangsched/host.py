@@ -103,15 +103,11 @@ class Host:
     def carry_out(self, decisions: Sequence[Decision]) -> tuple[Decision, ...]:
         """Apply the decisions of a cycle; returns them with what carrying them out added (events, failed bindings)."""
         if len(decisions) == 1 and isinstance(lone := decisions[0], Bind) and self._asked is None:
-            key, uid, node, update_status = lone.pod, lone.uid, lone.node, self._update_status
-            pod = self._pods.get(key)
-            if pod is not None and pod.uid == uid:  # as below, where nothing is to be put in order
-                self.bindings[key] = node
-                event = self.core.bound(key, uid)
-                old, now, (before, since, status) = pod.status, self._clock.time, self._shared
-                if old is not before or since != now:
-                    status = self._scheduled(old, now)
-                update_status(pod, node, status)
+            pod = self._pods.get(lone.pod)
+            if pod is not None and pod.uid == lone.uid:  # one binding that succeeds: nothing to sort
+                self.bindings[lone.pod] = lone.node
+                event = self.core.bound(lone.pod, lone.uid)
+                self._confirm((lone,))
                 return lone, event
         binds: list[Bind] = []
         evictions: list[Evict] = []

@@ -32,7 +32,7 @@ class Cluster:
 
     @property
     def hits(self) -> int:
-        memo = self.core._tools.memo
+        memo = self.core.accelerators.memo
         assert memo is not None
         return memo.hits
 

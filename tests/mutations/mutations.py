@@ -503,7 +503,7 @@ MUTATIONS: tuple[Mutation, ...] = (
     _engine(
         "kube/podgroup_algorithm",
         "a failed group keeps what it reserved",
-        "result.status.message)\n                self.session.revert(mark)\n            result.any",
+        "result.status.message)\n                self.transaction.revert(mark)\n            result.any",
         "result.status.message)\n            result.any",
     ),
     _engine(
@@ -557,14 +557,11 @@ MUTATIONS: tuple[Mutation, ...] = (
     _engine(
         "kube/placement_algorithm",
         "of equal placements the last wins",
-        "chosen = max(range(len(tried)), key=scores.totals.__getitem__)",
-        "chosen = max(reversed(range(len(tried))), key=scores.totals.__getitem__)",
+        "max(range(len(feasible)),",
+        "max(reversed(range(len(feasible))),",
     ),
     _engine(
-        "kube/placement_algorithm",
-        "what a simulation reserved stays",
-        "    session.revert(mark)\n    snapshot.enter(previous)",
-        "    snapshot.enter(previous)",
+        "kube/placement_algorithm", "what a simulation reserved stays", "        self.transaction.revert(mark)\n", ""
     ),
     _engine(
         "kube/podgroup_algorithm",
@@ -575,19 +572,13 @@ MUTATIONS: tuple[Mutation, ...] = (
     _engine(
         "kube/placement_algorithm",
         "an error in one placement is passed over",
-        "        if attempt.result.status.code is Code.ERROR:\n            return attempt.result\n",
-        "",
+        "if simulation.result.status.code is Code.ERROR:",
+        "if False:",
     ),
     _engine(
         "placing/transaction",
         "the winner's pods are not reserved again",
-        "            outcome = states[pod.key]\n            self.snapshot.assume(pod, node)\n",
-        "            outcome = states[pod.key]\n",
-    ),
-    _engine(
-        "kube/podgroup_algorithm",
-        "pods that were put somewhere at once stay there when somebody stops",
-        "            session.revert(session.snapshot.mark() - len(placed))\n",
+        "            snapshot.assume(pod, node)\n",
         "",
     ),
     _engine(
@@ -617,15 +608,14 @@ MUTATIONS: tuple[Mutation, ...] = (
     _engine(
         "kube/group_cycle",
         "what a refused root reserved meets the post-filter",
-        "            session.revert(START)\n            rejected =",
-        "            rejected =",
+        "transaction.revert(START)\n        evaluated =",
+        "pass\n        evaluated =",
     ),
     _engine(
-        "kube/group_cycle",
-        "a refusal is remembered under the renewed pods",
-        "            self._memo_key()\n        pods = tools.submitter.submit(self._framework, ends, counted)",
-        "            pass\n        pods = tools.submitter.submit(self._framework, ends, counted)\n"
-        "        self._memo_key()",
+        "accel/accelerators",
+        "a failure is cached although events arrived during its cycle",
+        " or self._version != memo.world.version",
+        "",
     ),
     _engine(
         "accel/retries/memo",
@@ -703,61 +693,34 @@ MUTATIONS: tuple[Mutation, ...] = (
         "placed = Failure(status)",
     ),
     _engine(
-        "kube/submit",
+        "kube/requeue",
         "old rejectors stay",
         "info.unschedulable_plugins, info.pending_plugins = told.unschedulable, told.pending",
         "info.unschedulable_plugins |= told.unschedulable\n        info.pending_plugins = told.pending",
     ),
     _engine(
-        "kube/submit",
+        "kube/requeue",
         "an assigned pod is requeued",
         "        if current.node_name:\n            queue.done",
         "        if False:\n            queue.done",
     ),
+    _engine("placing/commit", "a bound pod keeps its nomination", "world.nominator.delete(pod)", "pass"),
+    _engine("placing/commit", "a condition goes to pods of another status", " or last[0] is not old", ""),
     _engine(
-        "kube/submit",
-        "a bound pod keeps its nomination",
-        "            queue.nominator.delete(pod)\n",
-        "            pass\n",
-    ),
-    _engine(
-        "kube/submit",
-        "a condition goes to pods of another status",
-        "        if told.shown is not old:\n",
-        "        if told.shown is None:\n",
-    ),
-    _engine(
-        "kube/submit",
+        "placing/commit",
         "leaving victims are evicted twice",
         "if current is None or current.deleting:",
         "if current is None:",
     ),
     _engine(
-        "kube/submit",
+        "kube/requeue",
         "a gate met on the way back is missing from the verdict",
         "if info.unschedulable_plugins is told.unschedulable:",
         "if True:",
     ),
+    _engine("placing/commit", "a condition keeps the time of an equal failure", " or last[2] != now", ""),
     _engine(
-        "kube/submit",
-        "a failure met again is told as of the first time",
-        "last.failure is failure and last.time == now",
-        "last.failure is failure",
-    ),
-    _engine(
-        "kube/submit",
-        "a condition keeps the time of an equal failure",
-        "            and last.time == now\n            and last.message == message\n",
-        "            and last.message == message\n",
-    ),
-    _engine(
-        "kube/submit",
-        "pods are bound together though one is nominated",
-        " and not self.queue.nominator.node_of:\n",
-        ":\n",
-    ),
-    _engine(
-        "kube/submit",
+        "placing/commit",
         "binding plugins see the placement that was tried",
         "        state.placement = None",
         "        pass",
@@ -770,7 +733,7 @@ MUTATIONS: tuple[Mutation, ...] = (
         "self._outbox.take()",
     ),
     _engine(
-        "kube/submit",
+        "kube/requeue",
         "a replaced pod is treated as the failed one",
         "if current is not pod and current.uid != pod.uid:",
         "if False:",
@@ -825,10 +788,10 @@ MUTATIONS: tuple[Mutation, ...] = (
         "known is None",
     ),
     _engine(
-        "accel/plans/run_ahead",
+        "accel/plans/run",
         "a plan goes on although others came to the nodes",
-        "self._cursor.unread() == self._expected",
-        "self._cursor.unread() is not None",
+        "changes == expected and",
+        "changes is not None and expected > 0 and",
     ),
     _engine(
         "accel/columns/row_facts",

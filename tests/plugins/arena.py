@@ -9,7 +9,7 @@ from gangsched.engine.kube.podgroup_algorithm import PodGroupAlgorithm
 from gangsched.engine.model.settings import GroupScheduling
 from gangsched.engine.model.trace import Tracer
 from gangsched.engine.placing.pod_algorithm import PodAlgorithm
-from gangsched.engine.placing.transaction import Session
+from gangsched.engine.placing.transaction import Transaction
 from gangsched_framework.cycle_state import CycleState, PodGroupCycleState
 from gangsched_framework.framework import Framework
 from gangsched_framework.infos import PoppedPodGroupInfo, QueuedPodInfo
@@ -102,8 +102,8 @@ class Arena:
 
     def _run(self, popped: PoppedPodGroupInfo) -> RootAttempt:
         mark = self.snapshot.mark()
-        session = Session(self.framework, self.snapshot, self.algorithm, Tracer())
-        algorithm = PodGroupAlgorithm(session, GroupScheduling())
+        transaction = Transaction(self.framework, self.snapshot, self.algorithm, Tracer())
+        algorithm = PodGroupAlgorithm(transaction, GroupScheduling())
         result = algorithm.run_root(popped.tree, popped.leaves, PodGroupCycleState())
         self.snapshot.rollback(mark)
         found = result.found()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from functools import cache
@@ -16,8 +17,7 @@ from gangsched.engine.accel.columns import columns, domain_choice, signature_col
 from gangsched.engine.accel.columns.column_search import ColumnSearch
 from gangsched.engine.accel.columns.signature_column import SignatureColumn
 from gangsched.engine.accel.placements import placement_board
-from gangsched.engine.accel.plans import planned_run, run_ahead
-from gangsched.engine.kube import submit
+from gangsched.engine.accel.plans import run as runs
 from gangsched.engine.model.settings import ChildOrder, Evaluation, ExtraPodPreemption, GroupScheduling, Settings
 from gangsched.engine.scheduler import Scheduler
 from gangsched_framework.cycle_state import CycleState
@@ -157,16 +157,13 @@ _LIMITS: tuple[tuple[ModuleType, str, int], ...] = (
     (domain_choice, "MAX_CLASSES", 3),
     (node_table, "MAX_MOVES", 40),
     (node_table, "MAX_TOUCHES", 60),
-    (planned_run, "MIN_RUN", 2),
-    (planned_run, "START", 2),
-    (planned_run, "LONGEST", 5),
+    (runs, "MIN_RUN", 2),
+    (runs, "START", 2),
+    (runs, "LONGEST", 5),
     (placement_board, "MAX_BOARDS", 3),
     (row_memo, "MAX_KINDS", 3),
-    (run_ahead, "START", 2),
-    (run_ahead, "LONGEST", 3),
     (row_memo, "MAX_STALE", 2),
     (signature_column, "REBUILD_ABOVE", 2),
-    (submit, "_MANY", 2),
     (templates, "MAX_KNOWN", 4),
     (topology_placement_generator, "_MAX_KEPT", 2),
 )
@@ -196,21 +193,21 @@ def distrusted_runs() -> Iterator[None]:
 
     It may be another object: of kinds that the cache has let go of, and of pods about which fewer templates speak.
     """
-    trusting = ColumnSearch.find
+    trusting = ColumnSearch._column_of
 
-    def find(self: ColumnSearch, framework: Framework, state: CycleState, pod: Pod, prepare: bool) -> Any:
-        told = self.run.column(pod)
-        if told is not None:
+    def find(self: ColumnSearch, framework: Framework, pod: Pod) -> Any:
+        told = trusting(self, framework, pod)
+        if told is not None and self.run.length:
             found, placement = self.cache.of(framework, pod), self.snapshot.placement
             assert found is not None
             assert _best(told, placement) == _best(found, placement)
-        return trusting(self, framework, state, pod, prepare)
+        return told
 
-    ColumnSearch.find = find  # type: ignore[method-assign]
+    ColumnSearch._column_of = find  # type: ignore[method-assign]
     try:
         yield
     finally:
-        ColumnSearch.find = trusting  # type: ignore[method-assign]
+        ColumnSearch._column_of = trusting  # type: ignore[method-assign]
 
 
 def draw_groups(rng: Random) -> GroupScheduling:
@@ -243,8 +240,14 @@ def draw_cores(rng: Random, *, oracle: bool) -> list[Scheduler]:
         for kind, each in zip((Scheduler, PlainlyUpdated), settings, strict=False)
     ]
     for framework in (each for core in cores[1:] for each in core.frameworks.values()):
-        framework.binds_plainly = False  # whoever has nothing to say about a binding is asked all the same
+        ask_binding_plugins(framework)
     return cores
+
+
+def ask_binding_plugins(framework: Framework) -> None:
+    """Make the profile run every binding plugin for every pod, even those that declare they have no work."""
+    asking = evolve(framework.capabilities, binds_plainly=False)
+    framework.capabilities = evolve(asking, for_spec=defaultdict(lambda: asking))
 
 
 class PlainlyUpdated(Scheduler):

@@ -395,7 +395,7 @@ class Story:
             if isinstance(column, SignatureColumn):
                 self.counts["by columns"] = self.counts.get("by columns", 0) + column.repaired + column.rebuilt
                 column.repaired = column.rebuilt = 0
-        if search := self.core.algorithm.columns:
+        if search := self.core.accelerators and self.core.accelerators.search:
             self.counts["planned ahead"] = self.counts.get("planned ahead", 0) + search.run.planned
             search.run.planned = 0
 

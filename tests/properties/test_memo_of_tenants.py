@@ -29,7 +29,7 @@ class Cluster:
 
     @property
     def hits(self) -> int:
-        memo = self.core._tools.memo
+        memo = self.core.accelerators.memo
         return 0 if memo is None else memo.hits
 
     def told(self, step: int, seed: int) -> list[str]:

@@ -10,7 +10,7 @@ import numpy as np
 import pytest
 
 from gangsched.config import default_config
-from gangsched.engine.accel.plans import run_ahead
+from gangsched.engine.accel.plans import run as runs
 from gangsched.engine.explain import explain
 from gangsched.engine.model.settings import Settings
 from gangsched.engine.scheduler import Scheduler
@@ -67,7 +67,7 @@ def spoilt(monkeypatch: pytest.MonkeyPatch) -> list[int]:
         self.noted = Noted(self)
 
     monkeypatch.setattr(NodeRows, "catch_up", spoilt_catch_up)
-    monkeypatch.setattr(run_ahead, "START", 2)
+    monkeypatch.setattr(runs, "START", 2)
     return counted
 
 

@@ -8,8 +8,8 @@ import pytest
 from attrs import evolve
 
 from gangsched.config import default_config
-from gangsched.engine.accel.plans import planned_run
-from gangsched.engine.accel.plans.planned_run import PlannedRun
+from gangsched.engine.accel.plans import run as runs
+from gangsched.engine.accel.plans.run import Run
 from gangsched.engine.model.settings import Settings
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host import Host
@@ -98,15 +98,17 @@ class Queue:
 def early_plans(monkeypatch: pytest.MonkeyPatch) -> list[int]:
     """Plans are made from the second gang on; returns the lengths of the runs that went on."""
     for name, value in (("START", 2), ("LONGEST", 7), ("MIN_RUN", 4)):
-        monkeypatch.setattr(planned_run, name, value)
+        monkeypatch.setattr(runs, name, value)
     lengths: list[int] = []
-    original = PlannedRun.goes_on
+    original = Run.follow
 
-    def goes_on(self: PlannedRun, *given: object) -> None:
-        original(self, *given)  # type: ignore[arg-type]
-        lengths.append(self.length)
+    def follow(self, changes):
+        continues = original(self, changes)
+        if self._rows is not None:
+            lengths.append(self.length)
+        return continues
 
-    monkeypatch.setattr(PlannedRun, "goes_on", goes_on)
+    monkeypatch.setattr(Run, "follow", follow)
     return lengths
 
 
@@ -132,7 +134,7 @@ def test_planned_gangs_go_where_the_oracle_sends_them(seed: int, early_plans: li
 def test_runs_go_on_and_break_off_here(early_plans: list[int]) -> None:
     for seed in range(10):
         live(seed)
-    assert max(early_plans) > 3
+    assert max(early_plans) > 12
     assert early_plans.count(0) > 10
 
 
@@ -144,10 +146,11 @@ def test_a_pod_that_takes_the_row_of_a_run_ends_it() -> None:
     for name in ("a", "b"):
         table.add_node(make_node(name).capacity(cpu=4, memory="8Gi", pods=10).obj())
     table.settle()
-    run = PlannedRun(length=3)
-    run.take([("default/g-0", 0), ("default/g-1", 1)])
+    run = Run(table)
+    run.length = 3
+    run.expect(2, make_pod("g-1").obj(), 1)
     pods: list[Pod] = [make_pod("g-0").obj(), make_pod("other").obj()]
     for pod, node in zip(pods, ("a", "b"), strict=True):
         table.add_pod(pod, node)
-    run.goes_on([0, 1], table)
+    run.follow(2)
     assert run.length == 0

@@ -14,7 +14,7 @@ import pytest
 from attrs import evolve
 
 from gangsched.config import default_config
-from gangsched.engine.accel.plans import planned_run, run_ahead
+from gangsched.engine.accel.plans import run as runs
 from gangsched.engine.model.settings import SECOND, Settings
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host import Host
@@ -135,8 +135,7 @@ def _a_run_comes(cores: TwoCores, kind: PodBuilder, number: int) -> None:
 @pytest.fixture(autouse=True)
 def short_plans(monkeypatch: pytest.MonkeyPatch) -> None:
     """Plans end and begin anew within a run."""
-    monkeypatch.setattr(run_ahead, "LONGEST", 30)
-    monkeypatch.setattr(planned_run, "LONGEST", 40)
+    monkeypatch.setattr(runs, "LONGEST", 40)
 
 
 def live(seed: int) -> None:

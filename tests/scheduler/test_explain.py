@@ -18,6 +18,7 @@ from gangsched.conform.bench import Bench
 from gangsched.engine.explain import Explanation, explain
 from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.errors import GangschedError
+from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.objects import ClusterObject, Node, Pod
 from gangsched_framework.pod_spec import NodeAffinity, NodeSelectorTerm, Requirement
 from gangsched_framework.testing import make_composite_pod_group, make_node, make_pod, make_pod_group, make_pods
@@ -356,12 +357,12 @@ def _needs_nodes(engine: Engine, pod: Pod) -> bool:
     """What the algorithm itself does with the pod."""
     core = engine.core
     core.snapshot.refresh()
-    framework, search = core.frameworks[pod.scheduler_name], core.algorithm.columns
+    framework, search = core.frameworks[pod.scheduler_name], core.accelerators
     if search is None or not framework.all_nodes:
         return True
     if not core.snapshot.all_nodes:  # nothing to look at in either way
         return False
-    return search.find(framework, CycleState(), pod, prepare=False) is None
+    return search.nodes_for(framework, CycleState(), [QueuedPodInfo(pod, 0)]) is None
 
 
 # --- asking changes nothing -------------------------------------------------------------------------------------------

@@ -9,12 +9,13 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 
-from attrs import frozen
+from attrs import field, frozen
 
 from gangsched_framework.columns import ColumnarPlugin, ParticularColumns
 from gangsched_framework.declarations import JudgesPodAlone
 from gangsched_framework.interface import Plugin, PodsPlacementScorePlugin
 from gangsched_framework.objects import Pod
+from gangsched_framework.pod_spec import PodSpec
 from gangsched_framework.profile import Profile
 
 
@@ -75,21 +76,56 @@ class Capabilities:
     refuses_by_kind: bool
     """Given columns and equal answers from ``pod_judges``, equal trees fail in the same way on an equal cluster."""
 
+    for_spec: Mapping[PodSpec, Capabilities] = field(repr=False)
+    """The capabilities for pods of one spec: plugins whose ``applies_to`` is False for it switch nothing off."""
+
     @classmethod
-    def of(cls, profile: Profile, at: Callable[[str], Sequence[Any]]) -> Capabilities:
-        """Read the declarations. ``at`` returns the plugins that run at an extension point."""
+    def of(cls, profile: Profile, at: Callable[[str], Sequence[Any]], absent: Sequence[str] = ()) -> Capabilities:
+        """Read the declarations. ``at`` returns the plugins that run at an extension point.
+
+        The plugins named in ``absent`` do not apply to the pods in question.
+        """
+
+        def applying(point: str) -> Sequence[Any]:
+            return [plugin for plugin in at(point) if point not in _OPTIONAL_POINTS or plugin.name not in absent]
+
         judges = tuple(plugin for plugin in at("preFilter") if getattr(plugin, "judges_pod_alone", False))
-        node_plugins = _node_plugins(profile, at, judges)
-        blockers = _blockers(profile, at, judges, node_plugins)
+        node_plugins = tuple(each for each in _node_plugins(profile, at, judges) if each.plugin.name not in absent)
+        blockers = _blockers(profile, applying, judges, node_plugins)
         return cls(
+            for_spec=_BySpec(profile, at),
             node_plugins=node_plugins,
             particular=tuple(each.plugin for each in node_plugins if isinstance(each.plugin, ParticularColumns)),
             pod_judges=judges,
-            reserves=bool(at("reserve")),
+            reserves=bool(applying("reserve")),
             hears_of_bindings=bool(at("postBind")),
             blockers={flag: tuple(dict.fromkeys(found)) for flag, found in blockers.items() if found},
             **{flag: not found for flag, found in blockers.items()},
         )
+
+
+_MAX_SPECS = 4096
+_OPTIONAL_POINTS = ("reserve", "permit", "preBind", "postFilter", "podGroupPostFilter")
+
+
+class _BySpec(dict[PodSpec, Capabilities]):
+    """Works out the capabilities of a spec on first use. Specs to which the same plugins apply share one object."""
+
+    def __init__(self, profile: Profile, at: Callable[[str], Sequence[Any]]) -> None:
+        self._profile = profile
+        self._at = at
+        plugins = (plugin for point in ("preFilter", "filter", "score", *_OPTIONAL_POINTS) for plugin in at(point))
+        self._optional = {plugin.name: plugin for plugin in plugins if hasattr(plugin, "applies_to")}
+        self._without: dict[tuple[str, ...], Capabilities] = {}
+
+    def __missing__(self, spec: PodSpec) -> Capabilities:
+        absent = tuple([name for name, plugin in self._optional.items() if not plugin.applies_to(spec)])
+        if absent not in self._without:
+            self._without[absent] = Capabilities.of(self._profile, self._at, absent)
+        if len(self) >= _MAX_SPECS:
+            self.clear()
+        found = self[spec] = self._without[absent]
+        return found
 
 
 def alike(pod: Pod, other: Pod) -> bool:

@@ -121,7 +121,7 @@ class _Explainer:
         self._pod = pod
         self._framework = core.frameworks.get(pod.scheduler_name)
         # a copy: the rotation of the search (node-plugins.md §4.3) must not move
-        self._algorithm: PodAlgorithm = evolve(core.algorithm, columns=None)
+        self._algorithm: PodAlgorithm = evolve(core.algorithm)
 
     def look(self) -> tuple[list[NodeExplanation], str, str]:
         """The nodes, the name of the chosen one ('' = none) and the message of a refusal."""

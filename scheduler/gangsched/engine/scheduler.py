@@ -8,10 +8,10 @@ from functools import partial
 from attrs import evolve
 
 from gangsched.engine.given_up import give_up
-from gangsched.engine.kube.complete import NOMINATION_CLEARED, Failure
 from gangsched.engine.kube.cycle import CYCLES, AnyCycle, Cycle, rehearse
 from gangsched.engine.model.decisions import Decision, RecordEvent
 from gangsched.engine.model.report import CycleReport, SkippedRetries
+from gangsched.engine.model.results import NOMINATION_CLEARED, Failure
 from gangsched.engine.model.settings import SECOND, Settings
 from gangsched.engine.model.stage_log import StageLog
 from gangsched.engine.model.trace import TraceStep
@@ -54,13 +54,14 @@ class Scheduler:
         self.frameworks = tools.frameworks
         self.queue = tools.queue
         self.algorithm = tools.algorithm
-        self.columns = parts.columns
+        accelerators = self.accelerators = parts.accelerators
+        self.columns = None if accelerators is None else accelerators.search.cache
         self._handle = parts.handle
         self._events = parts.events
         self._outbox = tools.outbox
         self._submitter = tools.submitter
-        self._skipper = tools.idle
-        self._hears_of_bindings = any(framework.hears_of_bindings for framework in self.frameworks.values())
+        self._skipper = None if accelerators is None else accelerators.skipper
+        self._hears_of_bindings = any(each.capabilities.hears_of_bindings for each in self.frameworks.values())
         self._popped = 0
 
     # --- events in ----------------------------------------------------------------------------------------------------
@@ -268,12 +269,10 @@ class Scheduler:
         """Assert every invariant between cycles (tests only)."""
         self.world._check()
         self.snapshot._check()
-        assert not any(session._reserved for session in self._tools.sessions.values())
+        assert not any(transaction._reserved for transaction in self._tools.transactions.values())
         self.queue._check()
-        if self.algorithm.boards is not None:
-            self.algorithm.boards._check()
-        if self.columns is not None:
-            self.columns._check()
+        if self.accelerators is not None:
+            self.accelerators._check()
 
 
 def _all_but(pod: Pod) -> Callable[[Pod], bool]:

@@ -6,23 +6,25 @@ from collections.abc import Callable, Mapping, Sequence
 
 from attrs import frozen
 
+from gangsched.engine.accel.accelerators import Accelerators
 from gangsched.engine.accel.columns.column_search import ColumnSearch
 from gangsched.engine.accel.columns.columns import ColumnCache
 from gangsched.engine.accel.placements.placement_board import PlacementBoards
-from gangsched.engine.accel.plans.run_ahead import RunAhead
 from gangsched.engine.accel.retries.memo import Memo
 from gangsched.engine.accel.retries.order import RetryOrder
 from gangsched.engine.accel.retries.skipper import RetrySkipper
 from gangsched.engine.cluster.handle import EngineClock, EngineHandle
 from gangsched.engine.cluster.world import World
 from gangsched.engine.kube.event_handlers import EventHandlers
-from gangsched.engine.kube.submit import Submitter
+from gangsched.engine.kube.requeue import Submitter
 from gangsched.engine.kube.tools import Tools
 from gangsched.engine.model.outbox import Outbox
 from gangsched.engine.model.settings import BASE_GATES, Settings
 from gangsched.engine.model.stage_log import StageLog
 from gangsched.engine.model.trace import Tracer
+from gangsched.engine.placing.commit import Committer
 from gangsched.engine.placing.pod_algorithm import PodAlgorithm
+from gangsched.engine.placing.seam import ORACLE
 from gangsched_framework.framework import Framework
 from gangsched_framework.profile import Profile
 from gangsched_framework.registry import Registry
@@ -41,7 +43,7 @@ class Parts:
     handle: EngineHandle
     events: EventHandlers
     tools: Tools
-    columns: ColumnCache | None
+    accelerators: Accelerators | None
 
 
 def wire(
@@ -62,26 +64,25 @@ def wire(
     for profile in profiles:
         handle.frameworks[profile.scheduler_name] = Framework(profile, registry, handle)
     queue = _queue(handle, settings)
-    columns = None if upstream or settings.oracle else ColumnCache(world.table)
-    search = None if columns is None else ColumnSearch(snapshot, world.nominator, columns, RunAhead(world))
-    boards = None if search is None else PlacementBoards(snapshot, search)
+    algorithm = PodAlgorithm(snapshot, world.nominator, upstream)
+    accelerators = None if upstream or settings.oracle else _accelerators(handle, settings, queue, outbox)
+    committer = Committer(world, clock, outbox)
     tools = Tools(
         world,
         snapshot,
         queue,
-        PodAlgorithm(snapshot, world.nominator, search, boards, upstream),
-        Submitter(world, queue, clock, outbox),
+        algorithm,
+        committer,
+        Submitter(world, queue, committer, outbox),
         outbox,
         tracer,
         handle.frameworks,
         StageLog(settings.logging),
         settings.groups,
-        Memo(world, world.nominator, columns) if columns is not None and settings.memo else None,
+        accelerators or ORACLE,
         policy_gate=gates.get("PodGroupPreemptionPolicy", False),
     )
-    if settings.idle and not settings.tracing:
-        tools.idle = _retry_skipper(handle, settings, queue, tools.memo, outbox)
-    return Parts(clock, handle, EventHandlers(world, queue, handle.frameworks), tools, columns)
+    return Parts(clock, handle, EventHandlers(world, queue, handle.frameworks), tools, accelerators)
 
 
 def _world(profiles: Sequence[Profile], settings: Settings, gates: Mapping[str, bool]) -> World:
@@ -99,6 +100,16 @@ def _queue(handle: EngineHandle, settings: Settings) -> SchedulingQueue:
         pop_from_backoff=handle.feature_gates["SchedulerPopFromBackoffQ"],
     )
     return SchedulingQueue(handle.forest, handle.frameworks, handle.clock, handle.world.nominator, queue_settings)
+
+
+def _accelerators(handle: EngineHandle, settings: Settings, queue: SchedulingQueue, outbox: Outbox) -> Accelerators:
+    world, snapshot = handle.world, handle.snapshot
+    columns = ColumnCache(world.table)
+    search = ColumnSearch(world, snapshot, columns)
+    boards = PlacementBoards(snapshot, search)
+    memo = Memo(world, world.nominator, columns) if settings.memo else None
+    skipper = _retry_skipper(handle, settings, queue, memo, outbox) if settings.idle and not settings.tracing else None
+    return Accelerators(handle.tracer, search, boards, memo, skipper)
 
 
 def _retry_skipper(

@@ -48,7 +48,7 @@ def test_what_happens_on_a_node_costs_one_look_for_each_kind_of_pod(tmp_path: Pa
 
     player, tries = _play(tmp_path, [*full, *waiting], "50x8gpu")
 
-    memo = player.engine.core._tools.memo
+    memo = player.engine.core.accelerators.memo
     assert memo is not None
     looks = sum(watch.looked for watch in memo._watches.values())
     assert tries > 500

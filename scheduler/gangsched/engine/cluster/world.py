@@ -6,7 +6,7 @@ decided, changes of the node table wait here; its submit lets go of them. So the
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Mapping, Sequence
+from collections.abc import Callable, Container, Sequence
 from typing import Any
 
 from attrs import define, field
@@ -221,22 +221,6 @@ class World:
             self.version += 1
         else:
             self._on_table(self.table.add_pod, pod, node_name)
-        return True
-
-    def assume_all(self, pods: Mapping[str, Pod], nodes: Sequence[str]) -> bool:
-        """``assume`` of popped pods by key, each on its node, that the committed snapshot counts already.
-
-        False, and nothing is done, when one of them is not the known object any more. None is assumed already: those
-        that were the cycle left out (``not_tried``), and nothing but a submit assumes.
-        """
-        if not pods.items() <= self.pods.items():
-            return False
-        self._assumed.update(zip(pods, nodes, strict=True))
-        self.version += len(pods)
-        self.forest.assume_all(pods.values(), nodes)
-        if self.accounts is not None:
-            for key in pods:
-                self.accounts.place(key, True)
         return True
 
     def forget(self, pod: Pod) -> None:

@@ -10,30 +10,15 @@ from collections.abc import Mapping, Sequence
 from itertools import repeat
 
 from gangsched.engine.kube.placement_algorithm import GROUP_UNSCHEDULABLE
-from gangsched.engine.model.results import GroupResult, PodOutcome
+from gangsched.engine.model.results import NOMINATION_CLEARED, Failure, GroupResult, PodOutcome
 from gangsched_framework.infos import PodGroupInfo, QueuedPodInfo
 from gangsched_framework.objects import EntityKey
-from gangsched_framework.status import Code, FitError, Status, error
+from gangsched_framework.status import Code, Status, error
 from gangsched_framework.values import value
-
-
-@value(eq=False)
-class Failure:
-    """How a pod fails; one object for all pods of a leaf that fail alike.
-
-    ``nominate``: None = its nomination stays, '' = cleared, else the node to nominate. ``fit_error`` fills its rejector
-    set (None = empty set).
-    """
-
-    status: Status
-    nominate: str | None = None
-    fit_error: FitError | None = None
-
 
 End = PodOutcome | tuple[QueuedPodInfo, Failure]
 """What becomes of a queued pod: it is bound where it was placed, fails as it was refused, or fails otherwise."""
 
-NOMINATION_CLEARED = ""
 
 Statuses = dict[EntityKey, Status]
 

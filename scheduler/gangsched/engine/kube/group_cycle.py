@@ -10,13 +10,10 @@ from collections.abc import Mapping, Sequence
 
 from attrs import define, evolve, field
 
-from gangsched.engine.accel.retries.memo import MemoKey, Refusal
 from gangsched.engine.kube.child_order import arranged
 from gangsched.engine.kube.complete import (
-    NOMINATION_CLEARED,
     Completed,
     End,
-    Failure,
     Statuses,
     append_reasons,
     complete_groups,
@@ -26,11 +23,12 @@ from gangsched.engine.kube.extra_pods import want_room
 from gangsched.engine.kube.placement_algorithm import GROUP_UNSCHEDULABLE
 from gangsched.engine.kube.podgroup_algorithm import PodGroupAlgorithm
 from gangsched.engine.kube.reconcile import TreeError, reconcile, validate
-from gangsched.engine.kube.submit import Preemptor
 from gangsched.engine.kube.tools import Tools
 from gangsched.engine.model.report import CycleReport, GroupVerdict, PodVerdict
-from gangsched.engine.model.results import GroupResult
-from gangsched.engine.placing.transaction import START, Session
+from gangsched.engine.model.results import NOMINATION_CLEARED, Failure, GroupResult, Refusal
+from gangsched.engine.placing.commit import Preemptor
+from gangsched.engine.placing.seam import Simulation
+from gangsched.engine.placing.transaction import START, Transaction
 from gangsched_framework.cycle_state import PodGroupCycleState
 from gangsched_framework.framework import Framework
 from gangsched_framework.infos import PodGroupInfo, PoppedPodGroupInfo, QueuedPodInfo
@@ -41,6 +39,18 @@ from gangsched_framework.status import SUCCESS, Code, Status, error, unschedulab
 
 _UNSCHEDULABLE = Code.UNSCHEDULABLE  # looked up once: see gangsched_framework.status
 PostFiltered = tuple[Completed, PodGroupPostFilterResult | None]
+
+
+@define(eq=False)
+class _Ending:
+    """All that submit acts on. ``root`` and ``raw`` are as in ``CycleReport``, ``counted`` as in ``Committer.bind``."""
+
+    root: Status
+    raw: Mapping[EntityKey, Code]
+    groups: Completed
+    pods: Sequence[End]
+    preemption: PodGroupPostFilterResult | None = None
+    counted: bool = False
 
 
 @define(eq=False)
@@ -56,9 +66,7 @@ class GroupCycle:
     _failure: Status | None = None
     _validated: bool = False
     _result: GroupResult | None = None
-    _session: Session | None = None
-    _version: int = 0
-    _key: MemoKey | None = None
+    _transaction: Transaction | None = None
     _refusal: Refusal | None = None
     _rehearsal: bool = False
     _framework: Framework = field(init=False)
@@ -95,12 +103,12 @@ class GroupCycle:
         if tree.children:
             self._tree = arranged(tree, leaves, tools.groups.child_order, world.table)
         algorithm = tools.trees[scheduler_name]
-        self._session = session = algorithm.session
-        self._framework = session.framework
+        self._transaction = transaction = algorithm.transaction
+        self._framework = transaction.framework
         if tools.log.on:
             self._log("reconciled", leaves=len(leaves))
-        self._version = world.version
-        if self._known_refusal() is not None:
+        self._refusal = tools.accelerator.known_failure(self._framework, self._tree, leaves)
+        if self._refusal is not None:
             return True
         result = self._result = self._run(algorithm)
         if tools.log.on:
@@ -112,37 +120,12 @@ class GroupCycle:
     def rehearse(self) -> None:
         """Take every step of an attempt up to the submit, for whoever traces it; nothing of it stays."""
         self._rehearsal = True
-        if not self.decide() or self._session is None or self._result is None or self._tree is None:
+        if not self.decide() or self._transaction is None or self._result is None or self._tree is None:
             return
-        room = self._room_for_extra_pods(self._result, self._session)
-        self._session.revert(START)
+        room = self._room_for_extra_pods(self._result, self._transaction)
+        self._transaction.revert(START)
         if room is None:
             self._post_filter(self._result.status, complete_groups(self._tree, self._result.by_key()))
-
-    def _known_refusal(self) -> Refusal | None:
-        memo = self.tools.memo
-        if memo is None or self.tools.trace.on or memo.empty():
-            return None
-        key = self._memo_key()
-        self._refusal = memo.get(key) if key is not None else None
-        return self._refusal
-
-    def _memo_key(self) -> MemoKey | None:
-        """The key of what was tried: to be asked before submit, which renews the pods."""
-        memo = self.tools.memo
-        if memo is not None and self._key is None and self._tree is not None:
-            self._key = memo.key(self._framework, self._tree, self._leaves)
-        return self._key
-
-    def _remember(self, root: Status, raw: Mapping[EntityKey, Code], groups: Statuses, pods: Sequence[End]) -> None:
-        """Keep a refusal for equal trees, if the world is still the one it was found in."""
-        memo, tree = self.tools.memo, self._tree
-        if memo is None or tree is None or self._version != self.tools.world.version:
-            return
-        refusal = memo.refusal(tree, root, raw, groups, pods)
-        if self._key is not None and refusal is not None:
-            memo.put(self._framework, self._key, refusal)
-            self._refusal = refusal
 
     def _log(self, event: str, **values: object) -> None:
         self.tools.log.stage(event, self.number, self.entity.key, **values)
@@ -166,10 +149,10 @@ class GroupCycle:
 
         It fails, too, unless it places more pods than ``more_than``.
         """
-        assert self._session is not None
-        session, mark = self._session.preparing(), self.tools.snapshot.mark()
-        result = self._run(PodGroupAlgorithm(session, self.tools.groups))
-        session.revert(mark)
+        assert self._transaction is not None
+        transaction, mark = evolve(self._transaction, prepare=True), self.tools.snapshot.mark()
+        result = self._run(PodGroupAlgorithm(transaction, self.tools.groups))
+        transaction.revert(mark)
         if result.ok and len(result.placed()) <= more_than:
             return RootAttempt(unschedulable("no further pod would find a node"), (), ())
         found = result.found()
@@ -181,12 +164,10 @@ class GroupCycle:
     def submit(self) -> CycleReport:
         """Complete, post-filter, submit, requeue."""
         if self._refusal is not None:
-            report = self._repeat(self._refusal)
-        elif self._result is None:
-            report = self._end_early()
-        else:
-            report = self._submit(self._result)
-        return report
+            return self._submit(self._recall(self._refusal))
+        if self._result is None:
+            return self._end_early()
+        return self._submit(self._complete(self._result))
 
     def _end_early(self) -> CycleReport:
         """A broken tree fails every pod, nothing left to try ends in Success (spec §4.1, §4.4)."""
@@ -198,53 +179,67 @@ class GroupCycle:
         pods = {info.pod.key: fail(info, end) for info in self.entity.members()}
         if self._tree is not None and self._validated:
             for group in self._tree.walk():
-                self.tools.submitter.write_group(group.group, failure)
+                self.tools.committer.write_group(group.group, failure)
         self.tools.queue.add_attempted(self.entity, failure)
         return self._report(failure, {}, {}, pods, early=True)
 
-    def _submit(self, result: GroupResult) -> CycleReport:
-        tools, tree, session = self.tools, self._tree, self._session
+    def _complete(self, result: GroupResult) -> _Ending:
+        """Run PostFilter if the root failed, close the transaction, and give every group and pod its final status."""
+        tools, tree, transaction = self.tools, self._tree, self._transaction
         assert tree is not None
-        assert session is not None
-        room = self._room_for_extra_pods(result, session)
+        assert transaction is not None
+        room = self._room_for_extra_pods(result, transaction)
         root_status = result.status
-        rejected = False
         if not root_status.ok:
-            session.revert(START)
-            rejected = root_status.rejected
+            transaction.revert(START)
         evaluated = result.by_key()
         groups, found = room or self._post_filter(root_status, complete_groups(tree, evaluated))
-        counted = tools.let_go(session)
+        counted = transaction.close(tools.world)
         ends = complete_pods(tree, evaluated, self._leaves, groups)
         if tools.log.on:
             self._log("completed", groups=len(groups.after), pods=len(ends))
-        if rejected:
-            self._memo_key()
-        pods = tools.submitter.submit(self._framework, ends, counted)
-        if found is not None:
+        raw = {info.key: evaluated[info.key].status.code for info in tree.walk() if info.key in evaluated}
+        if root_status.rejected and found is None:
+            keys = [info.key for info in tree.walk()]
+            statuses, codes = tuple(groups.after[key] for key in keys), tuple(raw.get(key) for key in keys)
+            failures = tuple(end[1] for end in ends if isinstance(end, tuple))
+            refusal = Refusal(root_status, statuses, codes, failures)
+            tools.accelerator.failed(self._framework, tree, self._leaves, refusal)
+        return _Ending(root_status, raw, groups, ends, found, counted)
+
+    def _recall(self, refusal: Refusal) -> _Ending:
+        """Apply a known failure, which lists groups and pods by position, to this tree."""
+        tree = self._tree
+        assert tree is not None
+        queued = [info for leaf in tree.leaves() for info in self._leaves.get(leaf.key, ())]
+        groups = {info.key: status for info, status in zip(tree.walk(), refusal.groups, strict=True)}
+        raw = {key: code for key, code in zip(groups, refusal.raw, strict=True) if code is not None}
+        return _Ending(refusal.root, raw, Completed(groups, groups), [*zip(queued, refusal.pods, strict=True)])
+
+    def _submit(self, ending: _Ending) -> CycleReport:
+        """Bind or fail the pods, evict the victims, write the group conditions and requeue the tree."""
+        tools, tree, root = self.tools, self._tree, ending.root
+        assert tree is not None
+        pods = tools.submitter.submit(self._framework, ending.pods, ending.counted)
+        if ending.preemption is not None:
             by = Preemptor(tree.key, tree.group.uid, self._framework.profile.scheduler_name)
-            tools.submitter.evict(found.victims, by, "cluster")
+            tools.committer.evict(ending.preemption.victims, by, "cluster")
         verdicts: dict[EntityKey, GroupVerdict] = {}
-        raw: dict[EntityKey, Code] = {}
-        final, waiting, write = groups.after, groups.nominations is not None, tools.submitter.write_group
+        final, waiting = ending.groups.after, ending.groups.nominations is not None
         for info in tree.walk():
-            key = info.key
-            status, tried = final[key], evaluated.get(key)
-            write(info.group, status)
-            verdicts[key] = GroupVerdict(status, waiting)
-            if tried is not None:
-                raw[key] = tried.status.code
+            status = final[info.key]
+            tools.committer.write_group(info.group, status)
+            verdicts[info.key] = GroupVerdict(status, waiting)
         if tools.log.on:
             self._log("submitted", pods=len(pods))
-        tools.queue.add_attempted(self.entity, root_status)
+        tools.queue.add_attempted(self.entity, root)
         if tools.log.on:
-            self._log("requeued", root=root_status.code.value)
-        if rejected and found is None:
-            self._remember(root_status, raw, groups.after, ends)
-            self._lay_down()
-        return self._report(root_status, raw, verdicts, pods)
+            self._log("requeued", root=root.code.value)
+        if not root.ok:
+            tools.accelerator.requeued(self._framework, self.entity.key)
+        return self._report(root, ending.raw, verdicts, pods)
 
-    def _room_for_extra_pods(self, result: GroupResult, session: Session) -> PostFiltered | None:
+    def _room_for_extra_pods(self, result: GroupResult, transaction: Transaction) -> PostFiltered | None:
         """The post-filter's answer when it makes room for what a satisfied gang could not place; else None.
 
         Nothing is bound in a cycle that preempts, so the root is refused then, as if none had found a node.
@@ -254,34 +249,13 @@ class GroupCycle:
         if tools.groups.extra_pod_preemption == "nonePlaced" or not want_room(result, self._leaves, tools.world.forest):
             return None
         steps, placed = tools.snapshot.steps_since(START), len(result.placed())
-        session.revert(START)
+        transaction.revert(START)
         success, result.status = result.status, unschedulable(GROUP_UNSCHEDULABLE)
         answer = self._post_filter(result.status, complete_groups(tree, result.by_key()), more_than=placed)
         if answer[0].nominations is not None:
             return answer
-        result.status = session.reapply(result, steps) or success
+        result.status = transaction.reapply(Simulation(result, steps)) or success
         return None
-
-    def _repeat(self, refusal: Refusal) -> CycleReport:
-        """The refusal an equal tree met in this very world, submitted as if it had been found again."""
-        tools, tree = self.tools, self._tree
-        assert tree is not None
-        queued = [info for leaf in tree.leaves() for info in self._leaves.get(leaf.key, ())]
-        pods = tools.submitter.submit(self._framework, [*zip(queued, refusal.pods, strict=True)])
-        groups: Statuses = {}
-        for info, status in zip(tree.walk(), refusal.groups, strict=True):
-            groups[info.key] = status
-            tools.submitter.write_group(info.group, status)
-        tools.queue.add_attempted(self.entity, refusal.root)
-        self._lay_down()
-        raw = {key: code for key, code in zip(groups, refusal.raw, strict=True) if code is not None}
-        verdicts = {key: GroupVerdict(status) for key, status in groups.items()}
-        return self._report(refusal.root, raw, verdicts, pods)
-
-    def _lay_down(self) -> None:
-        idle = self.tools.idle
-        if idle is not None and self._key is not None and self._refusal is not None:
-            idle.lay_down(self._framework, self.entity.key, self._key, self._refusal)
 
     def _post_filter(self, root: Status, before: Statuses, more_than: int = -1) -> PostFiltered:
         """Only when the root is exactly Unschedulable (spec §4.9.2). ``more_than``: see ``_rerun``."""

@@ -4,12 +4,11 @@ from __future__ import annotations
 
 from attrs import define
 
-from gangsched.engine.kube.complete import NOMINATION_CLEARED, Failure
-from gangsched.engine.kube.submit import Preemptor
 from gangsched.engine.kube.tools import Tools
-from gangsched.engine.model.report import CycleReport, PodVerdict, Refused, report_of_pod
-from gangsched.engine.model.results import PodOutcome
-from gangsched.engine.placing.transaction import START, Session
+from gangsched.engine.model.report import CycleReport, PodVerdict, Refused
+from gangsched.engine.model.results import NOMINATION_CLEARED, Failure, PodOutcome
+from gangsched.engine.placing.commit import Preemptor
+from gangsched.engine.placing.transaction import START, Transaction
 from gangsched_framework.framework import Framework
 from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.interface import PostFilterResult
@@ -25,7 +24,7 @@ class PodCycle:
     number: int
     time: int
     _outcome: PodOutcome | None = None
-    _session: Session | None = None
+    _transaction: Transaction | None = None
 
     @property
     def holds(self) -> bool:
@@ -38,17 +37,17 @@ class PodCycle:
         if pod.deletion_timestamp is not None or tools.world.is_placed(pod):
             return False
         tools.snapshot.refresh()
-        self._session = session = tools.sessions[pod.scheduler_name]
-        outcome = self._outcome = session.try_pod(self.entity)
+        self._transaction = transaction = tools.transactions[pod.scheduler_name]
+        outcome = self._outcome = transaction.place((self.entity,))[0]
         if tools.log.on:
             self._log("decided", node=outcome.node)
         return True
 
     def rehearse(self) -> None:
         """Take every step of an attempt up to the submit, for whoever traces it; nothing of it stays."""
-        if not self.decide() or self._session is None or self._outcome is None:
+        if not self.decide() or self._transaction is None or self._outcome is None:
             return
-        self._session.revert(START)
+        self._transaction.revert(START)
         if self._outcome.fit_error is not None:
             self._post_filter(self._outcome, self._outcome.fit_error)
 
@@ -66,15 +65,16 @@ class PodCycle:
         if outcome is None:
             tools.submitter.skip(entity.pod)
         elif outcome.status is None:
-            session = self._session
-            assert session is not None
-            pods[entity.pod.key] = tools.submitter.bind(session.framework, outcome, tools.let_go(session))
+            transaction = self._transaction
+            assert transaction is not None
+            pods = tools.submitter.submit(transaction.framework, (outcome,), transaction.close(tools.world))
         else:
             pods[entity.pod.key] = self._refused(outcome)
         if tools.log.on:
             self._log("submitted", bound=int(outcome is not None and outcome.placed))
         trace = tools.trace.take() if tools.trace.on else ()
-        return report_of_pod(self.number, self.time, entity, pods, tools.outbox.take(), trace)
+        key, attempt, decisions = entity.key, entity.attempts, tools.outbox.take()
+        return CycleReport(self.number, self.time, key, attempt, False, None, {}, {}, pods, decisions, trace)
 
     def _refused(self, outcome: PodOutcome) -> Refused:
         tools, status, fit_error = self.tools, outcome.status, outcome.fit_error
@@ -92,10 +92,10 @@ class PodCycle:
             status = unschedulable(f"{status.message} {message}")
         if result is not None:
             nominate = result.nominated_node
-            tools.submitter.evict(
+            tools.committer.evict(
                 result.victims, Preemptor(pod.entity_key, pod.uid, pod.scheduler_name), nominate or ""
             )
-            tools.submitter.clear_nominations(result.cleared)
+            tools.committer.clear_nominations(result.cleared)
         return tools.submitter.fail(self.entity, Failure(status, nominate, fit_error))
 
     def _post_filter(self, outcome: PodOutcome, fit_error: FitError) -> tuple[PostFilterResult | None, str]:

@@ -9,10 +9,11 @@ from collections.abc import Mapping, Sequence
 
 from attrs import define, field
 
-from gangsched.engine.kube.placement_algorithm import GROUP_UNSCHEDULABLE, best_placement, infeasible
+from gangsched.engine.kube.placement_algorithm import GROUP_UNSCHEDULABLE, PlacementSearch, infeasible
 from gangsched.engine.model.results import GroupResult, PodOutcome
 from gangsched.engine.model.settings import GroupScheduling
-from gangsched.engine.placing.transaction import START, Session
+from gangsched.engine.placing.seam import ORACLE
+from gangsched.engine.placing.transaction import START, Transaction
 from gangsched_framework.cycle_state import PlacementCycleState, PodGroupCycleState
 from gangsched_framework.infos import PodGroupInfo, QueuedPodInfo
 from gangsched_framework.objects import EntityKey
@@ -23,6 +24,8 @@ _SUCCESS, _ERROR, _WAIT = Code.SUCCESS, Code.ERROR, Code.WAIT  # as in status.py
 _GO_ON = (_SUCCESS, _WAIT)
 _FINAL = (_SUCCESS, _ERROR)
 _KNOWN = (Code.UNSCHEDULABLE, Code.UNSCHEDULABLE_AND_UNRESOLVABLE, _ERROR)
+_BATCH = 256
+"""The most pods offered to the transaction at once. It may take only one, so a longer slice would be wasted."""
 
 
 @define(eq=False)
@@ -30,20 +33,20 @@ class PodGroupAlgorithm:
     """Evaluates trees of one profile, one after the other. ``_leaves`` maps the leaf keys of the one in hand to their
     queued pods in the order to be tried."""
 
-    session: Session
+    transaction: Transaction
     choices: GroupScheduling
     _leaves: Mapping[EntityKey, Sequence[QueuedPodInfo]] = {}
     _minimal: bool = False
     """The first of two passes: each group stops as soon as it has its minimum."""
     _steady: bool = field(init=False)
-    """Whether who is asked goes on, or does not, as before when a child has found its place
-    (``declarations.KeepsToPlacement``), so that he need not be asked; the oracle asks."""
+    """True if placing a child cannot make a PlacementFeasible plugin stop the group, so the check between children
+    can be skipped (``declarations.KeepsToPlacement``). The oracle always checks."""
     _sure: bool = False
     """The same, in the pass that is going on."""
 
     def __attrs_post_init__(self) -> None:
-        session = self.session
-        keeps = session.framework.goes_on_when_placed and session.algorithm.columns is not None
+        transaction = self.transaction
+        keeps = transaction.framework.capabilities.goes_on_when_placed and transaction.accelerator is not ORACLE
         self._steady = keeps and self.choices.pre_check
 
     def run_root(
@@ -52,26 +55,26 @@ class PodGroupAlgorithm:
         """Evaluate the whole tree (spec §4.9.1). What a success reserved stays: the caller keeps or reverts it."""
         self._leaves = leaves
         self._begin_pass(self.choices.evaluation == "doubleRun")
-        mark = self.session.snapshot.mark() if self._minimal else START
+        mark = self.transaction.snapshot.mark() if self._minimal else START
         result = self._evaluate(tree, state)
         if self._minimal and result.ok:
             self._begin_pass(False)
-            self.session.trace.add("pass", tree.key, "second: what is left, beside the minimum")
+            self.transaction.trace.add("pass", tree.key, "second: what is left, beside the minimum")
             self._fill(result, state)
             if not result.ok:
-                self.session.revert(mark)
+                self.transaction.revert(mark)
         if result.status.ok and not result.any_scheduled:
             result.status = unschedulable(GROUP_UNSCHEDULABLE)
         return result
 
     def _begin_pass(self, minimal: bool) -> None:
         self._minimal = minimal
-        self._sure = self._steady and not (minimal or self.session.trace.on)  # who traces wants to hear it
+        self._sure = self._steady and not (minimal or self.transaction.trace.on)  # who traces wants to hear it
 
     def _evaluate(self, group: PodGroupInfo, state: PodGroupCycleState) -> GroupResult:
         """The group in the best of its placements; the parent's is the only one of a group that wants no other (§6)."""
-        session = self.session
-        framework, snapshot = session.framework, session.snapshot
+        transaction = self.transaction
+        framework, snapshot = transaction.framework, transaction.snapshot
         if not framework.evaluates_placements:
             return self._in_placement(group, PlacementCycleState(state))
         parent = snapshot.placement
@@ -79,12 +82,12 @@ class PodGroupAlgorithm:
         if status is not None:
             return GroupResult(group, status)
         if len(placements) != 1:
-            evaluate, remembers = self._in_placement, not self._minimal
-            # a remembered result does not say where it stands, which the second pass must know
-            return best_placement(session, group, state, placements, self._leaves, evaluate, remembers)
+            search = PlacementSearch(transaction, framework, group, self._leaves, state, placements, self._in_placement)
+            # The accelerator answers for a full pass, and its results carry no cycle states.
+            return search.run(ORACLE if self._minimal or transaction.prepare else transaction.accelerator)
         placement = placements[0]
-        if session.trace.on:
-            session.trace.add("placement", group.key, placement.name)
+        if transaction.trace.on:
+            transaction.trace.add("placement", group.key, placement.name)
         if placement is not parent:
             snapshot.enter(placement)
         result = self._in_placement(group, PlacementCycleState(state))
@@ -94,24 +97,22 @@ class PodGroupAlgorithm:
         return result if result.status.code in _FINAL else infeasible(result, 1)
 
     def _in_placement(self, group: PodGroupInfo, state: PlacementCycleState) -> GroupResult:
-        snapshot, trace = self.session.snapshot, self.session.trace
+        snapshot, trace = self.transaction.snapshot, self.transaction.trace
         mark = snapshot.mark()
         trace.depth += 1
         result = self._leaf(group, state) if group.is_leaf else self._composite(group, state)
         if not result.status.ok:
             if snapshot.mark() != mark:
                 trace.add("revert", group.key, result.status.message)
-                self.session.revert(mark)
+                self.transaction.revert(mark)
             result.any_scheduled = False
         trace.depth -= 1
         return result
 
     def _leaf(self, group: PodGroupInfo, state: PlacementCycleState) -> GroupResult:
         pods = self._leaves.get(group.key, ())
-        remaining, scheduled = len(pods), self.session.snapshot.scheduled(group.key)
+        remaining, scheduled = len(pods), self.transaction.snapshot.scheduled(group.key)
         result = GroupResult(group, SUCCESS)
-        if self._sure and remaining and self._all_ahead(result, pods, state, scheduled):
-            return result
         verdict = self._before(group, state, remaining, scheduled)
         if _stops(verdict):
             result.status = _pre_check(verdict)
@@ -131,33 +132,13 @@ class PodGroupAlgorithm:
         result.status = _final(verdict)
         return result
 
-    def _all_ahead(
-        self, result: GroupResult, pods: Sequence[QueuedPodInfo], state: PlacementCycleState, scheduled: int
-    ) -> bool:
-        """Place all pods of a leaf at once, if their nodes are known ahead: whoever goes on then has gone on before.
-
-        False, and nothing is done, when they are not known, or somebody stops: he is to be asked from the beginning.
-        """
-        session = self.session
-        placed = session.try_ahead(pods, 0, len(pods))
-        if not placed:
-            return False
-        verdict = self._feasible(result.info, state, 0, scheduled + len(placed))
-        if _stops(verdict):
-            session.revert(session.snapshot.mark() - len(placed))
-            return False
-        result.pods, result.any_scheduled, result.status = placed, True, _final(verdict)
-        return True
-
     def _try_pods(
         self, result: GroupResult, pods: Sequence[QueuedPodInfo], state: PlacementCycleState, *, together: bool = False
     ) -> list[PodOutcome]:
         """Place the next pod of a leaf; its Error is the leaf's (spec §4.5.2). ``together``: or some, which all find a
         node."""
-        at, session = len(result.pods), self.session
-        tried = session.try_ahead(pods, at) if together else []
-        if not tried:
-            tried = [session.try_pod(pods[at], state)]
+        at = len(result.pods)
+        tried = self.transaction.place(pods[at : at + (_BATCH if together else 1)], state)
         result.pods += tried
         status = tried[-1].status
         if status is None:
@@ -194,7 +175,7 @@ class PodGroupAlgorithm:
 
         PlacementFeasible is not asked about the group again, for its minimum stands. An Error becomes its status.
         """
-        snapshot, trace = self.session.snapshot, self.session.trace
+        snapshot, trace = self.transaction.snapshot, self.transaction.trace
         previous = snapshot.enter(result.placement or snapshot.placement)
         inside = PlacementCycleState(state)
         trace.depth += 1
@@ -237,8 +218,10 @@ class PodGroupAlgorithm:
         return SUCCESS
 
     def _feasible(self, group: PodGroupInfo, state: PlacementCycleState, remaining: int, scheduled: int) -> Status:
-        status = self.session.framework.run_placement_feasible(state, group, Progress(remaining, scheduled)) or SUCCESS
-        trace = self.session.trace
+        status = (
+            self.transaction.framework.run_placement_feasible(state, group, Progress(remaining, scheduled)) or SUCCESS
+        )
+        trace = self.transaction.trace
         if trace.on:
             trace.add("feasible", group.key, status.code.value, (remaining, scheduled, group.group.required))
         return status

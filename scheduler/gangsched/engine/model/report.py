@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any, ClassVar
+from typing import ClassVar
 
 from attrs import frozen
 
 from gangsched.engine.model.decisions import Bind, Decision, RecordEvent, SetCondition, SetGroupCondition
 from gangsched.engine.model.trace import TraceStep
-from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.objects import EntityKey
 from gangsched_framework.status import Code, Status
 from gangsched_framework.values import value
@@ -72,34 +71,6 @@ class CycleReport:
         raw, groups, pods, trace = self.raw, self.groups, self.pods, self.trace  # by position: a fifth of an `evolve`
         number, time, entity, attempt = self.cycle, self.time, self.entity, self.attempt
         return CycleReport(number, time, entity, attempt, self.early, self.root, raw, groups, pods, decisions, trace)
-
-
-_new = object.__new__
-_NO_GROUPS: Mapping[EntityKey, Any] = {}
-
-
-def report_of_pod(
-    cycle: int,
-    time: int,
-    info: QueuedPodInfo,
-    pods: Mapping[str, PodVerdict],
-    decisions: tuple[Decision, ...],
-    trace: tuple[TraceStep, ...],
-) -> CycleReport:
-    """What the cycle of a plain pod did; field by field, as every such cycle has one and a call costs twice as much."""
-    made: Any = _new(CycleReport)
-    report: CycleReport = made
-    made.cycle = cycle
-    made.time = time
-    made.entity = info.key
-    made.attempt = info.attempts
-    made.early = False
-    made.root = None
-    made.raw = made.groups = _NO_GROUPS
-    made.pods = pods
-    made.decisions = decisions
-    made.trace = trace
-    return report
 
 
 def changes(decision: Decision) -> bool:

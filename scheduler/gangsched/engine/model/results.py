@@ -2,15 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Hashable, Mapping, Sequence
+from functools import cached_property
 
-from attrs import define, field
+from attrs import define, field, frozen
 
 from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.infos import PodGroupInfo, QueuedPodInfo
 from gangsched_framework.objects import EntityKey
 from gangsched_framework.placement import Placement
-from gangsched_framework.status import FitError, Status
+from gangsched_framework.status import Code, FitError, Status
+from gangsched_framework.values import value
+
+Leaves = Mapping[EntityKey, Sequence[QueuedPodInfo]]
+"""The queued pods of each leaf of a tree, in the order they are tried."""
+
+NOMINATION_CLEARED = ""
 
 
 @define(eq=False)
@@ -25,35 +32,18 @@ class PodOutcome:
     status: Status | None = None
     fit_error: FitError | None = None
     clear_nomination: bool = False
-    _state: CycleState | None = field(default=None, alias="state")
+    state_if_any: CycleState | None = field(default=None, alias="state")
 
     @property
     def state(self) -> CycleState:
         """What plugins keep of the attempt; an empty one is made when somebody asks first."""
-        if self._state is None:
-            self._state = CycleState()
-        return self._state
+        if self.state_if_any is None:
+            self.state_if_any = CycleState()
+        return self.state_if_any
 
     @property
     def placed(self) -> bool:
         return self.status is None
-
-
-_new = object.__new__
-
-
-def all_placed(infos: Sequence[QueuedPodInfo], nodes: Sequence[str]) -> list[PodOutcome]:
-    """The outcomes of the first of ``infos``, each of which found its node; as by a call of the class, which would cost
-    twice as much: field by field."""
-    outcomes: list[PodOutcome] = []
-    for node in nodes:
-        outcome = _new(PodOutcome)
-        outcome.info = infos[len(outcomes)]
-        outcome.node = node
-        outcome.status = outcome.fit_error = outcome._state = None
-        outcome.clear_nomination = False
-        outcomes.append(outcome)
-    return outcomes
 
 
 @define(eq=False)
@@ -91,3 +81,36 @@ class GroupResult:
     def found(self) -> list[PodOutcome]:
         """Every pod that found a node, those of failed subtrees included, in tree order (spec §5.7)."""
         return [p for p in self.pods if p.placed] + [p for child in self.children for p in child.found()]
+
+
+@value(eq=False)
+class Failure:
+    """How a pod fails; one object for all pods of a leaf that fail alike.
+
+    ``nominate``: None = its nomination stays, '' = cleared, else the node to nominate. ``fit_error`` fills its rejector
+    set (None = empty set).
+    """
+
+    status: Status
+    nominate: str | None = None
+    fit_error: FitError | None = None
+
+
+@frozen(eq=False)
+class Refusal:
+    """The outcome of a refused tree by position: ``groups`` in tree order, ``pods`` in the order they are handled.
+
+    ``raw`` holds the code of each group as evaluated, None where it was not evaluated.
+    """
+
+    root: Status
+    groups: tuple[Status, ...]
+    raw: tuple[Code | None, ...]
+    pods: tuple[Failure, ...]
+
+    @cached_property
+    def record(self) -> tuple[Hashable, ...]:
+        """What a decision log shows of it: codes and rejecting plugins, no texts (architecture.md §4)."""
+        errors = ((pod.status.code, pod.fit_error) for pod in self.pods)
+        pods = ((code, frozenset() if e is None else e.unschedulable_plugins) for code, e in errors)
+        return (self.root.code, tuple(s.code for s in self.groups), tuple(pods))

@@ -6,8 +6,6 @@ from collections.abc import Sequence
 
 from attrs import define, field
 
-from gangsched.engine.accel.columns.column_search import ColumnSearch
-from gangsched.engine.accel.placements.placement_board import PlacementBoards
 from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.framework import Framework
 from gangsched_framework.handle import Nominations
@@ -35,30 +33,15 @@ class Diagnosis:
 
 @define(eq=False)
 class PodAlgorithm:
-    """Finds the node of one pod. ``next_start`` rotates the search when not all nodes are wanted (spec §4.3).
-
-    ``columns`` None = always the per-node form.
-    """
+    """Finds the node of one pod. ``next_start`` rotates the search when not all nodes are wanted (spec §4.3)."""
 
     snapshot: Snapshot
     nominations: Nominations
-    columns: ColumnSearch | None = None
-    boards: PlacementBoards | None = None
     upstream_order: bool = False
     next_start: int = 0
 
-    def schedule(
-        self, framework: Framework, state: CycleState, pod: Pod, prepare: bool = False
-    ) -> str | Status | FitError:
-        """The node's name; a Status for "no nodes" and errors; a FitError when no node takes the pod.
-
-        ``prepare``: the caller goes on with what PreFilter leaves in ``state``, even when columns chose the node.
-        """
-        if self.columns is not None and framework.all_nodes:
-            if not (framework.pod_judges and framework.judges_refuse(state, pod, self.snapshot.all_nodes)):
-                answer = self.columns.find(framework, state, pod, prepare)
-                if answer is not None:
-                    return answer
+    def schedule(self, framework: Framework, state: CycleState, pod: Pod) -> str | Status | FitError:
+        """The node's name; a Status for "no nodes" and errors; a FitError when no node takes the pod."""
         nodes = self.snapshot.nodes
         if not nodes:
             return unresolvable(NO_NODES)
@@ -71,8 +54,6 @@ class PodAlgorithm:
         if isinstance(scores, Status):
             return scores
         return found[self.choose(scores.total)].name
-
-    # --- node by node -----------------------------------------------------------------------------------------------
 
     def find_feasible(
         self, framework: Framework, state: CycleState, pod: Pod, nodes: Sequence[NodeInfo]
@@ -113,7 +94,7 @@ class PodAlgorithm:
     def _search(
         self, framework: Framework, state: CycleState, pod: Pod, nodes: Sequence[NodeInfo], diagnosis: Diagnosis
     ) -> list[NodeInfo] | Status:
-        wanted = self._wanted(framework, len(nodes))
+        wanted = self.wanted(framework, len(nodes))
         start = self.next_start if wanted < len(nodes) else 0
         found: list[NodeInfo] = []
         broken: Status | None = None
@@ -134,7 +115,7 @@ class PodAlgorithm:
         self.next_start = (self.next_start + len(found) + len(diagnosis.statuses)) % len(self.snapshot.nodes)
         return found if broken is None else broken
 
-    def _wanted(self, framework: Framework, count: int) -> int:
+    def wanted(self, framework: Framework, count: int) -> int:
         """How many feasible nodes end the search (spec node-plugins.md §4.3.1-2)."""
         percentage = framework.profile.percentage_of_nodes_to_score
         if not framework.has_scorers:

@@ -1,4 +1,4 @@
-"""Session: a profile's work on the snapshot, with reservations that can be taken back (spec §4.7.5-6)."""
+"""Assumes pods in the snapshot, and then commits or reverts them."""
 
 from __future__ import annotations
 
@@ -6,15 +6,14 @@ from collections.abc import Sequence
 
 from attrs import define, field
 
-from gangsched.engine.accel.columns.column_search import ColumnSearch
-from gangsched.engine.accel.plans.run_ahead import RunAhead
-from gangsched.engine.model.results import GroupResult, PodOutcome, all_placed
+from gangsched.engine.cluster.world import World
+from gangsched.engine.model.results import PodOutcome
 from gangsched.engine.model.trace import Tracer
 from gangsched.engine.placing.pod_algorithm import PodAlgorithm
+from gangsched.engine.placing.seam import ORACLE, Accelerator, Simulation
 from gangsched_framework.cycle_state import CycleState, PlacementCycleState
 from gangsched_framework.framework import Framework
 from gangsched_framework.infos import QueuedPodInfo
-from gangsched_framework.objects import Pod
 from gangsched_framework.state.snapshot import Snapshot
 from gangsched_framework.status import FitError, Status, unschedulable
 
@@ -23,114 +22,107 @@ START = 0
 
 
 @define(eq=False)
-class Session:
-    """What the cycles of one profile work with; between cycles nothing is reserved.
+class Transaction:
+    """The tentative work of one profile. Every cycle reuses it and leaves it empty.
 
-    ``prepare``: the states are needed afterwards (post-filter).
+    With ``prepare``, the cycle state of every pod holds PreFilter's results, because the caller goes on to use them.
     """
 
     framework: Framework
     snapshot: Snapshot
     algorithm: PodAlgorithm
     trace: Tracer
+    accelerator: Accelerator = ORACLE
     prepare: bool = False
-    _reserved: list[tuple[int, CycleState, QueuedPodInfo, str]] = field(factory=list)
-    _search: ColumnSearch | None = field(init=False)
-    """Where a run may tell nodes ahead; None where each pod is to be tried by itself."""
+    _reserved: list[tuple[int, PodOutcome]] = field(factory=list, init=False)
 
-    def __attrs_post_init__(self) -> None:
-        foreseen = self.framework.all_nodes and not (self.framework.reserves or self.prepare)
-        self._search = self.algorithm.columns if foreseen else None
+    def place(self, pods: Sequence[QueuedPodInfo], placement: PlacementCycleState | None = None) -> list[PodOutcome]:
+        """Find a node for the first pod, assume the pod there and run Reserve.
 
-    def preparing(self) -> Session:
-        """Another of the same profile, for whoever goes on with the states."""
-        return Session(self.framework, self.snapshot, self.algorithm, self.trace, prepare=True)
-
-    def revert(self, mark: int) -> None:
-        """Take back every reservation since ``mark``, last first."""
-        self.unreserve(mark)
-        self.snapshot.rollback(mark)
-
-    def unreserve(self, mark: int = START) -> None:
-        """Let the plugins take back what they reserved since ``mark``; they reserve again when a pod is submitted."""
-        while self._reserved and self._reserved[-1][0] > mark:
-            _, state, info, node = self._reserved.pop()
-            self.framework.run_unreserve(state, info.pod, node)
-
-    def try_pod(self, info: QueuedPodInfo, placement: PlacementCycleState | None = None) -> PodOutcome:
-        """Find a node and reserve it in the snapshot (spec §4.7)."""
-        pod = info.pod
-        run = self._run_for(pod)
-        if run is not None and (row := run.take(pod)) >= 0:
-            node = self.snapshot.table.names[row]
-            self.snapshot.assume(pod, node, row)
-            return PodOutcome(info, node)
-        state = CycleState(placement)
-        answer = self.algorithm.schedule(self.framework, state, pod, self.prepare)
-        if isinstance(answer, str):
-            self.snapshot.assume(pod, answer)
-            status = self._reserve(info, state, answer) if self.framework.reserves else None
-            if status is None:
-                if self.trace.on:
-                    self.trace.add("pod", pod.key, f"-> {answer}")
-                return PodOutcome(info, answer, None, None, False, state)
-            return PodOutcome(info, status=status, clear_nomination=True, state=state)
-        if isinstance(answer, FitError):
-            outcome = PodOutcome(info, "", unschedulable(answer.message), answer, False, state)
-        else:
-            outcome = PodOutcome(info, status=answer, clear_nomination=True, state=state)
-        if self.trace.on:
-            self.trace.add("pod", pod.key, outcome.status.message if outcome.status else "")
-        return outcome
-
-    def try_ahead(self, infos: Sequence[QueuedPodInfo], start: int = 0, least: int = 1) -> list[PodOutcome]:
-        """Try the pods of a leaf from ``start`` on whose nodes are known ahead: each has found its node then.
-
-        None if they are fewer than ``least``.
+        If the accelerator also knows the nodes of the next pods, they are assumed too. So the result is one failure,
+        or one or more successes.
         """
-        run = self._run_for(infos[start].pod)
-        if run is None:
-            return []
-        pods, rows = run.take_alike(infos, start, least)
-        if not pods:
-            return []
-        nodes = self.snapshot.assume_alike(pods, rows)
-        return all_placed(infos[start:] if start else infos, nodes)
-
-    def _run_for(self, pod: Pod) -> RunAhead | None:
-        """The run whose plan may tell where a pod goes, or those of its leaf: nobody has more to say about them.
-
-        They are of one priority (spec §4.3), and the judges clear a whole tree.
-        """
-        search = self._search
-        if search is None or self.trace.on:  # who traces wants to hear how each node fares
-            return None
-        run, status, framework = search.run, pod.status, self.framework
-        if not run.rows or self.snapshot.placement.rows is not None or pod.priority <= search.nominations.highest:
-            return None
-        if status.nominated_node_name or status.allocated:  # a place of its own, or it counts otherwise than it asks
-            return None
-        return run if not framework.pod_judges or framework.judges_clear(pod) else None
-
-    def _reserve(self, info: QueuedPodInfo, state: CycleState, node: str) -> Status | None:
-        """Ask the Reserve plugins about the pod that was just assumed; one that is refused leaves its node again."""
-        snapshot = self.snapshot
-        status = self.framework.run_reserve(state, info.pod, node)
-        if status is None:
-            self._reserved.append((snapshot.mark(), state, info, node))
-        else:
+        framework, snapshot, info = self.framework, self.snapshot, pods[0]
+        pod, state = info.pod, CycleState(placement)
+        reserves = framework.capabilities.for_spec[pod.spec].reserves
+        singly = reserves or self.prepare or self.trace.on
+        answer: str | list[int] | FitError | Status | None
+        answer = self.accelerator.nodes_for(framework, state, pods[:1] if singly else pods)
+        if answer is None:
+            answer = self.algorithm.schedule(framework, state, pod)
+        elif self.prepare:
+            framework.prepare(state, pod, snapshot.all_nodes)
+        row = None
+        if isinstance(answer, list):
+            if len(answer) > 1:
+                return self._assume_all(pods[: len(answer)], answer)
+            row = answer[0]
+            answer = snapshot.table.names[row]
+        elif not isinstance(answer, str):
+            return [self._without_node(info, state, answer)]
+        snapshot.assume(pod, answer, row)
+        outcome = PodOutcome(info, answer, None, None, False, state)
+        if reserves and (status := self._reserve(outcome)) is not None:
             snapshot.rollback(snapshot.mark() - 1)
+            return [PodOutcome(info, status=status, clear_nomination=True, state=state)]
+        if self.trace.on:
+            self.trace.add("pod", pod.key, f"-> {answer}")
+        return [outcome]
+
+    def _assume_all(self, infos: Sequence[QueuedPodInfo], rows: Sequence[int]) -> list[PodOutcome]:
+        nodes = self.snapshot.assume_alike([info.pod for info in infos], rows)
+        return list(map(PodOutcome, infos, nodes))
+
+    def _without_node(self, info: QueuedPodInfo, state: CycleState, why: FitError | Status) -> PodOutcome:
+        self.trace.add("pod", info.pod.key, why.message)
+        if isinstance(why, FitError):
+            return PodOutcome(info, "", unschedulable(why.message), why, False, state)
+        return PodOutcome(info, status=why, clear_nomination=True, state=state)
+
+    def _reserve(self, outcome: PodOutcome) -> Status | None:
+        """Run Reserve for the pod that was just assumed."""
+        status = self.framework.run_reserve(outcome.state, outcome.info.pod, outcome.node)
+        if status is None:
+            self._reserved.append((self.snapshot.mark(), outcome))
         return status
 
-    def reapply(self, result: GroupResult, steps: Sequence[tuple[Pod, str]]) -> Status | None:
-        """Reserve again what an evaluation had reserved, after it was taken back (spec §6.6)."""
-        states = {p.info.pod.key: p for p in result.found()}
+    def reapply(self, simulation: Simulation) -> Status | None:
+        """Assume and reserve again what a simulation reverted. Returns the status of a Reserve plugin that refuses."""
+        snapshot, steps, for_spec = self.snapshot, simulation.steps, self.framework.capabilities.for_spec
+        if simulation.identical and steps and not for_spec[steps[0][0].spec].reserves:
+            row_of = snapshot.table.row_of
+            snapshot.assume_alike([pod for pod, _ in steps], [row_of[node] for _, node in steps])
+            return None
+        outcomes: dict[str, PodOutcome] = {}
         for pod, node in steps:
-            outcome = states[pod.key]
-            self.snapshot.assume(pod, node)
-            if self.framework.reserves:
-                status = self.framework.run_reserve(outcome.state, pod, node)
-                if status is not None:
+            snapshot.assume(pod, node)
+            if for_spec[pod.spec].reserves:
+                outcomes = outcomes or {each.info.pod.key: each for each in simulation.result.found()}
+                if (status := self._reserve(outcomes[pod.key])) is not None:
                     return status
-                self._reserved.append((self.snapshot.mark(), outcome.state, outcome.info, node))
         return None
+
+    def revert(self, mark: int) -> None:
+        """Undo every step since ``mark``, last first."""
+        self._unreserve(mark)
+        self.snapshot.rollback(mark)
+
+    def _unreserve(self, mark: int) -> None:
+        while self._reserved and self._reserved[-1][0] > mark:
+            _, outcome = self._reserved.pop()
+            self.framework.run_unreserve(outcome.state, outcome.info.pod, outcome.node)
+
+    def close(self, world: World) -> bool:
+        """End the transaction and release the world. Returns True if the node table still counts the assumed pods.
+
+        If events arrived during the cycle, the pods are reverted first, so that the events apply to the table as it
+        was. ``Committer.bind`` then counts each pod again. It runs Reserve again in both cases.
+        """
+        if world.held is None or world.let_go():
+            if self._reserved:
+                self._unreserve(START)
+            self.snapshot.commit()
+            return True
+        self.revert(START)
+        world.release()
+        return False

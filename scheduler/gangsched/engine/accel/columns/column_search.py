@@ -6,15 +6,19 @@ their own, the pod's own nomination is tried first, and nodes promised to its ow
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from attrs import define
 
 from gangsched.engine.accel.columns.columns import ColumnCache
 from gangsched.engine.accel.columns.signature_column import SignatureColumn
-from gangsched.engine.accel.plans.run_ahead import RunAhead
+from gangsched.engine.accel.plans.run import Run
+from gangsched.engine.cluster.world import World
 from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.framework import Framework
-from gangsched_framework.handle import Nominations
+from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.objects import EntityKey, Pod
+from gangsched_framework.runtime.capabilities import alike
 from gangsched_framework.state.change_log import Cursor
 from gangsched_framework.state.snapshot import Snapshot
 from gangsched_framework.status import FitError, Status
@@ -34,36 +38,72 @@ class _OwnRows:
     cursor: Cursor[int]
 
 
-@define(eq=False)
 class ColumnSearch:
-    """The columnar form of the pod algorithm. ``cache`` holds the columns, ``run`` is the run of like pods going on."""
+    """The columnar form of the pod algorithm. ``cache`` holds the columns; ``run`` is the run over all nodes."""
 
-    snapshot: Snapshot
-    nominations: Nominations
-    cache: ColumnCache
-    run: RunAhead
-    _own_rows: _OwnRows | None = None
+    def __init__(self, world: World, snapshot: Snapshot, cache: ColumnCache) -> None:
+        self.snapshot = snapshot
+        self.nominations = world.nominator
+        self.cache = cache
+        self.run = Run(world.table)
+        self._world = world
+        self._cursor = world.table.row_cursor()
+        self._listed = -1
+        self._column: SignatureColumn | None = None  # of the run
+        self._like: Pod | None = None  # pods like this one have that column for as long as the run lasts
+        self._own_rows: _OwnRows | None = None
 
-    def find(self, framework: Framework, state: CycleState, pod: Pod, prepare: bool) -> str | FitError | None:
-        """The node's name, or a FitError; None when the pod needs the per-node form here and now."""
-        column = self.run.column(pod)
-        if column is None:
-            column = self.cache.of(framework, pod)
-            if column is None:
-                return None
-        snapshot = self.snapshot
-        placement, names = snapshot.placement, snapshot.table.names
-        if not (names if placement.rows is None else placement.rows):
+    def nodes_for(
+        self, framework: Framework, state: CycleState, pods: Sequence[QueuedPodInfo]
+    ) -> str | FitError | list[int] | None:
+        """See ``Accelerator.nodes_for``."""
+        pod, snapshot, run, capabilities = pods[0].pod, self.snapshot, self.run, framework.capabilities
+        if not capabilities.all_nodes:
             return None
-        if pod.status.nominated_node_name or pod.priority <= self.nominations.highest:
+        if capabilities.pod_judges and not framework.judges_clear(pod):
+            if framework.judges_refuse(state, pod, snapshot.all_nodes):
+                return None
+            pods = pods[:1]
+        column = self._column_of(framework, pod)
+        rows, status = snapshot.placement.rows, pod.status
+        if column is None or not (snapshot.table.names if rows is None else rows):
+            return None
+        if status.nominated_node_name or pod.priority <= self.nominations.highest:
             return self._find_beside(framework, state, pod, column)
-        if prepare:
-            framework.run_pre_filter(state, pod, snapshot.all_nodes)
-        row = self.run.next(column, pod) if placement.rows is None else column.best_of(placement.array)
+        if rows is not None or status.allocated:  # a pod being resized uses other amounts than a plan counts
+            return self._answer(framework, state, pod, column, self._best(column))
+        if not run.plan:
+            run.replan(column)
+        self._cursor.skip()
+        if run.plan:
+            count = 1 if len(pods) == 1 or self._like is None else _identical(pods[: len(run.plan)])
+            given = run.take(count)
+            run.expect(count, pods[count - 1].pod, given[-1])
+            return given
+        row = column.best()
+        run.expect(1, pod, row)
+        return self._answer(framework, state, pod, column, row)
+
+    def _column_of(self, framework: Framework, pod: Pod) -> SignatureColumn | None:
+        """The pod's column. The run restarts unless the pod continues it."""
+        continues = self.run.follow(self._cursor.unread()) and self._world.listed == self._listed
+        if continues and self._like is not None and alike(pod, self._like):
+            return self._column
+        column = self.cache.of(framework, pod)
+        if not continues or column is not self._column:
+            self.run.restart()
+            self._column, self._listed = column, self._world.listed
+        # A pod with affinity terms changes the column of the next one, and a guard may read anything.
+        self._like = None if column is None or pod.spec.has_affinity or column.guarded else pod
+        return column
+
+    def _answer(
+        self, framework: Framework, state: CycleState, pod: Pod, column: SignatureColumn, row: int
+    ) -> str | FitError:
         if row >= 0:
-            return names[row]
-        if not framework.post_filters_prepare:
-            framework.prepare(state, pod, snapshot.all_nodes)
+            return self.snapshot.table.names[row]
+        if not framework.capabilities.post_filters_prepare:
+            framework.prepare(state, pod, self.snapshot.all_nodes)
         return self._refused(column, {})
 
     def _best(self, column: SignatureColumn) -> int:
@@ -132,3 +172,14 @@ class ColumnSearch:
         forest, nominations = self.snapshot.forest, self.nominations
         leaves = [leaf for leaf in nominations.leaves() if forest.root(leaf) == root]
         return [nominations.nominated_node(pod) for leaf in leaves for pod in nominations.members(leaf)]
+
+
+def _identical(infos: Sequence[QueuedPodInfo]) -> int:
+    """How many leading pods of a leaf are like the first and have its status. A leaf has one priority."""
+    first = infos[0].pod
+    status = first.status
+    for at in range(1, len(infos)):
+        pod = infos[at].pod
+        if not alike(pod, first) or (pod.status is not status and pod.status != status):
+            return at
+    return len(infos)

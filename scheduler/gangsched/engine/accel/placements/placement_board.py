@@ -15,15 +15,16 @@ from operator import add
 from attrs import define, field
 
 from gangsched.engine.accel.columns.column_search import ColumnSearch
-from gangsched.engine.accel.columns.columns import alike
 from gangsched.engine.accel.columns.signature_column import SignatureColumn
-from gangsched.engine.accel.plans.planned_run import PlannedRun
-from gangsched.engine.model.results import GroupResult, PodOutcome
+from gangsched.engine.accel.plans.run import Run
+from gangsched.engine.model.results import GroupResult, Leaves, PodOutcome
+from gangsched.engine.placing.seam import Candidates
 from gangsched_framework.cycle_state import PodGroupCycleState
 from gangsched_framework.framework import Framework
-from gangsched_framework.infos import PodGroupInfo, QueuedPodInfo
-from gangsched_framework.objects import EntityKey, Pod
+from gangsched_framework.infos import PodGroupInfo
+from gangsched_framework.objects import Pod
 from gangsched_framework.placement import Placement
+from gangsched_framework.runtime.capabilities import alike
 from gangsched_framework.state.change_log import Cursor
 from gangsched_framework.state.node_classes import NodeClasses
 from gangsched_framework.state.node_table import NodeTable
@@ -32,21 +33,10 @@ from gangsched_framework.status import SUCCESS, Code, FitError, Status
 from gangsched_framework.values import value
 
 MAX_BOARDS = 256
-_LEAST_PERCENTAGE = 5
 
-Leaves = Mapping[EntityKey, Sequence[QueuedPodInfo]]
 Kind = tuple[object, ...]
 Steps = Sequence[tuple[int, str]]
 """Reservations in order: position of the pod among the queued pods of the group, node."""
-
-
-def wanted_placements(framework: Framework, placements: Sequence[Placement]) -> int:
-    """How many feasible placements are scored: the first ones in the order of candidates (spec §6.8, KEP-5732)."""
-    percentage = framework.profile.percentage_of_placements_to_score
-    if percentage == 0:  # adaptive: all in small clusters, a tenth at 5,000 nodes
-        nodes = sum(len(placement.rows or ()) for placement in placements)
-        percentage = max(_LEAST_PERCENTAGE, 100 - 9 * nodes // 500)
-    return max(1, len(placements) * percentage // 100)
 
 
 @value(eq=False)
@@ -85,7 +75,7 @@ class Simulated:
     placed: Sequence[Pod]
 
 
-Simulate = Callable[[Placement, PlannedRun], Simulated]
+Simulate = Callable[[Placement, Run], Simulated]
 """Evaluates the group inside a placement, whose run goes with it, and leaves nothing behind."""
 
 
@@ -112,7 +102,7 @@ class Board:
     """Whether its pods may be placed by a plan: all are to be tried, and then it has its minimum. None = not asked."""
     weighed: list[tuple[list[int], list[int]]] = field(factory=list)
     """For each scorer the raw scores that were weighed last, and what they came to."""
-    _runs: dict[int, PlannedRun] = field(factory=dict)
+    _runs: dict[int, Run] = field(factory=dict)
 
     def result(self, number: int, group: PodGroupInfo, leaves: Leaves) -> GroupResult:
         """The result of one placement, for another group of the kind."""
@@ -124,22 +114,22 @@ class Board:
         """Simulate what is stale; the log has grown by what the simulations touched and took back."""
         changed = self.cursor.read()
         if changed is None:
-            self._runs = {number: PlannedRun() for number in range(len(self.placements))}
+            self._runs = {number: Run(table, each.array) for number, each in enumerate(self.placements)}
             self._simulate(framework, group, range(len(self.placements)), simulate)
         elif changed:
-            touched: dict[int, list[int]] = {}
+            touched: dict[int, int] = {}
             for row in changed:
                 number = self.index_of.get(row, -1)
                 if number >= 0:
-                    touched.setdefault(number, []).append(row)
-            for number, rows in touched.items():
-                self._runs[number].goes_on(rows, table)
+                    touched[number] = touched.get(number, 0) + 1
+            for number, changes in touched.items():
+                self._runs[number].follow(changes)
             self._simulate(framework, group, sorted(touched), simulate)
         self.cursor.skip()
 
-    def take(self, number: int, pods: Sequence[Pod], rows: Sequence[int]) -> None:
-        """The group goes to a placement as it was simulated: its pods, and their rows."""
-        self._runs[number].take([(pod.key, row) for pod, row in zip(pods, rows, strict=True)])
+    def take(self, number: int, count: int, last: Pod, row: int) -> None:
+        """The group goes to a placement as it was simulated: ``count`` pods, the last of them to ``row``."""
+        self._runs[number].expect(count, last, row)
 
     def _simulate(self, framework: Framework, group: PodGroupInfo, stale: Sequence[int], simulate: Simulate) -> None:
         for number in stale:
@@ -201,11 +191,11 @@ class PlacementBoards:
     _indices: dict[int, tuple[tuple[Placement, ...], Mapping[int, int] | None]] = field(factory=dict)
     _classes: NodeClasses | None = None
 
-    def get(
-        self, framework: Framework, group: PodGroupInfo, placements: tuple[Placement, ...], leaves: Leaves
-    ) -> Board | None:
+    def get(self, candidates: Candidates) -> Board | None:
         """The board of the group's kind over these placements; None when results must not be kept."""
-        if not framework.keeps_to_placements:
+        framework, group, leaves = candidates.framework, candidates.group, candidates.leaves
+        placements = candidates.placements
+        if not framework.capabilities.keeps_to_placements:
             return None
         if self._classes is not self.snapshot.table.classes:
             self._classes = self.snapshot.table.classes
@@ -221,7 +211,7 @@ class PlacementBoards:
             board = self._boards[key] = Board(
                 placements,
                 index_of,
-                wanted_placements(framework, placements),
+                candidates.wanted(),
                 self._only_column(framework, group, leaves),
                 [None] * count,
                 [()] * count,

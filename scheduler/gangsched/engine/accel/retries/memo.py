@@ -11,20 +11,19 @@ from __future__ import annotations
 
 from collections import OrderedDict
 from collections.abc import Hashable, Mapping, Sequence
-from functools import cached_property
 
 from attrs import define, field, frozen
 
-from gangsched.engine.accel.columns.columns import MAX_COLUMNS, ColumnCache, alike
+from gangsched.engine.accel.columns.columns import MAX_COLUMNS, ColumnCache
 from gangsched.engine.accel.retries.column_watch import ColumnWatch
 from gangsched.engine.cluster.world import World
-from gangsched.engine.kube.complete import End, Failure
+from gangsched.engine.model.results import Refusal
 from gangsched_framework.framework import Framework
 from gangsched_framework.handle import Nominations
 from gangsched_framework.infos import PodGroupInfo, QueuedPodInfo
 from gangsched_framework.objects import EntityKey, Pod
+from gangsched_framework.runtime.capabilities import alike
 from gangsched_framework.state.node_classes import NodeClasses
-from gangsched_framework.status import Code, Status
 
 
 @frozen(cache_hash=True)
@@ -43,26 +42,6 @@ class MemoKey:
     columns: tuple[int, ...]
     bound: bool
     judged: tuple[Hashable, ...]
-
-
-@frozen(eq=False)
-class Refusal:
-    """The outcome of a refused tree by position: ``groups`` in tree order, ``pods`` in the order they are handled.
-
-    ``raw`` holds the code of each group as evaluated, None where it was not evaluated.
-    """
-
-    root: Status
-    groups: tuple[Status, ...]
-    raw: tuple[Code | None, ...]
-    pods: tuple[Failure, ...]
-
-    @cached_property
-    def record(self) -> tuple[Hashable, ...]:
-        """What a decision log shows of it: codes and rejecting plugins, no texts (architecture.md §4)."""
-        errors = ((pod.status.code, pod.fit_error) for pod in self.pods)
-        pods = ((code, frozenset() if e is None else e.unschedulable_plugins) for code, e in errors)
-        return (self.root.code, tuple(s.code for s in self.groups), tuple(pods))
 
 
 @frozen(eq=False)
@@ -100,7 +79,7 @@ class Memo:
         self, framework: Framework, tree: PodGroupInfo, leaves: Mapping[EntityKey, Sequence[QueuedPodInfo]]
     ) -> MemoKey | None:
         """The key of a tree about to be tried; None when its outcome must not be kept."""
-        if self.nominations.any() or not framework.refuses_by_kind:
+        if self.nominations.any() or not framework.capabilities.refuses_by_kind:
             return None
         shape: list[object] = []
         numbers: list[int] = []
@@ -136,7 +115,7 @@ class Memo:
             tuple(shape),
             tuple(numbers),
             bound,
-            tuple(judge.rests_on(pods) for judge in framework.pod_judges),
+            tuple(judge.rests_on(pods) for judge in framework.capabilities.pod_judges),
         )
 
     def get(self, key: MemoKey) -> Refusal | None:
@@ -203,22 +182,3 @@ class Memo:
         if place not in known:
             known[place] = self.columns.versions(framework) if framework.refusal_lasts(priority) else None
         return known[place]
-
-    def refusal(
-        self,
-        tree: PodGroupInfo,
-        root: Status,
-        raw: Mapping[EntityKey, Code],
-        groups: Mapping[EntityKey, Status],
-        pods: Sequence[End],
-    ) -> Refusal | None:
-        """The outcome of a refused root by position; None when a pod of it is nominated."""
-        kept: list[Failure] = []
-        for end in pods:
-            assert isinstance(end, tuple), "a pod of a refused root is bound"
-            failure = end[1]
-            if failure.nominate:
-                return None
-            kept.append(failure)
-        keys = [info.key for info in tree.walk()]
-        return Refusal(root, tuple(groups[k] for k in keys), tuple(raw.get(k) for k in keys), tuple(kept))

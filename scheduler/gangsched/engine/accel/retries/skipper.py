@@ -13,13 +13,14 @@ from functools import partial
 from attrs import define, evolve, field
 
 from gangsched.engine.accel.retries.batches import NEVER, Batch, Batches, Member
-from gangsched.engine.accel.retries.memo import Memo, MemoKey, Refusal
+from gangsched.engine.accel.retries.memo import Memo, MemoKey
 from gangsched.engine.accel.retries.order import RetryOrder
 from gangsched.engine.cluster.world import World
 from gangsched.engine.model.conditions import group_condition, pod_condition
 from gangsched.engine.model.decisions import SetCondition, SetGroupCondition
 from gangsched.engine.model.outbox import Outbox
 from gangsched.engine.model.report import GroupVerdict, Refused, SkippedRetries
+from gangsched.engine.model.results import Refusal
 from gangsched_framework.fair_order import Key
 from gangsched_framework.framework import Framework
 from gangsched_framework.objects import EntityKey, Pod
@@ -87,8 +88,6 @@ class RetrySkipper:
         member = self._order.member(entity)
         self._trees[root] = _Tree(entity, [info.pod for info in popped.members()], member, cls)
         cls.timers.add(member, entity.timestamp, self._queue.waiting.backoff.durations(entity), failure)
-
-    lay_down = failed
 
     # --- time ---------------------------------------------------------------------------------------------------------
 

@@ -12,6 +12,7 @@ from gangsched.bench.scheduling import SchedulingTrial
 from gangsched.bench.sizes import Sizes
 from gangsched.bench.workload import Workload
 from gangsched.engine.accel.columns.signature_column import SignatureColumn
+from gangsched.engine.accel.placements.board_search import BoardSearch
 from gangsched.engine.kube import placement_algorithm
 from gangsched_framework.framework import Framework
 from gangsched_plugins.default_preemption.pod_preemption import PodPreemption
@@ -67,7 +68,7 @@ def test_a_placed_pod_costs_the_repair_of_its_row_alone(build: Callable[[Sizes],
 
 
 def test_only_the_rack_that_was_taken_is_planned_again(count: Callable[[Any, str], list[int]]) -> None:
-    planned = count(placement_algorithm, "_plan")
+    planned = count(BoardSearch, "_plan")
     racks, gangs = 50, 60
     run(workloads.gangs_in_racks, Sizes(200, gangs, 0, 4))
     assert racks <= len(planned) <= racks + gangs
@@ -83,7 +84,7 @@ def test_gangs_that_follow_each_other_into_a_rack_are_planned_ahead(count: Calla
 
 
 def test_a_long_run_of_like_pods_is_not_simulated_pod_by_pod(count: Callable[[Any, str], list[int]]) -> None:
-    simulated = count(placement_algorithm, "_simulate")
+    simulated = count(placement_algorithm.PlacementSearch, "simulate")
     run(workloads.gangs_in_racks, Sizes(200, 3, 0, 40))
     assert not simulated
 

@@ -10,7 +10,7 @@ from attrs import evolve
 
 from gangsched.bench import workloads
 from gangsched.config import default_config
-from gangsched.engine.accel.plans import run_ahead
+from gangsched.engine.accel.plans import run as runs
 from gangsched.engine.model.settings import GroupScheduling, Settings
 from gangsched.engine.scheduler import Scheduler
 from gangsched_framework.cycle_state import PlacementCycleState
@@ -122,15 +122,15 @@ def test_about_a_tree_of_two_gangs_placement_feasible_is_asked(plugin: type[List
 @pytest.mark.parametrize(
     ("plugin", "asked", "bound"),
     [
-        pytest.param(Listener, [(0, 2)], True, id="once, at the end"),
-        pytest.param(Objector, [(0, 2), (2, 0)], False, id="once more from the beginning when somebody objects"),
-        pytest.param(Latecomer, [(0, 2), (2, 0), (0, 2)], False, id="as if they were not known when he objects late"),
+        pytest.param(Listener, [(2, 0), (0, 2)], True, id="first and last"),
+        pytest.param(Objector, [(2, 0)], False, id="once if the plugin objects at once"),
+        pytest.param(Latecomer, [(2, 0), (0, 2)], False, id="as if they were not known when he objects late"),
     ],
 )
 def test_about_a_leaf_whose_nodes_are_known_ahead_placement_feasible_is_asked(
     plugin: type[Listener], asked: Asked, bound: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(run_ahead, "START", 1)
+    monkeypatch.setattr(runs, "START", 1)
     heard: Asked = []
     core = _core(plugin, heard, Settings())
     like, reports = make_pod("t").requests(cpu=1), []

@@ -21,7 +21,7 @@ from gangsched_plugins.default_registry import default_registry
 from gangsched_plugins.node_affinity import NodeAffinity
 from gangsched_plugins.node_resources_fit import NodeResourcesFit
 from gangsched_plugins.taint_toleration import TaintToleration
-from tests.scheduler.engine.test_costs_of_domains_and_victims import columns_of, run
+from tests.scheduler.engine.accel.test_costs_of_domains_and_victims import columns_of, run
 
 NODES = [60, 300]
 Build = Callable[[Sizes], Workload]

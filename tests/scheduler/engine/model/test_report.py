@@ -15,9 +15,8 @@ from gangsched.engine.model.decisions import (
     SetCondition,
     SetGroupCondition,
 )
-from gangsched.engine.model.report import CycleReport, GroupVerdict, Refused, changes, report_of_pod
+from gangsched.engine.model.report import CycleReport, GroupVerdict, Refused, changes
 from gangsched.engine.model.trace import TraceStep
-from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.objects import Condition, EntityKey
 from gangsched_framework.status import SUCCESS, Code, unschedulable
 from gangsched_framework.testing import make_node, make_pod, make_pod_group
@@ -43,15 +42,6 @@ def test_another_attempt_can_see(decision: Decision, expected: bool) -> None:
     assert changes(decision) == expected
     quiet = RecordEvent("Normal", "Scheduled", "default/p", "")
     assert CycleReport(1, 0, GANG, 1, decisions=(quiet, decision, quiet)).changed == expected
-
-
-def test_the_report_of_a_plain_pod_is_one_without_groups() -> None:
-    info = QueuedPodInfo(make_pod("p").obj(), 0)
-    info.attempts = 3
-    pods, decisions, trace = {"default/p": PLACED}, (PLACED,), (TraceStep("pod", "default/p"),)
-    made = report_of_pod(7, 8, info, pods, decisions, trace)
-    assert made == CycleReport(7, 8, info.key, 3, pods=pods, decisions=decisions, trace=trace)
-    assert repr(made) == repr(evolve(made))
 
 
 def test_reports_and_decisions_are_whole_however_they_were_made() -> None:

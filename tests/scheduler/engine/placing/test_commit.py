@@ -1,4 +1,4 @@
-"""Large gangs are bound together: what comes of it is as if each pod had been bound by itself."""
+"""A gang ends the same whether or not binding plugins that have no work are called."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from gangsched.engine.scheduler import Scheduler
 from gangsched_framework.objects import Pod
 from gangsched_framework.testing import make_composite_pod_group, make_node, make_pod, make_pod_group
 from gangsched_plugins.default_registry import default_registry
-from tests.properties.cores import configuration
+from tests.properties.cores import ask_binding_plugins, configuration
 
 Event = Callable[[Scheduler], None]
 
@@ -82,7 +82,8 @@ def _core(*, plainly: bool) -> Scheduler:
     core.world.keep_accounts(core.snapshot)
     for framework in core.frameworks.values():
         assert framework.binds_plainly
-        framework.binds_plainly = plainly  # else whoever has nothing to say is asked, pod by pod
+        if not plainly:
+            ask_binding_plugins(framework)
     for name in ("n1", "n2", "n3"):
         core.add(make_node(name).capacity(cpu=8, memory="8Gi", pods=110).obj())
     core.add(make_composite_pod_group("tree").min_group_count(2).obj())
@@ -111,15 +112,5 @@ def _played(before: Event, during: Event, *, plainly: bool) -> tuple[Any, ...]:
 
 @pytest.mark.parametrize("during", DURING, ids=lambda event: event.__name__.replace("_", " "))
 @pytest.mark.parametrize("before", BEFORE.values(), ids=BEFORE)
-def test_a_tree_bound_together_fares_as_pod_by_pod(before: Event, during: Event) -> None:
+def test_skipping_idle_binding_plugins_changes_nothing(before: Event, during: Event) -> None:
     assert _played(before, during, plainly=True) == _played(before, during, plainly=False)
-
-
-def test_a_tree_as_it_was_popped_is_bound_together(monkeypatch: pytest.MonkeyPatch) -> None:
-    core = _core(plainly=True)
-    for number in range(12):
-        core.add(_pod(number))
-    monkeypatch.setattr(type(core._submitter), "bind", None)
-    report = core.step()
-    assert report is not None
-    assert len(report.pods) == len(core.binding) == 12

@@ -78,7 +78,7 @@ def test_a_gang_refused_as_one_before_is_told_its_own_instant() -> None:
     cluster.advance(1)
     cluster.add(leaf("h", 1), pod("b", "h", cpu=3))
     second = _written(cluster.cycle())["b"]
-    memo = cluster.core._tools.memo
+    memo = cluster.core.accelerators.memo
     assert memo is not None
     assert memo.hits == 1
     assert (first.message, second.last_transition_time) == (second.message, first.last_transition_time + 10**9)
@@ -115,7 +115,7 @@ def test_groups_that_fare_alike_share_a_condition_of_their_instant_and_generatio
     assert _of_groups(cluster) == later
     cluster.add(leaf("f", 1), pod("f-0", "f", cpu=99))
     refused = _of_groups(cluster)
-    assert first is second
+    assert first == second
     assert later == evolve(first, last_transition_time=first.last_transition_time + 10**9)
     assert renewed == evolve(later, observed_generation=4)
     assert (refused.status, refused.reason) == ("False", "Unschedulable")

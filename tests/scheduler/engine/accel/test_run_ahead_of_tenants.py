@@ -9,7 +9,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from gangsched.bench.workloads import pods_like
-from gangsched.engine.accel.plans import run_ahead
+from gangsched.engine.accel.plans import run as runs
 from gangsched.engine.model.settings import Settings
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host import Host
@@ -17,7 +17,7 @@ from gangsched_framework.objects import QUEUE_NAME, Queue
 from gangsched_framework.testing import make_node, make_pod, make_pod_group
 from gangsched_plugins.default_registry import default_registry
 from tests.properties.fair_story import fair_configuration
-from tests.scheduler.engine.test_run_ahead import planned
+from tests.scheduler.engine.accel.test_run_ahead import planned
 
 TENANTS = ("a", "b")
 
@@ -55,7 +55,7 @@ class Cluster:
 def test_a_gang_that_may_have_all_it_asks_for_is_planned_and_one_beyond_the_limit_is_cut(
     tiers: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(run_ahead, "START", 2)
+    monkeypatch.setattr(runs, "START", 2)
     clusters = [Cluster(tiers, oracle=False), Cluster(tiers, oracle=True)]
     for cluster in clusters:
         cluster.gang("whole", "a", 8, 8)
@@ -71,7 +71,7 @@ def test_a_gang_that_may_have_all_it_asks_for_is_planned_and_one_beyond_the_limi
 @given(st.integers(0, 2**32), st.sampled_from(("proportion", "proportion first", "capacity")), st.integers(1, 4))
 def test_planned_or_asked_one_by_one_the_cycles_say_the_same(seed: int, tiers: str, start: int) -> None:
     clusters = [Cluster(tiers, oracle=False), Cluster(tiers, oracle=True)]
-    before, run_ahead.START = run_ahead.START, start
+    before, runs.START = runs.START, start
     try:
         for cluster in clusters:
             rng = Random(seed)
@@ -79,5 +79,5 @@ def test_planned_or_asked_one_by_one_the_cycles_say_the_same(seed: int, tiers: s
                 size = rng.randint(1, 6)
                 cluster.gang(f"g{at}", rng.choice(TENANTS), size, rng.randint(1, size), rng.choice((1, 1, 2)))
     finally:
-        run_ahead.START = before
+        runs.START = before
     assert clusters[0].said == clusters[1].said

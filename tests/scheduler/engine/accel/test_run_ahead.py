@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from random import Random
+from unittest.mock import patch
 
 import pytest
-from attrs import evolve, fields
+from attrs import evolve
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -14,12 +15,12 @@ from gangsched.bench import workloads
 from gangsched.bench.scheduling import SchedulingTrial
 from gangsched.bench.sizes import Sizes
 from gangsched.config import FeatureGates, default_config
-from gangsched.engine.accel.columns.signature_column import INFEASIBLE, SignatureColumn
-from gangsched.engine.accel.plans import run_ahead
-from gangsched.engine.model.results import PodOutcome, all_placed
+from gangsched.engine.accel.columns.signature_column import SignatureColumn
+from gangsched.engine.accel.plans import run as runs
 from gangsched.engine.model.settings import Settings
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host import Host
+from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.objects import Namespace, Pod
 from gangsched_framework.testing import make_node, make_pod, make_pod_group
@@ -29,15 +30,15 @@ from gangsched_plugins.default_registry import default_registry
 @pytest.fixture
 def early() -> Iterator[None]:
     """Runs are planned from the second pod on, three pods at a time."""
-    before = run_ahead.START, run_ahead.LONGEST
-    run_ahead.START, run_ahead.LONGEST = 2, 3
+    before = runs.START, runs.LONGEST
+    runs.START, runs.LONGEST = 2, 3
     yield
-    run_ahead.START, run_ahead.LONGEST = before
+    runs.START, runs.LONGEST = before
 
 
 def planned(core: Scheduler) -> int:
     """How many rows plans have told, but for those dropped unused."""
-    search = core.algorithm.columns
+    search = core.accelerators.search
     assert search is not None
     return search.run.planned
 
@@ -152,21 +153,21 @@ class OnOneNode:
         self.core.add(make_node("n").capacity(cpu=8, pods=9).obj())
         self.table = self.core.world.table
         self.table.settle()
-        self.run = run_ahead.RunAhead(self.core.world)
+        self.search = self.core.accelerators.search
         self.like = make_pod("like").requests(cpu="100m").label("app", "web").obj()
         for name in ("p0", "p1"):
             assert self.goes_on(evolve(self.like, name=name)) is (name == "p1")
 
     def goes_on(self, pod: Pod) -> bool:
         """Whether the run knew the column of the pod, which is then put where it is to go."""
-        assert self.core.columns is not None
-        known = self.run.column(pod)
-        column = self.core.columns.of(self.core.frameworks["default-scheduler"], pod)
-        assert column is not None
-        assert known in (None, column)
-        assert self.run.next(column, pod) == 0
+        with patch.object(self.search, "cache", wraps=self.core.columns) as cache:
+            assert self.ask(pod) in ("n", [0])
         self.table.add_pod(pod, "n")
-        return known is not None
+        return not cache.of.called
+
+    def ask(self, *pods: Pod):
+        infos = [QueuedPodInfo(pod, 0) for pod in pods]
+        return self.search.nodes_for(self.core.frameworks["default-scheduler"], CycleState(), infos)
 
 
 def _another_comes(run: OnOneNode) -> None:
@@ -207,7 +208,7 @@ OTHERS: dict[str, Pod] = {
 def test_the_column_is_looked_for_when_the_pod_has(other: Pod) -> None:
     run = OnOneNode()
     assert not run.goes_on(evolve(other, spec=run.like.spec))
-    assert run.goes_on(evolve(run.like, name="p3"))  # it is the same
+    assert run.search.run.length == 2  # the column is the same, so the run continues
 
 
 TOGETHER: dict[str, tuple[Pod, int]] = {
@@ -225,42 +226,25 @@ TOGETHER: dict[str, tuple[Pod, int]] = {
 def test_three_pods_go_on_the_run_together_if_the_second(second: Pod, taken: int) -> None:
     run = OnOneNode()
     assert run.goes_on(evolve(run.like, name="p2"))  # now there is a plan
-    run.run.rows += [0, 0, 0]
+    run.search.run.plan += [0, 0, 0]
     if second.spec.requests.requested.milli_cpu != 200:
         second = evolve(second, spec=run.like.spec)
-    pods = [evolve(run.like, name="z"), evolve(run.like, name="a"), second, evolve(run.like, name="b")]
-    infos = [QueuedPodInfo(pod, 0) for pod in pods]
-    assert run.run.take_alike(infos, 1, taken + 1) == ((), ())  # nothing is taken then
-    assert run.run.take_alike(infos, 1, 1) == (pods[1 : taken + 1], [0] * taken)
-    assert run.run.take_alike(infos, 0, 1) == ((), ())  # they have not come yet
-    run.table.add_pods(pods[1 : taken + 1], [0] * taken)
+    pods = [evolve(run.like, name="a"), second, evolve(run.like, name="b")]
+    assert run.ask(*pods) == [0] * taken
+    run.table.add_pods(pods[:taken], [0] * taken)
     assert run.goes_on(evolve(run.like, name="p3"))
-    run.run.rows += [0, 0]
-    assert run.run.take_alike(infos[:2], 0, 2) == (pods[:2], [0, 0])
-    assert not run.goes_on(evolve(run.like, name="p5"))  # z was not put there
-
-
-def test_outcomes_made_field_by_field_are_those_of_a_call() -> None:
-    infos = [QueuedPodInfo(pod=make_pod(name).obj(), timestamp=0) for name in "abc"]
-    made, called = all_placed(infos, ["m", "n"]), [PodOutcome(infos[0], "m"), PodOutcome(infos[1], "n")]
-    for one, other in zip(made, called, strict=True):
-        assert [getattr(one, each.name) for each in fields(PodOutcome)] == [
-            getattr(other, each.name) for each in fields(PodOutcome)
-        ]
+    run.search.run.plan += [0, 0]
+    assert run.ask(evolve(run.like, name="y"), evolve(run.like, name="z")) == [0, 0]
+    assert not run.goes_on(evolve(run.like, name="p5"))  # y and z were not put there
 
 
 @pytest.mark.usefixtures("early")
 def test_one_pod_takes_the_next_row_of_the_plan_if_it_goes_on_the_run() -> None:
     run = OnOneNode()
     assert run.goes_on(evolve(run.like, name="p2"))
-    run.run.rows += [0, 0]
-    for other in OTHERS.values():
-        assert run.run.take(evolve(other, spec=run.like.spec)) == INFEASIBLE
-    pod = evolve(run.like, name="p3")
-    assert run.run.take(pod) == 0
-    assert run.run.take(evolve(run.like, name="p4")) == INFEASIBLE  # p3 has not come yet
-    run.table.add_pod(pod, "n")
-    assert run.run.take(evolve(run.like, name="p4")) == 0
+    run.search.run.plan += [0, 0]
+    assert run.ask(evolve(run.like, name="p3")) == [0]
+    assert run.ask(evolve(run.like, name="p4")) == "n"  # p3 did not come, so the node is searched for
 
 
 def test_pods_with_affinity_terms_make_no_run() -> None:
@@ -272,8 +256,8 @@ def test_pods_with_affinity_terms_make_no_run() -> None:
 @settings(deadline=None, max_examples=40)
 @given(st.integers(0, 2**32), st.integers(1, 4), st.integers(1, 5))
 def test_planned_or_searched_the_bindings_are_the_same(seed: int, start: int, longest: int) -> None:
-    before = run_ahead.START, run_ahead.LONGEST
-    run_ahead.START, run_ahead.LONGEST = start, longest
+    before = runs.START, runs.LONGEST
+    runs.START, runs.LONGEST = start, longest
     clusters = [Cluster(), Cluster(oracle=True)]
     try:
         for cluster in clusters:
@@ -287,7 +271,7 @@ def test_planned_or_searched_the_bindings_are_the_same(seed: int, start: int, lo
                     cluster.core.delete(pod)
                     del cluster.host.bindings[pod.key]
     finally:
-        run_ahead.START, run_ahead.LONGEST = before
+        runs.START, runs.LONGEST = before
     assert clusters[0].host.bindings == clusters[1].host.bindings
 
 
@@ -297,6 +281,6 @@ def test_a_long_run_is_neither_searched_nor_repaired_pod_by_pod() -> None:
     assert len(trial.run().bindings) == pods
     assert trial.core.columns is not None
     (column,) = (c for c in trial.core.columns._columns.values() if isinstance(c, SignatureColumn))
-    assert trial.core.algorithm.columns is not None
-    assert trial.core.algorithm.columns.run.planned >= pods - run_ahead.START - 2
-    assert column.repaired + column.rebuilt < run_ahead.START + 5 * 20
+    assert trial.core.accelerators.search is not None
+    assert trial.core.accelerators.search.run.planned >= pods - runs.START - 2
+    assert column.repaired + column.rebuilt < runs.START + 5 * 20

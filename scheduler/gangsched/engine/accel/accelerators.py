@@ -1,0 +1,73 @@
+"""Implements the seam: passes each question to the accelerator that can answer it (docs/accelerators.md)."""
+
+from __future__ import annotations
+
+from gangsched.engine.accel.columns.column_search import ColumnSearch
+from gangsched.engine.accel.placements.board_search import BoardSearch
+from gangsched.engine.accel.placements.placement_board import PlacementBoards
+from gangsched.engine.accel.retries.memo import Memo, MemoKey
+from gangsched.engine.accel.retries.skipper import RetrySkipper
+from gangsched.engine.model.results import Leaves, Refusal
+from gangsched.engine.model.trace import Tracer
+from gangsched.engine.placing.seam import Candidates, Simulation
+from gangsched_framework.framework import Framework
+from gangsched_framework.infos import PodGroupInfo
+from gangsched_framework.objects import EntityKey
+
+
+class Accelerators:
+    """All accelerators of one scheduler. One that is None is switched off.
+
+    A traced cycle shows every step, so it uses no cached placement and no cached failure.
+    """
+
+    def __init__(
+        self,
+        trace: Tracer,
+        search: ColumnSearch,
+        boards: PlacementBoards | None,
+        memo: Memo | None,
+        skipper: RetrySkipper | None,
+    ) -> None:
+        self.search = search
+        self.boards = boards
+        self.memo = memo
+        self.skipper = skipper
+        self.nodes_for = search.nodes_for
+        self._trace = trace
+        # Of the current group cycle: the version of the world at its start, its key and its cached failure.
+        self._version = -1
+        self._key: MemoKey | None = None
+        self._refusal: Refusal | None = None
+
+    def best_placement(self, candidates: Candidates) -> Simulation | None:
+        board = None if self.boards is None or self._trace.on else self.boards.get(candidates)
+        return None if board is None else BoardSearch(self.search.snapshot, candidates, board).best()
+
+    def known_failure(self, framework: Framework, tree: PodGroupInfo, leaves: Leaves) -> Refusal | None:
+        memo = self.memo
+        if memo is None:
+            return None
+        self._version = memo.world.version
+        self._key = None if self._trace.on or memo.empty() else memo.key(framework, tree, leaves)
+        self._refusal = None if self._key is None else memo.get(self._key)
+        return self._refusal
+
+    def failed(self, framework: Framework, tree: PodGroupInfo, leaves: Leaves, refusal: Refusal) -> None:
+        memo = self.memo
+        if memo is None or self._version != memo.world.version:  # events arrived during the cycle
+            return
+        self._key = self._key or memo.key(framework, tree, leaves)
+        if self._key is not None:
+            memo.put(framework, self._key, refusal)
+            self._refusal = refusal
+
+    def requeued(self, framework: Framework, root: EntityKey) -> None:
+        if self.skipper is not None and self._key is not None and self._refusal is not None:
+            self.skipper.failed(framework, root, self._key, self._refusal)
+
+    def _check(self) -> None:
+        """Assert that the caches agree with the node table (tests only)."""
+        self.search.cache._check()
+        if self.boards is not None:
+            self.boards._check()

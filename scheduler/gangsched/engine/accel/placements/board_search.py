@@ -1,0 +1,75 @@
+"""Answers ``best_placement`` from a board: only placements whose nodes changed are simulated again."""
+
+from __future__ import annotations
+
+from gangsched.engine.accel.placements.placement_board import Board, Recipe, Simulated
+from gangsched.engine.accel.plans.run import Run
+from gangsched.engine.model.results import GroupResult
+from gangsched.engine.placing.seam import Candidates, Simulation
+from gangsched_framework.cycle_state import PlacementCycleState
+from gangsched_framework.placement import Placement, Progress
+from gangsched_framework.state.snapshot import Snapshot
+from gangsched_framework.status import SUCCESS, Code, Status
+
+
+class BoardSearch:
+    """One group's use of the board of its kind."""
+
+    def __init__(self, snapshot: Snapshot, candidates: Candidates, board: Board) -> None:
+        self._snapshot = snapshot
+        self._candidates = candidates
+        self._board = board
+        leaves = candidates.leaves
+        self._pods = [info.pod for leaf in candidates.group.leaves() for info in leaves.get(leaf.key, ())]
+
+    def best(self) -> Simulation:
+        """The first Error, else the best success, else the first failure."""
+        board, candidates, table = self._board, self._candidates, self._snapshot.table
+        framework, group, leaves = candidates.framework, candidates.group, candidates.leaves
+        board.refresh(framework, group, table, self._simulate)
+        feasible, wanted = board.feasible, board.wanted
+        if board.broken and (len(feasible) < wanted or board.broken[0] < feasible[wanted - 1]):
+            return Simulation(board.result(board.broken[0], group, leaves))
+        if not feasible:
+            return Simulation(board.result(0, group, leaves))
+        best = board.best(framework, candidates.state)
+        if isinstance(best, Status):
+            return Simulation(GroupResult(group, best))
+        steps = [(self._pods[position], node) for position, node in board.steps[best]]
+        identical = board.column is not None
+        if identical and steps:
+            last, node = steps[-1]
+            board.take(best, len(steps), last, table.row_of[node])
+        return Simulation(board.result(best, group, leaves), steps, identical)
+
+    def _simulate(self, placement: Placement, run: Run) -> Simulated:
+        planned = self._plan(run)
+        if planned is not None:
+            return planned
+        simulation = self._candidates.simulate(placement, PlacementCycleState(self._candidates.state))
+        position = {pod.key: at for at, pod in enumerate(self._pods)}
+        steps = [(position[pod.key], node) for pod, node in simulation.steps]
+        return Simulated(Recipe.of(simulation.result), steps, [p.info.pod for p in simulation.result.placed()])
+
+    def _plan(self, run: Run) -> Simulated | None:
+        """Simulate a leaf of identical pods without assuming them. None unless every pod finds a node."""
+        board, pods = self._board, self._pods
+        if board.column is None:
+            return None
+        if board.plannable is None:
+            board.plannable = self._tries_all()
+        rows = run.rows_for_gang(board.column, pods) if board.plannable else None
+        if rows is None or len(rows) < len(pods):
+            return None
+        names = self._snapshot.table.names
+        nodes = [names[row] for row in rows]
+        recipe = Recipe(SUCCESS, True, tuple([(node, None, None, False) for node in nodes]), ())
+        return Simulated(recipe, list(enumerate(nodes)), pods)
+
+    def _tries_all(self) -> bool:
+        """True if the leaf tries every pod as long as each finds a node, and then has its minimum."""
+        framework, group, count = self._candidates.framework, self._candidates.group, len(self._pods)
+        inside, scheduled = PlacementCycleState(self._candidates.state), self._snapshot.scheduled(group.key)
+        first = framework.run_placement_feasible(inside, group, Progress(count, scheduled))
+        last = framework.run_placement_feasible(inside, group, Progress(0, scheduled + count))
+        return last is None and (first is None or first.code is Code.WAIT)

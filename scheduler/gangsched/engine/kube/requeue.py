@@ -1,0 +1,125 @@
+"""Ends the attempt of each popped pod: commits its binding, or returns it to the scheduling queue."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from attrs import define, field
+
+from gangsched.engine.cluster.world import World
+from gangsched.engine.kube.complete import End, own_failure
+from gangsched.engine.model.decisions import (
+    Bind,
+    RecordEvent,
+    event_note,
+)
+from gangsched.engine.model.outbox import Outbox
+from gangsched.engine.model.report import PodVerdict, Refused
+from gangsched.engine.model.results import Failure, PodOutcome
+from gangsched.engine.placing.commit import Committer
+from gangsched_framework.errors import GangschedError
+from gangsched_framework.framework import Framework
+from gangsched_framework.infos import NO_PLUGINS, QueuedPodInfo
+from gangsched_framework.objects import Pod
+from gangsched_framework.values import value
+from gangsched_queue.scheduling_queue import SchedulingQueue
+
+
+@value(eq=False)
+class _Described:
+    """A failure with its event note, its rejecting plugins and its verdict. Most pods of a failed gang share one."""
+
+    failure: Failure
+    note: str
+    unschedulable: frozenset[str]
+    pending: frozenset[str]
+    verdict: Refused
+
+    @classmethod
+    def of(cls, failure: Failure) -> _Described:
+        status, fit_error = failure.status, failure.fit_error
+        unschedulable = pending = NO_PLUGINS
+        if fit_error is not None:
+            unschedulable, pending = fit_error.unschedulable_plugins, fit_error.pending_plugins
+        verdict = Refused(status, failure.nominate or "", tuple(sorted(unschedulable)))
+        return cls(failure, event_note(status.message), unschedulable, pending, verdict)
+
+
+@define(eq=False)
+class Submitter:
+    """Acts on the ends of a cycle. ``binding`` holds the outcomes whose binding is not answered yet, by uid."""
+
+    world: World
+    queue: SchedulingQueue
+    committer: Committer
+    outbox: Outbox
+    binding: dict[str, PodOutcome] = field(factory=dict)
+    _described: _Described | None = None
+
+    def submit(self, framework: Framework, ends: Sequence[End], counted: bool = False) -> dict[str, PodVerdict]:
+        """Bind or fail each pod in order. For ``counted``, see ``Committer.bind``."""
+        verdicts: dict[str, PodVerdict] = {}
+        answer: Bind | Failure
+        for end in ends:
+            if not isinstance(end, PodOutcome):
+                info, answer = end
+            elif end.status is not None:
+                info, answer = end.info, own_failure(end)
+            else:
+                info = end.info
+                answer = self.committer.bind(framework, info.pod, end.node, end.state_if_any, counted)
+                if isinstance(answer, Bind):
+                    self.binding[answer.uid] = end
+                    self.queue.in_flight.done(answer.uid)
+                    verdicts[answer.pod] = answer
+                    continue
+            verdicts[info.pod.key] = self.fail(info, answer)
+        return verdicts
+
+    def answered(self, key: str, uid: str) -> PodOutcome:
+        """Take out the binding of a pod; without a uid, the oldest of pods of that name. Raises GangschedError."""
+        if not uid:
+            uid = next((uid for uid, each in self.binding.items() if each.info.pod.key == key), "")
+        outcome = self.binding.pop(uid, None)
+        if outcome is None:
+            raise GangschedError(f"pod {key} is not being bound")
+        return outcome
+
+    def fail(self, info: QueuedPodInfo, failure: Failure) -> Refused:
+        """Requeue the pod and say why it failed, as upstream's handleSchedulingFailure does."""
+        told = self._described
+        if told is None or told.failure is not failure:
+            told = self._described = _Described.of(failure)
+        info.unschedulable_plugins, info.pending_plugins = told.unschedulable, told.pending
+        pod, queue, emit, nominate = info.pod, self.queue, self.outbox.emit, failure.nominate
+        key = pod.key
+        current = self.world.pods.get(key)
+        if current is None:
+            queue.done(pod.uid)
+            emit(RecordEvent("Warning", "FailedScheduling", key, told.note))
+            return told.verdict
+        if current is not pod and current.uid != pod.uid:
+            queue.done(pod.uid)  # replaced by a new pod: the handler stops
+            return Refused(failure.status)
+        old = current.status
+        if current.node_name:
+            queue.done(pod.uid)
+        else:
+            info.pod, info.priority = current, current.priority
+            queue.add_unschedulable(info)
+            if nominate or self.world.nominator.node_of or (nominate is None and old.nominated_node_name):
+                self.world.nominator.add(current, nominate)
+        emit(RecordEvent("Warning", "FailedScheduling", key, told.note))
+        self.committer.write_pod(current, failure)
+        if info.unschedulable_plugins is told.unschedulable:
+            return told.verdict
+        # a gate refused it on its way back
+        return Refused(failure.status, nominate or "", tuple(sorted(info.unschedulable_plugins)))
+
+    def skip(self, pod: Pod) -> None:
+        """A deleting or already assumed pod leaves the cycle without a verdict (spec §4.4)."""
+        self.queue.done(pod.uid)
+        self.world.nominator.leave(pod)
+        if pod.deleting:
+            note = f"skip schedule deleting pod: {pod.key}"
+            self.outbox.emit(RecordEvent("Warning", "FailedScheduling", pod.key, event_note(note)))
