@@ -3,6 +3,8 @@
 The names below are the documented ones; everything else may move.
 """
 
+from typing import TYPE_CHECKING, Any
+
 from gangsched.api import Engine
 from gangsched.config import FeatureGates, SchedulerConfig, default_config, load_config
 from gangsched.engine.model.decisions import (
@@ -20,6 +22,9 @@ from gangsched.engine.scheduler import Scheduler
 from gangsched.host import Host
 from gangsched_framework.errors import GangschedError
 
+if TYPE_CHECKING:
+    from gangsched.runs.replay import Replay, replay_trace
+
 __all__ = [
     "Bind",
     "CycleReport",
@@ -34,6 +39,7 @@ __all__ = [
     "PodVerdict",
     "RecordEvent",
     "Refused",
+    "Replay",
     "Scheduler",
     "SchedulerConfig",
     "SetCondition",
@@ -41,4 +47,14 @@ __all__ = [
     "Settings",
     "default_config",
     "load_config",
+    "replay_trace",
 ]
+
+
+def __getattr__(name: str) -> Any:
+    """Import the trace readers on first use, so that other commands start without them."""
+    if name not in ("Replay", "replay_trace"):
+        raise AttributeError(f"module 'gangsched' has no attribute {name!r}")
+    from gangsched.runs import replay
+
+    return getattr(replay, name)

@@ -11,6 +11,7 @@ from gangsched.bench.data_items import data_items
 from gangsched.bench.measure import ORACLE_WORK, Figures, measure
 from gangsched.cli.options import Words
 from gangsched.cli.output import print_document
+from gangsched.replay.nodes import MOST_NODES
 from gangsched.report.columns import columns
 
 _OUTPUTS = ("table", "json", "dataitems")
@@ -20,7 +21,9 @@ _MORE_ORACLE = 10
 @click.command()
 @click.argument("names", nargs=-1, metavar="[CASE]…")
 @click.option("--list", "only_list", is_flag=True, help="Name the cases and stop.")
-@click.option("--nodes", type=click.IntRange(1), metavar="N", help="Another number of nodes in every scheduling case.")
+@click.option(
+    "--nodes", type=click.IntRange(1, MOST_NODES), metavar="N", help="Another number of nodes in every scheduling case."
+)
 @click.option("--oracle", is_flag=True, help="Let the per-node form run ten times as many pods.")
 @click.option("--rounds", type=click.IntRange(1), default=3, show_default=True, help="Runs whose median is taken.")
 @click.option(

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import json
+import re
+from itertools import islice
 from typing import Any
 
 import click
@@ -11,6 +13,9 @@ import yaml
 from gangsched.api import Engine
 from gangsched.engine.model.report import CycleReport
 from gangsched.report.cycle_text import cycle_text
+
+_CONTROLS = re.compile("[\x7f-\x9f\u202a-\u202e\u2066-\u2069]")
+"""Characters that a terminal obeys and that JSON does not escape by itself."""
 
 
 def show_cycles(engine: Engine, *, on_stderr: bool) -> None:
@@ -25,7 +30,10 @@ def show_cycles(engine: Engine, *, on_stderr: bool) -> None:
 def print_document(document: Any, output: str) -> None:
     """As ``json`` (indented, keys in the order they were made) or ``yaml``."""
     if output == "json":
-        click.echo(json.dumps(document, indent=2, ensure_ascii=False))
+        chunks = json.JSONEncoder(indent=2, ensure_ascii=False).iterencode(document)
+        while text := "".join(islice(chunks, 10_000)):  # in parts, as a replay may list millions of bindings
+            click.echo(_CONTROLS.sub(lambda match: f"\\u{ord(match[0]):04x}", text), nl=False)
+        click.echo()
     else:
         text = yaml.dump(document, Dumper=_Plain, sort_keys=False, allow_unicode=True, width=10**9)
         click.echo(text.rstrip("\n"))

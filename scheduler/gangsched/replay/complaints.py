@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from attrs import define
 
 from gangsched.manifests.errors import InputError
@@ -13,13 +15,15 @@ from gangsched_framework.errors import GangschedError, PluginError
 class Complaints:
     """Where complaints about one trace go: raised at once, or counted if ``lenient``.
 
-    ``skipped`` counts what was left out, ``first`` is the complaint about the first of it.
+    ``skipped`` counts what was left out, ``first`` is the complaint about the first of it. ``tell`` gets the
+    lines that say how the trace was read.
     """
 
     path: str
     lenient: bool = False
     skipped: int = 0
     first: str = ""
+    tell: Callable[[str], None] = lambda _line: None
 
     @property
     def name(self) -> str:
@@ -28,7 +32,7 @@ class Complaints:
 
     def at(self, line: int, problem: InputError) -> InputError:
         """``problem``, placed in this trace. To be raised where leniency does not help."""
-        problem.where = problem.where or f"{self.name}:{line}"
+        problem.where = problem.where or (f"{self.name}:{line}" if line else self.name)
         return problem
 
     def add(self, line: int, problem: GangschedError) -> None:

@@ -18,7 +18,7 @@ class PodRecord:
     """One pod of the trace, or one more run of an evicted one. Times in engine nanoseconds, None = has not happened.
 
     ``gone``: deleted, or evicted and gone. ``restarts`` counts the runs before this one, ``arrived`` is the time at
-    which the first of them was created.
+    which the first of them was created. ``why`` is the reason of the last refusal.
     """
 
     pod: Pod
@@ -29,10 +29,16 @@ class PodRecord:
     finished: int | None = None
     gone: int | None = None
     restarts: int = 0
+    why: str = ""
+    gang: GangRecord | None = None
     arrived: int = field(init=False)
 
     def __attrs_post_init__(self) -> None:
         self.arrived = self.created
+
+    @property
+    def gpus(self) -> int:
+        return sum(amount for name, amount in self.pod.incoming.requested.scalars.items() if name.endswith("/gpu"))
 
     @property
     def running(self) -> bool:
@@ -46,7 +52,7 @@ class GangRecord:
     ``placed`` is the first moment at which as many pods run as the group requires, ``finished`` the moment at which
     all its pods have succeeded. ``pods`` counts those that were not deleted before their end (lost ones included, so
     a gang that lost a pod never finishes), ``running`` those bound and not ended, ``succeeded`` those that succeeded.
-    ``why`` is the reason of the last refusal.
+    ``why`` is the reason of the last refusal. ``gpus`` is what all its pods ask for, ``duration`` that of the longest.
     """
 
     group: PodGroup
@@ -58,6 +64,19 @@ class GangRecord:
     finished: int | None = None
     gone: int | None = None
     why: str = ""
+    gpus: int = 0
+    duration: int | None = None
+    first_pod: Pod | None = None
+
+    def add(self, record: PodRecord) -> None:
+        """A pod joins the gang."""
+        record.gang = self
+        self.pods += 1
+        self.first_pod = self.first_pod or record.pod
+        if not record.restarts:
+            self.gpus += record.gpus
+        if record.duration is not None:
+            self.duration = max(self.duration or 0, record.duration)
 
     @property
     def arrived(self) -> int:
@@ -144,7 +163,7 @@ class Ledger:
                 self.past_gangs.append(self.gangs.pop(group.key))
             gang = self.gangs[group.key] = GangRecord(group, self.now)
             for record in self.members.get(group.key, {}).values():  # links are by name (spec §1.5.3)
-                gang.pods += 1
+                gang.add(record)
                 gang.running += record.running
                 gang.succeeded += record.finished is not None
             self._look_whether_placed(gang)
@@ -160,16 +179,18 @@ class Ledger:
             del self.children[parent][key]
         if key in self.gangs:
             self.gangs[key].gone = self.now
+        if not self.members.get(key):
+            self.members.pop(key, None)
 
-    def pod_added(self, pod: Pod, duration: int | None) -> PodRecord:
+    def pod_added(self, pod: Pod, duration: int | None, restarts: int = 0) -> PodRecord:
         """A pod appears; one that names its node already runs."""
         if pod.key in self.pods:
             self.past_pods.append(self.pods.pop(pod.key))
-        record = self.pods[pod.key] = PodRecord(pod, self.now, duration)
+        record = self.pods[pod.key] = PodRecord(pod, self.now, duration, restarts=restarts)
         if pod.group_key:
             self.members.setdefault(pod.group_key, {})[pod.key] = record
         if gang := self.gang_of(pod):
-            gang.pods += 1
+            gang.add(record)
         if pod.node_name:
             self.pod_bound(pod.key, pod.node_name)
         return record
@@ -192,7 +213,7 @@ class Ledger:
     def pod_bound(self, key: str, node: str) -> PodRecord:
         """A pod starts to run on a node."""
         record = self.pods[key]
-        record.bound, record.node = self.now, node
+        record.bound, record.node, record.why = self.now, node, ""
         self._occupy(record, 1)
         if gang := self.gang_of(record.pod):
             gang.running += 1
@@ -217,8 +238,7 @@ class Ledger:
         """An evicted pod is gone and ``new`` of the same name waits in its place."""
         old = self.pods[new.key]
         self.pod_deleted(new.key)
-        record = self.pod_added(new, old.duration)
-        record.restarts, record.arrived = old.restarts + 1, old.arrived
+        self.pod_added(new, old.duration, old.restarts + 1).arrived = old.arrived
 
     def pod_lost(self, key: str) -> None:
         """An evicted pod is gone for good. To the trace, which knows nothing of evictions, it exists until deleted."""

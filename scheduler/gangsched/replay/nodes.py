@@ -1,4 +1,4 @@
-"""Nodes that a trace does not bring itself: from a file of manifests, or ``COUNTxSHAPE``."""
+"""Nodes that a trace does not bring itself: from manifests, a table, or ``COUNTxSHAPE``."""
 
 from __future__ import annotations
 
@@ -12,6 +12,7 @@ from gangsched.manifests.errors import InputError, closest, describe, found
 from gangsched.manifests.names import require_qualified
 from gangsched.manifests.sources import STDIN
 from gangsched.replay.events import Identity
+from gangsched.replay.tables.node_list import ListedNode, is_table, read_node_list
 from gangsched_framework.objects import Node, Queue
 from gangsched_framework.pod_requests import resources_from_amounts
 from gangsched_framework.quantity import UNIT, round_up_to_milli
@@ -20,12 +21,14 @@ from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, MEMORY, PODS, 
 Present = TypeVar("Present", Node, Queue)
 
 GPU = "nvidia.com/gpu"
+GPU_MODEL = "nvidia.com/gpu.product"
+"""The label that holds the model of a node's GPUs."""
 AMPLE = {CPU: "96", MEMORY: "768Gi", PODS: "110"}
 """What a node of a shape has unless the shape says otherwise."""
 
 _COUNT = re.compile(r"([0-9]{1,20})x(.+)")
 _GPUS = re.compile(r"([0-9]{1,4})gpu")
-_MOST_NODES = 200_000
+MOST_NODES = 200_000
 _PLAIN = (CPU, MEMORY, PODS, EPHEMERAL_STORAGE)
 
 
@@ -40,8 +43,8 @@ def nodes_of(text: str) -> list[Node] | None:
     if match is None:
         return None
     count = int(match[1])
-    if not 1 <= count <= _MOST_NODES:
-        raise found(f"{count} nodes", f"1 to {_MOST_NODES}", "--nodes")
+    if not 1 <= count <= MOST_NODES:
+        raise found(f"{count} nodes", f"1 to {MOST_NODES}", "--nodes")
     try:
         allocatable = shape_of(match[2])
     except InputError as problem:
@@ -61,7 +64,9 @@ def named_nodes(text: str, decoder: Decoder) -> list[Node]:
 
 
 def read_nodes(path: str, decoder: Decoder) -> list[Node]:
-    """The nodes of a file or folder of manifests, which holds nothing else. Raises InputError."""
+    """The nodes of a table, or of a file or folder of manifests that holds nothing else. Raises InputError."""
+    if is_table(path):
+        return [_listed_node(listed) for listed in read_node_list(path, MOST_NODES)]
     return _read_only(Node, path, decoder, "--nodes")
 
 
@@ -110,5 +115,14 @@ def _amount(name: str, quantity: str) -> int:
     return round_up_to_milli(amount)
 
 
-def _node(name: str, allocatable: Resources) -> Node:
-    return Node(name, f"Node|{name}#1", labels={"kubernetes.io/hostname": name}, allocatable=allocatable)
+def _listed_node(listed: ListedNode) -> Node:
+    amounts = {name: amount_of(quantity) for name, quantity in AMPLE.items()}
+    for field, name, unit in (("gpus", GPU, UNIT), ("cpu", CPU, UNIT // 1000), ("memory", MEMORY, UNIT)):
+        if field in listed.amounts:
+            amounts[name] = listed.amounts[field] * unit
+    return _node(listed.name, resources_from_amounts(amounts), listed.model)
+
+
+def _node(name: str, allocatable: Resources, model: str = "") -> Node:
+    labels = {"kubernetes.io/hostname": name, **({GPU_MODEL: model} if model else {})}
+    return Node(name, f"Node|{name}#1", labels=labels, allocatable=allocatable)

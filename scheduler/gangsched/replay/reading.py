@@ -7,8 +7,9 @@ import hashlib
 import io
 import zlib
 from collections.abc import Iterator
+from itertools import chain
 from pathlib import Path
-from typing import TYPE_CHECKING, BinaryIO, cast
+from typing import TYPE_CHECKING, BinaryIO, TextIO, cast
 
 from gangsched.manifests.errors import InputError, found
 from gangsched.manifests.sources import STDIN, standard_input
@@ -21,15 +22,32 @@ if TYPE_CHECKING:
 LONGEST_LINE = 16 * 2**20
 """Bytes of one line; a longer one is refused before it fills the memory."""
 
+MOST_BLANK = 2**20
+"""Characters in blank lines that follow each other."""
+
+LARGEST_TABLE = 2**30
+"""Bytes of a job table. Its jobs are held in memory to sort them; a native trace streams and may have any size."""
+
 _GZIP = b"\x1f\x8b"
 _BLOCK = 2**16
+_MARK = 8  # bytes that tell the kind of a file
+_WIDE = {b"\xff\xfe\0\0": "utf-32", b"\0\0\xfe\xff": "utf-32", b"\xff\xfe": "utf-16", b"\xfe\xff": "utf-16"}
+_BINARY = {
+    b"PK\x03\x04": "a spreadsheet workbook or zip archive",
+    b"\xd0\xcf\x11\xe0": "an Excel workbook",
+    b"PAR1\x15": "a Parquet file",
+    b"BZh9": "a bzip2 file",
+    b"\xfd7zXZ": "an xz file",
+    b"\x28\xb5\x2f\xfd": "a zstd file",
+}
 
 
 class TraceText:
     """The text of one trace, read once from its beginning, so that it may come through a pipe.
 
-    ``first`` is (number from 1, text) of the first line that is not blank. Raises InputError when the trace cannot be
-    opened and, with and without leniency, when it is empty or the lines up to its first cannot be read.
+    A native trace is read with ``first`` and ``rest``, a table with ``table_lines``. ``beginning`` is the first line
+    that is not blank, for telling them apart. Raises InputError when the trace cannot be opened and, with and without
+    leniency, when it is empty or the lines up to its first cannot be read.
     """
 
     def __init__(self, complaints: Complaints) -> None:
@@ -38,12 +56,20 @@ class TraceText:
             self._bytes = _Digested(_open(complaints.path))
         except (OSError, ValueError) as problem:  # ValueError: a path with a null character
             raise InputError(unreadable(problem), where=complaints.name) from None
-        self._stream = _unpacked(self._bytes)
         self._lines = self._read()
         first = next(self._lines, None)
         if first is None:
             raise complaints.at(1, found("an empty file", "a trace with its header line"))
-        self.first = first
+        self._first = first
+        self.beginning = first[1].strip()
+
+    @property
+    def first(self) -> tuple[int, str]:
+        """(number from 1, text) of the first line that is not blank. Raises InputError if it is not UTF-8."""
+        number, text = self._first
+        if problem := _not_utf8(text):
+            raise self.complaints.at(number, problem)
+        return number, self.beginning
 
     def rest(self) -> Iterator[tuple[int, str]]:
         """(number, text without its end) of every line after the first that is not blank; once only.
@@ -51,7 +77,23 @@ class TraceText:
         A line that is no UTF-8 or too long is a complaint; so is a gzip file that is damaged or cut, which ends the
         reading.
         """
-        return self._lines
+        for number, text in self._lines:
+            if problem := _not_utf8(text):
+                self.complaints.add(number, problem)
+            else:
+                yield number, text.strip()
+
+    def table_lines(self) -> Iterator[tuple[int, str]]:
+        """Every line that is not blank, with its outer tabs. One that is not UTF-8 is read as Excel's Windows-1252."""
+        path, size = Path(self.complaints.path), 0
+        too_large = self.complaints.path != STDIN and path.is_file() and path.stat().st_size > LARGEST_TABLE
+        for number, text in chain([self._first], self._lines):
+            size += len(text)
+            if too_large or size > LARGEST_TABLE:
+                raise found("a larger table", f"at most {LARGEST_TABLE // 2**20} MiB", where=self.complaints.name)
+            if _not_utf8(text):
+                text = text.encode(errors="surrogateescape").decode("cp1252", errors="backslashreplace")
+            yield number, text
 
     def sha256(self) -> str:
         """SHA-256 of all bytes of the trace as they came; what is still unread is read for it."""
@@ -59,14 +101,18 @@ class TraceText:
 
     def _read(self) -> Iterator[tuple[int, str]]:
         complaints = Complaints(self.complaints.path)  # a bad header is never skipped
-        number = 0
+        number = blank = 0
         try:
-            for number, raw in enumerate(_raw_lines(self._stream), start=1):
-                text = _decoded(raw, number, complaints)
-                if text:
-                    complaints = self.complaints
-                    yield number, text
-        except (OSError, EOFError, zlib.error) as problem:
+            self._stream = _as_text(self._bytes, complaints.name)  # kept, as dropping it would close the bytes
+            for number, text in enumerate(_raw_lines(self._stream), start=1):
+                if len(text) > LONGEST_LINE:
+                    complaints.add(number, found(f"a line of more than {LONGEST_LINE} bytes", "shorter ones"))
+                elif not text.isspace():
+                    complaints, blank = self.complaints, 0
+                    yield number, text.removesuffix("\n")
+                elif (blank := blank + len(text)) > MOST_BLANK:
+                    raise complaints.at(number, found("more blank lines", f"{MOST_BLANK // 2**20} MiB in a row"))
+        except (OSError, EOFError, zlib.error, UnicodeError) as problem:
             if number == 0 and isinstance(problem, OSError) and problem.errno is not None:
                 raise InputError(unreadable(problem), where=complaints.name) from None
             complaints.add(number + 1, InputError(f"cannot be read on: {problem}"))
@@ -78,8 +124,8 @@ class _Digested(io.RawIOBase):
     def __init__(self, stream: BinaryIO) -> None:
         self._stream = stream
         self._sum = hashlib.sha256()
-        self._ahead = stream.read(len(_GZIP))
-        self.zipped = self._ahead == _GZIP
+        self._ahead = stream.read(_MARK)
+        self.zipped = self._ahead.startswith(_GZIP)
 
     def readable(self) -> bool:
         return True
@@ -114,24 +160,28 @@ def _open(path: str) -> BinaryIO:
     return standard_input() if path == STDIN else Path(path).open("rb")
 
 
-def _unpacked(stream: _Digested) -> BinaryIO:
-    plain = cast("BinaryIO", io.BufferedReader(stream, _BLOCK))
-    return cast("BinaryIO", gzip.open(plain, "rb")) if stream.zipped else plain
+def _as_text(raw: _Digested, name: str) -> TextIO:
+    """Unpacked and decoded, with any kind of line end. Bytes that are not UTF-8 become surrogates."""
+    plain = io.BufferedReader(raw, _BLOCK)
+    stream = gzip.GzipFile(fileobj=plain) if raw.zipped else plain
+    start = stream.peek(_MARK)
+    for mark, kind in _BINARY.items():
+        if start.startswith(mark):
+            raise found(kind, "text, plain or gzip; unpack it or save it as CSV", where=name)
+    encoding = next((encoding for mark, encoding in _WIDE.items() if start.startswith(mark)), "utf-8-sig")
+    return io.TextIOWrapper(stream, encoding, errors="surrogateescape")
 
 
-def _raw_lines(stream: BinaryIO) -> Iterator[bytes]:
-    while raw := stream.readline(LONGEST_LINE + 1):
-        yield raw
-        while len(raw) > LONGEST_LINE and not raw.endswith(b"\n"):
-            raw = stream.readline(LONGEST_LINE + 1)
+def _raw_lines(stream: TextIO) -> Iterator[str]:
+    while text := stream.readline(LONGEST_LINE + 1):
+        yield text
+        while len(text) > LONGEST_LINE and not text.endswith("\n"):
+            text = stream.readline(LONGEST_LINE + 1)
 
 
-def _decoded(raw: bytes, number: int, complaints: Complaints) -> str:
-    if len(raw) > LONGEST_LINE:
-        complaints.add(number, found(f"a line of more than {LONGEST_LINE} bytes", "shorter ones"))
-        return ""
+def _not_utf8(text: str) -> InputError | None:
     try:
-        return raw.decode("utf-8-sig" if number == 1 else "utf-8").strip()
-    except UnicodeDecodeError as problem:
-        complaints.add(number, found(f"bytes that are not UTF-8 at byte {problem.start + 1} of the line", "UTF-8"))
-        return ""
+        text.encode()
+    except UnicodeEncodeError as problem:
+        return found(f"bytes that are not UTF-8 at byte {len(text[: problem.start].encode()) + 1} of the line", "UTF-8")
+    return None

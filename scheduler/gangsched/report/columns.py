@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from gangsched_framework.errors import on_one_line
+
 _GAP = 3
 _UNITS = (("d", 86_400), ("h", 3_600), ("m", 60), ("s", 1))
 _SECOND = 1_000_000_000
@@ -11,6 +13,7 @@ _SECOND = 1_000_000_000
 
 def columns(rows: Sequence[Sequence[str]], right: Sequence[int] = ()) -> str:
     """``rows`` under each other, the columns as wide as their longest cell; ``right`` names columns aligned right."""
+    rows = [[on_one_line(cell) for cell in row] for row in rows]  # a cell may hold any text of a user
     count = max((len(row) for row in rows), default=0)
     widths = [max((len(row[i]) for row in rows if i < len(row)), default=0) for i in range(count)]
     lines = []

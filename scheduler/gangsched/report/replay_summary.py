@@ -12,11 +12,13 @@ from gangsched.replay.evictions import Evictions
 from gangsched.replay.ledger import GangRecord, Integrals, PodRecord
 from gangsched.replay.player import ReplayResult
 from gangsched.replay.share_series import ShareSeries
+from gangsched.replay.tables.trace import JOB_NAME
 from gangsched.replay.times import seconds
 from gangsched.report import queue_summary
 from gangsched.report.queue_summary import QueuesSummary
 from gangsched.report.spread import Spread
-from gangsched_framework.queue_state import QueueState
+from gangsched.report.unplaced import Reasons
+from gangsched_framework.objects import Pod, PodGroup
 from gangsched_framework.resources import CPU, MEMORY
 
 DEFINITIONS = {
@@ -24,6 +26,7 @@ DEFINITIONS = {
     "finished: all its pods succeeded. never_placed: not placed when the replay ended, or deleted before",
     "pods": "pods of the trace, members and plain pods, however often they restart. placed: bound to a node. "
     "finished: succeeded",
+    "never_placed_pods": "pods that were left without a node, apart from those of the gangs in never_placed",
     "waiting": "of placed gangs, from the arrival of the group to the moment it is placed; "
     "of placed plain pods, from arrival to the first binding",
     "completion": "of finished gangs, from the arrival of the group to the end of its last pod; "
@@ -45,11 +48,12 @@ DEFINITIONS = {
 
 @frozen
 class NeverPlaced:
-    """A gang that was not placed, since when it waits (ns) and why."""
+    """A gang or pod that was not placed, since when it waits (ns) and why. ``name`` is its name in a job table."""
 
     gang: str
     since: int
     why: str
+    name: str = ""
 
 
 @frozen
@@ -106,6 +110,8 @@ class ReplaySummary:
     never_placed: tuple[NeverPlaced, ...]
     preemption: PreemptionSummary | None
     queues: QueuesSummary | None = None
+    never_placed_pods: tuple[NeverPlaced, ...] = ()
+    left_out: Mapping[str, int] = {}
 
     def document(self) -> dict[str, Any]:
         """For JSON: everything but the bindings, with the definitions."""
@@ -117,6 +123,7 @@ class ReplaySummary:
                 "events": result.events,
                 "skipped": result.skipped,
                 "first_skipped": result.first_skipped or None,
+                "left_out": dict(self.left_out),
             },
             "end_seconds": seconds(result.end),
             "last_arrival_seconds": seconds(result.arrived),
@@ -140,6 +147,9 @@ class ReplaySummary:
             "never_placed": [
                 {"gang": gang.gang, "since_seconds": seconds(gang.since), "why": gang.why} for gang in self.never_placed
             ],
+            "never_placed_pods": [
+                {"pod": pod.gang, "since_seconds": seconds(pod.since), "why": pod.why} for pod in self.never_placed_pods
+            ],
             **({"preemption": self.preemption.document()} if self.preemption is not None else {}),
             **(self.queues.document() if self.queues is not None else {}),
             "decisions": result.decisions,
@@ -152,14 +162,17 @@ class ReplaySummary:
         return own | (queue_summary.DEFINITIONS if self.queues is not None else {})
 
 
-def summarise(result: ReplayResult, series: ShareSeries | None = None) -> ReplaySummary:
-    """All figures of a replay; with a ``series`` those of queues too."""
+def summarise(
+    result: ReplayResult, series: ShareSeries | None = None, left_out: Mapping[str, int] | None = None
+) -> ReplaySummary:
+    """All figures of a replay; with a ``series`` those of queues too. ``left_out``: rows of a table by reason."""
     ledger = result.ledger
     pods, gangs = list(ledger.all_pods()), list(ledger.all_gangs())
     first = [record for record in pods if not record.restarts]
     plain = [record for record in pods if not record.pod.group_name]
     whole, busy = ledger.integrals_at(result.end), ledger.arrived
-    reasons = _reasons(result.waiting)
+    reasons = Reasons(result)
+    unplaced = [pod for pod in pods if pod.bound is None and (pod.gang is None or pod.gang.placed is not None)]
     return ReplaySummary(
         result,
         len(gangs),
@@ -173,9 +186,11 @@ def summarise(result: ReplayResult, series: ShareSeries | None = None) -> Replay
         _share(whole, *_gpus(whole)),
         _share(busy, *_gpus(busy)),
         {name: share for name in _used(whole) if (share := _share(whole, name)) is not None},
-        tuple(_never_placed(gang, reasons) for gang in gangs if gang.placed is None),
+        tuple(_never_placed(gang.group, gang.created, reasons.of_gang(gang)) for gang in gangs if gang.placed is None),
         PreemptionSummary.of(result.evictions),
         QueuesSummary.of(series, result.end) if series is not None else None,
+        tuple(_never_placed(pod.pod, pod.created, reasons.of_pod(pod)) for pod in unplaced),
+        dict(left_out or {}),
     )
 
 
@@ -199,26 +214,5 @@ def _share(integrals: Integrals, *names: str) -> float | None:
     return round(sum(integrals.served.get(name, 0) for name in names) / offered, 6) if offered else None
 
 
-def _reasons(state: QueueState) -> dict[str, str]:
-    """Leaf key -> why the queue holds it back without trying it."""
-    reasons: dict[str, str] = {}
-    for entity in state.active:
-        if entity.reason:
-            reasons.update(dict.fromkeys(entity.members, f"passed over: {entity.reason}"))
-    for entity in state.parked:
-        if entity.gated_by:
-            text = f"gated by {entity.gated_by}" + (f": {entity.reason}" if entity.reason else "")
-            reasons.update(dict.fromkeys(entity.members, text))
-    for leaf in state.incomplete:
-        reasons[leaf] = "incomplete: the group or one of its parents is not there"
-    return reasons
-
-
-def _never_placed(gang: GangRecord, reasons: Mapping[str, str]) -> NeverPlaced:
-    key = gang.group.key
-    why = reasons.get(key) or gang.why
-    if not why:
-        why = f"never tried: {gang.pods} pods of {gang.group.required}"
-    if gang.gone is not None:
-        why = f"deleted; {why}"
-    return NeverPlaced(key.full_name, gang.created, why)
+def _never_placed(obj: Pod | PodGroup, since: int, why: str) -> NeverPlaced:
+    return NeverPlaced(f"{obj.namespace}/{obj.name}", since, why, obj.annotations.get(JOB_NAME, ""))

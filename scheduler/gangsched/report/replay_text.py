@@ -38,8 +38,8 @@ def replay_text(summary: ReplaySummary) -> str:
         parts.append(_preemption(summary.preemption))
     if summary.queues is not None:
         parts.append(queues_text(summary.queues))
-    if summary.never_placed:
-        parts.append(_never_placed(summary.never_placed))
+    if unplaced := summary.never_placed + summary.never_placed_pods:
+        parts.append(_never_placed(unplaced))
     return "\n\n".join(parts)
 
 
@@ -51,9 +51,10 @@ def _spread(spread: Spread) -> list[str]:
 
 def _utilisation(summary: ReplaySummary) -> str:
     if summary.gpu_utilisation is None:
-        return "- (no node has GPUs)"
-    until = summary.gpu_utilisation_until_last_arrival or 0.0
-    return f"{summary.gpu_utilisation:.1%} ({until:.1%} until the last arrival)"
+        has_gpus = any(amount for name, amount in summary.result.ledger.capacity.items() if name.endswith("/gpu"))
+        return "- (no time passed)" if has_gpus else "- (no node has GPUs)"
+    until = summary.gpu_utilisation_until_last_arrival
+    return f"{summary.gpu_utilisation:.1%}" + ("" if until is None else f" ({until:.1%} until the last arrival)")
 
 
 def _preemption(preemption: PreemptionSummary) -> str:
@@ -71,7 +72,7 @@ def _never_placed(gangs: tuple[NeverPlaced, ...]) -> str:
     """Reasons by number of gangs, with an example each."""
     examples: dict[str, list[str]] = {}
     for gang in gangs:
-        examples.setdefault(gang.why, []).append(gang.gang)
+        examples.setdefault(gang.why, []).append(f"{gang.gang} ({gang.name})" if gang.name else gang.gang)
     ordered = sorted(examples.items(), key=lambda item: (-len(item[1]), item[0]))
     rows = [("NEVER PLACED", "FIRST", "WHY")]
     rows += [(grouped(len(names)), names[0], why) for why, names in ordered[:_MOST_REASONS]]

@@ -140,7 +140,11 @@ def test_without_the_gate_of_groups_their_lines_come_and_go_and_nothing_is_a_gan
 def test_without_the_gate_of_groups_the_jobs_of_the_philly_table_are_pods(tmp_path: Path) -> None:
     result = gangsched("replay", "-", "--nodes", "1x8gpu", "--check", "-o", "json", *NO_GROUPS, stdin=ROWS)
     document = json.loads(result.stdout)
-    assert result.stderr == "warning: <stdin>: jobs are no gangs while the feature gate GenericWorkload is off\n"
+    assert result.stderr.splitlines() == [
+        "<stdin>: 2 jobs, format philly",
+        "  columns: submit=submit_s, duration=duration_s, gpus=num_gpus, queue=vc",
+        "warning: <stdin>: jobs are no gangs while the feature gate GenericWorkload is off",
+    ]
     assert (document["gangs"]["submitted"], document["pods"]["finished"]) == (0, 3)
 
 
@@ -268,13 +272,16 @@ def test_the_run_folder_holds_everything(tmp_path: Path) -> None:
         rows = {row["pod"]: row for row in csv.DictReader(stream)}
     assert rows["default/g-0"] == {
         "pod": "default/g-0",
-        "group": "g",
+        "group": "default/g",
         "node": "n1",
         "created": "1",
         "bound": "1",
         "finished": "10.5",
         "deleted": "",
         "queue": "",
+        "job": "default/g",
+        "gpus": "0",
+        "why": "",
     }
     with (out / "groups.csv").open(encoding="utf-8", newline="") as stream:
         (row,) = csv.DictReader(stream)
@@ -316,11 +323,12 @@ def test_a_run_folder_may_be_written_again_but_nothing_else_is_overwritten(tmp_p
     assert refused.stderr.startswith("--out: found a folder with other files")
 
 
-def test_a_run_that_fails_leaves_nothing_of_an_earlier_one(tmp_path: Path) -> None:
+def test_a_run_that_fails_keeps_the_earlier_one(tmp_path: Path) -> None:
     path, out = small(tmp_path), tmp_path / "out"
     assert gangsched("replay", path, "--out", str(out)).exit_code == 0
+    before = {file.name: file.read_bytes() for file in out.iterdir()}
     assert gangsched("replay", str(tmp_path / "missing.jsonl"), "--out", str(out)).exit_code == 2
-    assert [file.name for file in out.iterdir()] == ["decisions.jsonl"]
+    assert {file.name: file.read_bytes() for file in out.iterdir()} == before
 
 
 def test_equal_runs_leave_equal_folders(tmp_path: Path) -> None:
@@ -380,8 +388,7 @@ def test_philly_has_eighty_nodes_of_eight_gpus_by_default(tmp_path: Path) -> Non
 def test_options_that_mean_nothing_are_refused(tmp_path: Path) -> None:
     path = small(tmp_path)
     assert (
-        "--pod-per-gpu: found a native trace, allowed the Philly table"
-        in gangsched("replay", path, "--pod-per-gpu").stderr
+        "--pod-per-gpu: found a native trace, allowed a job table" in gangsched("replay", path, "--pod-per-gpu").stderr
     )
     nameless = gangsched("replay", path, "--nodes", "")
     assert (nameless.exit_code, nameless.stderr.count("\n")) == (2, 1)

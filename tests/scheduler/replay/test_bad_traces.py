@@ -246,12 +246,12 @@ def damaged(raw: bytes) -> bytes:
 FILES: dict[str, tuple[Callable[[bytes], bytes], str]] = {
     "a cut gzip": (cut, "cannot be read on"),
     "a damaged gzip": (damaged, "cannot be read on"),
-    "UTF-16": (lambda raw: raw.decode().encode("utf-16"), "not UTF-8"),
+    "cut UTF-16": (lambda raw: raw.decode().encode("utf-16")[:-1], "cannot be read on"),
     "Latin-1": (lambda raw: raw.replace(b'"z"', b'"\xe4"'), "not UTF-8"),
     "an empty file": (lambda _: b"", "1: found an empty file"),
     "blank lines only": (lambda _: b"\n\n", "1: found an empty file"),
     "a line without end": (lambda raw: raw + b'{"t": 9, "add": "' + b"x" * 2**25, "a line of more than 16777216 bytes"),
-    "some other text": (lambda _: b"submit,duration\n1,2\n", "allowed a native trace"),
+    "some other text": (lambda _: b"width,height\n1,2\n", "allowed a native trace"),
 }
 
 

@@ -9,10 +9,11 @@ import pytest
 
 from gangsched.manifests import InputError
 from gangsched.replay.complaints import Complaints
-from gangsched.replay.converters.philly import HEADER, pieces
 from gangsched.replay.events import TraceEvent
 from gangsched.replay.formats import open_trace
 from gangsched.replay.nodes import nodes_of
+from gangsched.replay.tables.layouts import PHILLY_HEADER as HEADER
+from gangsched.replay.tables.trace import pieces
 from gangsched_framework.objects import Pod, PodGroup
 from tests.scheduler.replay.play import SECOND, moments, play
 
@@ -63,15 +64,12 @@ BAD_ROWS = {
     "too few columns": ("1,2,3", "found 3 columns"),
     "a negative time": ("-1,2,3,a", "submit_s: found"),
     "a time that is no number": ("NaN,2,3,a", "submit_s: found"),
-    "a decreasing time": ("0,2,3,a", "submit_s: found a time before"),
     "no duration": ("9,,3,a", "duration_s: found"),
     "a duration that is text": ("9,long,3,a", "duration_s: found"),
-    "no GPU": ("9,2,0,a", "num_gpus: found"),
+    "no number of GPUs": ("9,2,,a", "num_gpus: found"),
     "half a GPU": ("9,2,0.5,a", "num_gpus: found"),
     "a cluster of GPUs": ("9,2,9999999,a", "num_gpus: found"),
     "digits of another script": ("9,2,٣,a", "num_gpus: found"),
-    "no virtual cluster": ("9,2,3,", "vc: found nothing"),
-    "a virtual cluster that is no label": ("9,2,3,a b", 'vc: found text "a b", allowed at most 63 letters'),
     "a control character": ("9,2,3,a\0b", r'vc: found text "a\x00b"'),
     "a quote left open": ('9,2,3,"a', "found no row of a table"),
 }

@@ -1,0 +1,154 @@
+"""Split a table into a header and rows of cells, whether it comes as text or as Python objects."""
+
+from __future__ import annotations
+
+import csv
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from itertools import chain, islice
+from typing import Any
+
+from attrs import frozen
+
+from gangsched.manifests.errors import describe, found
+from gangsched.replay.complaints import Complaints
+
+HEADER_WITHIN = 100
+"""Lines among which the header is looked for; those above it are titles."""
+
+MOST_EMPTY_ROWS = 2**20
+"""A spreadsheet has no more rows than this to pad a table with."""
+
+_SEPARATORS = (",", ";", "\t", "|", " ")
+_LONGEST_HEADER = 2**16
+_MOST_LINES_PER_ROW = 100
+
+Line = tuple[int, str]
+Row = tuple[int, list[str]]
+
+
+@frozen
+class Table:
+    """``line`` is that of the header. ``rows`` yields (line, one cell per column), once; none of them is empty."""
+
+    line: int
+    header: Sequence[str]
+    rows: Iterator[Row]
+    separator: str = ","
+
+
+def from_lines(lines: Iterator[Line], score: Callable[[Sequence[str]], int], complaints: Complaints) -> Table | None:
+    """The table under the first line with the best ``score``, the number of known column names. None if all score 0."""
+    head: list[Line] = []
+    for line in islice(lines, HEADER_WITHIN):
+        head.append(line)
+        if len(line[1]) > _LONGEST_HEADER:
+            break
+    # The words of a title can be column names too, so spaces count as separators only when nothing else does.
+    for separators, least in ((_SEPARATORS[:-1], 2), (_SEPARATORS, 1)):
+        candidates = (
+            (score(cells), at, separator, cells)
+            for at, (_, text) in enumerate(head)
+            for separator in separators
+            if len(text) <= _LONGEST_HEADER and (cells := _split(text, separator))
+        )
+        known, at, separator, header = max(candidates, key=lambda each: each[0], default=(0, 0, "", []))
+        if known >= least:
+            while not header[-1]:
+                header.pop()
+            records = _records(chain(head[at + 1 :], lines), separator, complaints)
+            return Table(head[at][0], header, _checked(records, header, complaints), separator)
+    return None
+
+
+def from_objects(source: Any, complaints: Complaints) -> Table:
+    """A DataFrame, a mapping of columns, or rows: mappings, named tuples, or sequences below a row of names."""
+    rows: Iterable[Any]
+    if hasattr(source, "itertuples"):
+        named = [name for name in source.index.names if name is not None and name not in source.columns]
+        frame = source.reset_index(named) if named else source
+        names, rows = list(frame.columns), frame.itertuples(index=False, name=None)
+    elif isinstance(source, Mapping):
+        if not all(map(_is_sequence, source.values())) or len({len(each) for each in source.values()}) != 1:
+            raise found("a mapping that is no table", "column names with lists of one length", "trace")
+        names, rows = list(source), zip(*source.values(), strict=True)
+    elif isinstance(source, Iterable):
+        names, rows = _named_rows([row._asdict() if hasattr(row, "_asdict") else row for row in source])
+    else:
+        raise found(describe(source), "a path, a DataFrame or rows", "trace")
+    header = [str(name) for name in names]
+    records = ((number, [_text(value) for value in row]) for number, row in enumerate(rows, start=1))
+    return Table(0, header, _checked(records, header, complaints))
+
+
+def _named_rows(rows: list[Any]) -> tuple[list[Any], Iterable[Any]]:
+    if rows and all(isinstance(row, Mapping) for row in rows):
+        names = list(dict.fromkeys(chain.from_iterable(rows)))
+        return names, ([row.get(name) for name in names] for row in rows)
+    if rows and all(map(_is_sequence, rows)):
+        return list(rows[0]), rows[1:]
+    raise found("other objects" if rows else "no rows", "rows as dicts, or as lists below a list of names", "trace")
+
+
+def _is_sequence(value: object) -> bool:
+    return hasattr(value, "__len__") and not isinstance(value, str | bytes | Mapping)
+
+
+def _text(value: object) -> str:
+    text = str(value).strip()
+    return "" if not isinstance(value, str) and text in ("None", "nan", "NaT", "<NA>") else text
+
+
+def _split(text: str, separator: str) -> list[str] | None:
+    """The cells of one row, None while a quote is open."""
+    if '"' not in text:
+        return text.split() if separator == " " else [cell.strip() for cell in text.split(separator)]
+    reader = csv.reader([text, ""], delimiter=separator, skipinitialspace=True)
+    try:
+        cells = next(reader)
+    except csv.Error:
+        return None
+    if reader.line_num > 1:
+        if separator != "|":
+            return None
+        cells = text.split(separator)  # sacct quotes nothing, so this quote is part of a name
+    return [cell.strip() for cell in cells]
+
+
+def _records(lines: Iterator[Line], separator: str, complaints: Complaints) -> Iterator[Row]:
+    """A quoted cell may span lines. A quote that never closes costs its own line and none of those below."""
+    ahead: deque[Line] = deque()
+    while line := ahead.popleft() if ahead else next(lines, None):
+        number, text = line
+        taken: list[Line] = []
+        while (cells := _split(text, separator)) is None and len(taken) < _MOST_LINES_PER_ROW:
+            more = ahead.popleft() if ahead else next(lines, None)
+            if more is None:
+                break
+            taken.append(more)
+            text += "\n" + more[1]
+            if len(text) > csv.field_size_limit():
+                break
+        if cells is None:
+            complaints.add(number, found("no row of a table (a quote is left open)", "quotes in pairs"))
+            ahead.extendleft(reversed(taken))
+        else:
+            yield number, cells
+
+
+def _checked(records: Iterator[Row], header: list[str], complaints: Complaints) -> Iterator[Row]:
+    """Leave out empty rows, comments, rules and repeated headers; complain about rows of another width."""
+    width, empty = len(header), 0
+    for number, cells in records:
+        if (
+            not "".join(cells).strip("-:")
+            or cells[:width] == header
+            or (len(cells) != width and cells[0].startswith(("#", "```")))
+        ):
+            empty += 1
+            if empty > MOST_EMPTY_ROWS:
+                raise complaints.at(number, found("more empty rows", f"at most {MOST_EMPTY_ROWS:,}"))
+        elif len(cells) < width or any(cells[width:]):
+            complaints.add(number, found(f"{len(cells)} columns", f"{width}: {','.join(header)}"))
+        else:
+            yield number, cells[:width]

@@ -1,0 +1,47 @@
+"""Why a gang or a pod of a replay was never placed."""
+
+from __future__ import annotations
+
+from gangsched.replay.ledger import GangRecord, PodRecord
+from gangsched.replay.player import ReplayResult
+from gangsched_framework.objects import Pod
+
+
+class Reasons:
+    """The reason is what holds it in the queue at the end, else its last refusal, else why it was never tried."""
+
+    def __init__(self, result: ReplayResult) -> None:
+        self._profiles = list(result.evictions.engine.core.frameworks)
+        self._held: dict[str, str] = {}
+        for entity in result.waiting.active:
+            if entity.reason:
+                self._held.update(dict.fromkeys((entity.key, *entity.members), f"passed over: {entity.reason}"))
+        for entity in result.waiting.parked:
+            if entity.gated_by:
+                text = f"gated by {entity.gated_by}" + (f": {entity.reason}" if entity.reason else "")
+                self._held.update(dict.fromkeys((entity.key, *entity.members), text))
+        for leaf in result.waiting.incomplete:
+            self._held[leaf] = "incomplete: the group or one of its parents is not there"
+
+    def of_gang(self, gang: GangRecord) -> str:
+        why = self._held.get(gang.group.key) or gang.why or self._no_profile(gang.first_pod)
+        if not why and gang.pods < gang.group.required:
+            why = f"never tried: {gang.pods} pods of {gang.group.required}"
+        return _worded(why, gang.gone)
+
+    def of_pod(self, record: PodRecord) -> str:
+        pod = record.pod
+        if record.gang is not None and record.gang.placed is None:
+            return self.of_gang(record.gang)
+        why = self._no_profile(pod) or self._held.get(pod.group_key or pod.entity_key) or record.why
+        return _worded(why, record.gone)
+
+    def _no_profile(self, pod: Pod | None) -> str:
+        if pod is None or pod.scheduler_name in self._profiles:
+            return ""
+        return f"no profile has the schedulerName {pod.scheduler_name}; the profiles are {', '.join(self._profiles)}"
+
+
+def _worded(why: str, gone: int | None) -> str:
+    why = why or "never tried: its turn in the queue had not come"
+    return why if gone is None else f"deleted; {why}"

@@ -1,0 +1,1 @@
+"""Whole replays: ``replay_trace``, the tables of its result, and the run folder."""
