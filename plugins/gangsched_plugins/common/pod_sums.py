@@ -8,19 +8,24 @@ from __future__ import annotations
 
 from array import array
 from collections import OrderedDict
-from collections.abc import Callable, Hashable, Iterable
+from collections.abc import Callable, Hashable, Iterable, Sequence
+from functools import partial
 
 import numpy as np
-from attrs import define, frozen
+from attrs import Factory, define, field, frozen
 from numpy.typing import NDArray
 
 from gangsched_framework.objects import Pod
 from gangsched_framework.state.node_classes import NodeClasses
 from gangsched_framework.state.node_table import Move, NodeTable
+from gangsched_plugins.common.label_index import Bucket, PodIndex, Requirements
 
 Measure = Callable[[Pod], int]
 Totals = NDArray[np.int64]
 Mask = NDArray[np.bool_]
+
+FEW_MOVES = 32
+"""Up to this many unread moves are always replayed; with more, recounting from the index may be cheaper."""
 
 
 @frozen(eq=False)
@@ -33,16 +38,14 @@ class Domains:
     ids: NDArray[np.intp]
     values: tuple[str, ...]
     single: bool
+    present: Mask = field(init=False, default=Factory(lambda self: self.ids < self.count, takes_self=True))
+    """Which rows have a domain."""
+    everywhere: bool = field(init=False, default=Factory(lambda self: bool(self.present.all()), takes_self=True))
 
     @property
     def count(self) -> int:
         """Number of domains."""
         return len(self.values)
-
-    @property
-    def present(self) -> Mask:
-        """Which rows have a domain."""
-        return self.ids < self.count
 
 
 def domains_of(classes: NodeClasses, key: str) -> Domains:
@@ -58,7 +61,7 @@ def domains_of(classes: NodeClasses, key: str) -> Domains:
 class DomainSums:
     """A sum per domain over the rows that count. ``totals`` has a last entry for all other rows."""
 
-    _ids: list[int]
+    _ids: NDArray[np.intp]
     _sums: array[int]
     totals: Totals
 
@@ -67,16 +70,16 @@ class DomainSums:
         """``counting``: the rows that count, None = all."""
         ids = domains.ids if counting is None else np.where(counting, domains.ids, domains.count)
         sums = array("q", [0]) * (domains.count + 1)
-        return cls(ids.tolist(), sums, np.frombuffer(sums, np.int64))
+        return cls(ids, sums, np.frombuffer(sums, np.int64))
 
     def fill(self, counts: array[int]) -> None:
         """Sum anew. O(nodes)."""
-        found = np.bincount(np.array(self._ids, np.intp), np.frombuffer(counts, np.int64), len(self._sums))
+        found = np.bincount(self._ids, np.frombuffer(counts, np.int64), len(self._sums))
         self.totals[:] = found.astype(np.int64)
 
     def add(self, row: int, amount: int) -> None:
         """Something came to a row."""
-        self._sums[self._ids[row]] += amount
+        self._sums[self._ids.item(row)] += amount
 
 
 class Cells:
@@ -119,13 +122,16 @@ class Cells:
 class RowSums:
     """The sum of ``measure`` over the pods of each row, and per domain or cell for those who asked.
 
-    ``sparse``: the measure is 0 for pods without affinity terms. All that is read is in step after ``sync``.
+    ``candidates`` returns every pod whose measure may be other than 0; without it all pods are measured.
+    All that is read is in step after ``sync``.
     """
 
-    def __init__(self, table: NodeTable, measure: Measure, *, sparse: bool = False) -> None:
+    def __init__(
+        self, table: NodeTable, measure: Measure, candidates: Callable[[], list[Bucket]] | None = None
+    ) -> None:
         self._table = table
         self._measure = measure
-        self._sparse = sparse
+        self._candidates = candidates
         self._cursor = table.move_cursor()
         self._domains: dict[Hashable, DomainSums] = {}
         self._cells: dict[Hashable, Cells] = {}
@@ -167,8 +173,13 @@ class RowSums:
         self._cells.clear()
 
     def sync(self) -> None:
-        """Take in what moved since the last time. O(moves), after a new log O(pods)."""
-        moves = self._cursor.read()
+        """Catch up with the table: replay the moves, or recount the candidates if those are fewer."""
+        unread, limit = self._cursor.unread(), None
+        if unread == 0:
+            return
+        if unread is not None and unread > FEW_MOVES and self._candidates is not None:
+            limit = FEW_MOVES + sum(map(len, self._candidates()))
+        moves = self._cursor.read(limit)
         if moves is None:
             self._fill()
         elif moves:
@@ -176,7 +187,7 @@ class RowSums:
 
     def _take_in(self, moves: Iterable[Move]) -> None:
         for pod, row, sign in moves:
-            if not sign or (self._sparse and not pod.spec.has_affinity):
+            if not sign:
                 continue
             amount = self._measure(pod)
             if amount:
@@ -188,10 +199,15 @@ class RowSums:
 
     def _fill(self) -> None:
         table, measure = self._table, self._measure
-        held = table.affinity_pods if self._sparse else {row: pods for row, pods in enumerate(table.pods) if pods}
-        self.counts = array("q", [0]) * len(table.pods)
-        for row, pods in held.items():
-            self.counts[row] = sum(map(measure, pods.values()))
+        self.counts = counts = array("q", [0]) * len(table.pods)
+        if self._candidates is None:
+            for row, pods in enumerate(table.pods):
+                if pods:
+                    counts[row] = sum(map(measure, pods.values()))
+        else:
+            distinct = {place: pod for bucket in self._candidates() for place, pod in bucket.items()}
+            for (_, row), pod in distinct.items():
+                counts[row] += measure(pod)
         if self._classes is not table.classes:
             self._forget()
         for domain in self._domains.values():
@@ -206,12 +222,21 @@ class SumsCache:
     def __init__(self, limit: int = 512) -> None:
         self._limit = limit
         self._sums: OrderedDict[Hashable, RowSums] = OrderedDict()
+        self._index: PodIndex | None = None
 
-    def of(self, table: NodeTable, key: Hashable, measure: Measure, *, sparse: bool = False) -> RowSums:
-        """The sums of ``measure``; ``key`` must be equal exactly for measures of equal meaning."""
+    def of(
+        self, table: NodeTable, key: Hashable, measure: Measure, selectors: Sequence[Requirements] = ((),)
+    ) -> RowSums:
+        """The sums of ``measure``; ``key`` must be equal exactly for measures of equal meaning.
+
+        The measure must be 0 for a pod that meets none of ``selectors``.
+        """
         sums = self._sums.get(key)
         if sums is None:
-            sums = self._sums[key] = RowSums(table, measure, sparse=sparse)
+            if self._index is None:
+                self._index = PodIndex(table)
+            candidates = partial(self._index.candidates, selectors) if all(selectors) else None
+            sums = self._sums[key] = RowSums(table, measure, candidates)
             if len(self._sums) > self._limit:
                 self._sums.popitem(last=False)
         self._sums.move_to_end(key)

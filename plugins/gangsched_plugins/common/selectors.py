@@ -36,13 +36,22 @@ def parse_int64(text: str) -> int | None:
 
 
 class LabelMatcher:
-    """A compiled label selector: ``equal`` pairs that must stand in the labels, and further ``tests``, all ANDed."""
+    """A compiled label selector: ``equal`` pairs that must stand in the labels, and further ``tests``, all ANDed.
 
-    __slots__ = ("equal", "tests")
+    ``one_of`` repeats the ``In`` requirements among the tests as (key, values), for indexes.
+    """
 
-    def __init__(self, equal: Iterable[tuple[str, str]] = (), tests: Iterable[Test] = ()) -> None:
+    __slots__ = ("equal", "one_of", "tests")
+
+    def __init__(
+        self,
+        equal: Iterable[tuple[str, str]] = (),
+        tests: Iterable[Test] = (),
+        one_of: Iterable[tuple[str, tuple[str, ...]]] = (),
+    ) -> None:
         self.equal = tuple(equal)
         self.tests = tuple(tests)
+        self.one_of = tuple(one_of)
 
     def matches(self, labels: Labels) -> bool:
         """Whether every requirement holds."""
@@ -61,7 +70,7 @@ class LabelMatcher:
 
     def also(self, other: LabelMatcher) -> LabelMatcher:
         """The matcher of both."""
-        return LabelMatcher(self.equal + other.equal, self.tests + other.tests)
+        return LabelMatcher(self.equal + other.equal, self.tests + other.tests, self.one_of + other.one_of)
 
 
 EVERYTHING = LabelMatcher()
@@ -87,7 +96,8 @@ def compile_label_selector(selector: LabelSelector | None) -> LabelMatcher:
         if errors:
             raise SelectorError(joined(errors))
         tests.append(_label_test(requirement))
-    return LabelMatcher(selector.match_labels, tests)
+    one_of = ((each.key, each.values) for each in selector.match_expressions if each.operator == "In")
+    return LabelMatcher(selector.match_labels, tests, one_of)
 
 
 # --- node selectors -------------------------------------------------------------------------------------------------

@@ -3,24 +3,28 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import lru_cache
 
 from gangsched_framework.objects import Pod, PodDisruptionBudget
+from gangsched_plugins.common.label_index import SelectorIndex, requirements_of
 from gangsched_plugins.common.selectors import LabelMatcher, SelectorError, compile_label_selector
 from gangsched_plugins.default_preemption.units import Unit
 
 
 class Budgets:
-    """The budgets by namespace, compiled once per preemption attempt."""
+    """The budgets by label, compiled. Nothing in it changes."""
 
     def __init__(self, budgets: Sequence[PodDisruptionBudget]) -> None:
-        self._budgets: dict[str, list[tuple[LabelMatcher, PodDisruptionBudget]]] = {}
+        self._budgets: list[tuple[LabelMatcher, PodDisruptionBudget]] = []
+        self._index: SelectorIndex[int] = SelectorIndex()
         for budget in budgets:
             try:
                 matcher = compile_label_selector(budget.selector)
             except SelectorError:
                 continue  # a malformed budget protects nobody
             if not matcher.everything:
-                self._budgets.setdefault(budget.namespace, []).append((matcher, budget))
+                self._index.add(requirements_of(matcher, [budget.namespace]), len(self._budgets))
+                self._budgets.append((matcher, budget))
 
     @property
     def any(self) -> bool:
@@ -34,9 +38,7 @@ class Budgets:
         """
         if not self._budgets:
             return {}, list(units)
-        left = {
-            namespace: [each.disruptions_allowed for _, each in known] for namespace, known in self._budgets.items()
-        }
+        left: dict[int, int] = {}
         violating: dict[Unit, int] = {}
         others: list[Unit] = []
         for unit in units:
@@ -47,17 +49,23 @@ class Budgets:
                 others.append(unit)
         return violating, others
 
-    def _draw(self, pod: Pod, left: dict[str, list[int]]) -> bool:
+    def _draw(self, pod: Pod, left: dict[int, int]) -> bool:
         """Take one disruption from each budget of the pod, up to one that has none left: True if there is one.
 
         A budget has no say about a pod it knows to be gone, and none at all about one without labels [1.37].
         """
         if not pod.labels:
             return False
-        allowed = left.get(pod.namespace, [])
-        for i, (matcher, budget) in enumerate(self._budgets.get(pod.namespace, ())):
-            if pod.name not in budget.disrupted and matcher.matches(pod.labels):
-                allowed[i] -= 1
-                if allowed[i] < 0:
+        for i in self._index.candidates(pod):
+            matcher, budget = self._budgets[i]
+            if budget.namespace == pod.namespace and pod.name not in budget.disrupted and matcher.matches(pod.labels):
+                left[i] = left.get(i, budget.disruptions_allowed) - 1
+                if left[i] < 0:
                     return True
         return False
+
+
+@lru_cache(maxsize=1)
+def compile_budgets(budgets: tuple[PodDisruptionBudget, ...]) -> Budgets:
+    """Attempts share the index for as long as the budgets stay the same."""
+    return Budgets(budgets)

@@ -8,7 +8,7 @@ from gangsched_framework.handle import Handle, PluginRunner
 from gangsched_framework.infos import PoppedPodGroupInfo
 from gangsched_framework.interface import PodGroupPostFilterResult, RootAttempt, SchedulingFunction
 from gangsched_framework.status import Code, Status, error, unresolvable, unschedulable
-from gangsched_plugins.default_preemption.disruption import Budgets
+from gangsched_plugins.default_preemption.disruption import compile_budgets
 from gangsched_plugins.default_preemption.emptied import Emptied, LesserUnits
 from gangsched_plugins.default_preemption.trial import SUBJECT, Seat, Trial, is_local
 from gangsched_plugins.default_preemption.units import Unit, UnitFinder, pods_of, terminating_by_preemption
@@ -110,7 +110,7 @@ class GroupPreemption:
 
     def _reprieve(self, emptied: Emptied, seats: Sequence[Seat]) -> list[Unit] | Status:
         """The units the assignment cannot live with, after all others got their places back."""
-        budgets = Budgets(self._handle.disruption_budgets)
+        budgets = compile_budgets(tuple(self._handle.disruption_budgets))
         local = all(is_local(self._framework, seat.state) for seat in seats)
         if local and self._trial.refusal(seats) is not None:
             # pods of a leaf that failed may have been promised the same room (spec §5.7): beside them nobody fits

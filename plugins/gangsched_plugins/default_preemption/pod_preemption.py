@@ -14,7 +14,7 @@ from gangsched_framework.objects import Pod
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.status import Code, FitError, GroupedRefusals, Status, error, unresolvable, unschedulable
 from gangsched_plugins.default_preemption.candidates import Candidate
-from gangsched_plugins.default_preemption.disruption import Budgets
+from gangsched_plugins.default_preemption.disruption import compile_budgets
 from gangsched_plugins.default_preemption.dry_runs import DryRun, still
 from gangsched_plugins.default_preemption.row_memo import RowMemo
 from gangsched_plugins.default_preemption.trial import SUBJECT, Seat, Trial, is_local
@@ -49,7 +49,7 @@ class PodPreemption:
         self._pod = pod
         self._statuses = statuses
         self._units = UnitFinder(handle.forest, handle.snapshot)
-        self._budgets = Budgets(handle.disruption_budgets)
+        self._budgets = compile_budgets(tuple(handle.disruption_budgets))
         self._dry_runs = dry_runs
         self._kept: dict[int, DryRun] = {}
         self._keeps = False

@@ -17,6 +17,7 @@ from gangsched_framework.interface import MAX_NODE_SCORE
 from gangsched_framework.objects import Pod
 from gangsched_framework.state.node_table import NodeTable
 from gangsched_framework.status import Rows, Status
+from gangsched_plugins.common.by_nodes import ByNodes
 from gangsched_plugins.common.pod_sums import Domains, DomainSums, Mask, RowSums, SumsCache, Totals, domains_of
 from gangsched_plugins.inter_pod_affinity.templates import Regard, Templates
 from gangsched_plugins.inter_pod_affinity.terms import NO_LABELS, PodTerms, Term, Terms, matches_all, preferences
@@ -33,7 +34,8 @@ class _Count:
 
     def at(self, rows: Rows) -> Totals:
         """The sum in the domain of each of ``rows``; 0 for those without a domain."""
-        return np.where(self.present[rows], self.sums.totals[self.domains.ids[rows]], 0)
+        sums = self.sums.totals.take(self.domains.ids.take(rows))
+        return sums if self.domains.everywhere else np.where(self.present[rows], sums, 0)
 
     def none(self) -> bool:
         """Whether no domain has any; the last sum is that outside all."""
@@ -46,15 +48,17 @@ class AffinitySums:
     def __init__(self, templates: Templates) -> None:
         self._templates = templates
         self._cache = SumsCache()
+        self._domains: ByNodes[str, Domains] = ByNodes(lambda key, table: domains_of(table.classes, key))
 
     def _count(self, table: NodeTable, key: str, rows: RowSums) -> _Count:
-        domains = domains_of(table.classes, key)
+        domains = self._domains.of(key, table)
         return _Count(domains, domains.present, rows, rows.by_domain(key, domains))
 
     def matching(self, table: NodeTable, terms: Terms, keys: Iterable[str]) -> list[_Count]:
         """Pods that match all of ``terms``, per key."""
         meaning = ("all", *(term.meaning for term in terms))
-        rows = self._cache.of(table, meaning, lambda other: int(matches_all(terms, other)))
+        of_all = [each for term in terms for each in term.requirements]
+        rows = self._cache.of(table, meaning, lambda other: int(matches_all(terms, other)), [of_all])
         return [self._count(table, key, rows) for key in dict.fromkeys(keys)]
 
     def repelling(self, table: NodeTable, regards: Sequence[Regard]) -> list[_Count]:
@@ -86,7 +90,9 @@ class AffinitySums:
             return total
 
         meaning = ("sum", tuple((term.meaning, amount) for term, amount in own), tuple(theirs.items()))
-        return self._count(table, key, self._cache.of(table, meaning, weight, sparse=not own))
+        selectors = [term.requirements for term, _ in own]
+        selectors.append([(templates.index_key, tuple(theirs))])
+        return self._count(table, key, self._cache.of(table, meaning, weight, selectors))
 
 
 def _amounts_of(regards: Sequence[Regard], key: str, *, repelling: bool) -> dict[int, int]:
@@ -158,7 +164,7 @@ def filter_column(rules: Rules, affinity: Status, anti: Status, existing: Status
         return None
     single = [count for count in against if count.domains.single]
     shared = [count for count in against if not count.domains.single]
-    present = [count.present.tolist() for count in single]
+    present = [count.present.data for count in single]
     tests = list(zip([count.rows for count in single], present, strict=True))
     nodes = len(present[0]) if present else len((shared or rules.near)[0].present)
 

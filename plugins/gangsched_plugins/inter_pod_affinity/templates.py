@@ -15,6 +15,7 @@ from gangsched_framework.objects import Pod
 from gangsched_framework.pod_spec import PodSpec
 from gangsched_framework.state.change_log import Cursor
 from gangsched_framework.state.node_table import Move, NodeTable
+from gangsched_plugins.common.label_index import SelectorIndex
 from gangsched_plugins.common.selectors import Labels
 from gangsched_plugins.inter_pod_affinity.terms import PodTerms, Term, TermCache, preferences
 
@@ -51,6 +52,7 @@ class Templates:
         self._numbers: dict[Hashable, int] = {}
         self._of_spec: WeakKeyDictionary[PodSpec, dict[str, int]] = WeakKeyDictionary()
         self._active: dict[int, PodTerms] = {}
+        self._index: SelectorIndex[int] = SelectorIndex()
         self._cursor: Cursor[Move] | None = None
         self._known: dict[Hashable, tuple[Regard, ...]] = {}
 
@@ -61,6 +63,7 @@ class Templates:
         moves = self._cursor.read()
         if moves is None:
             self._active.clear()
+            self._index = SelectorIndex()
             self._note(pod for pods in table.affinity_pods.values() for pod in pods.values())
             self.version += 1
         elif moves:
@@ -70,7 +73,14 @@ class Templates:
         for pod in pods:
             number = self.number(pod)
             if number not in self._active:
-                self._active[number] = self._cache.of(pod)
+                terms = self._active[number] = self._cache.of(pod)
+                for term in (
+                    *terms.required_affinity,
+                    *terms.required_anti,
+                    *terms.preferred_affinity,
+                    *terms.preferred_anti,
+                ):
+                    self._index.add(term.requirements, number)
                 self.version += 1
 
     def number(self, pod: Pod) -> int:
@@ -82,17 +92,29 @@ class Templates:
             number = by_namespace[pod.namespace] = self._numbers.setdefault(meaning, len(self._numbers))
         return number
 
+    def index_key(self, pod: Pod) -> int | None:
+        """``number`` as a key of a ``PodIndex``, which then leaves out the pods without terms."""
+        return self.number(pod) if pod.spec.has_affinity else None
+
     def regards(self, pod: Pod, namespace_labels: Labels) -> tuple[Regard, ...]:
-        """What the templates that are about ``pod`` say about it. O(templates), then O(labels)."""
-        if not self._active:
+        """What the templates that are about ``pod`` say about it.
+
+        The pod's own template counts even before any pod of it runs (its sums are 0 until then), so the first replica
+        shares its column with the others.
+        """
+        own = self.index_key(pod)
+        if own is None and not self._active:
             return ()
         labels = (tuple(sorted(pod.labels.items())), tuple(sorted(namespace_labels.items())))
-        key = (self.version, pod.namespace, *labels)
+        key = (self.version, own, pod.namespace, *labels)
         known = self._known.get(key)
         if known is None:
             if len(self._known) >= MAX_KNOWN:
                 self._known.clear()
-            found = (self._regard(number, terms, pod, namespace_labels) for number, terms in self._active.items())
+            near = {number: self._active[number] for number in self._index.candidates(pod)}
+            if own is not None:
+                near[own] = self._cache.of(pod)
+            found = (self._regard(number, near[number], pod, namespace_labels) for number in sorted(near))
             known = self._known[key] = tuple(regard for regard in found if regard.repelling or regard.weights)
         return known
 

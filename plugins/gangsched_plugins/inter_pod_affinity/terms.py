@@ -10,6 +10,7 @@ from attrs import evolve, frozen
 from gangsched_framework.objects import Namespace, Pod
 from gangsched_framework.pod_spec import PodAffinityTerm, PodSpec, WeightedPodAffinityTerm
 from gangsched_framework.state.node_table import NodeTable
+from gangsched_plugins.common.label_index import Requirements, requirements_of
 from gangsched_plugins.common.labels import joined
 from gangsched_plugins.common.row_counts import RowCounts
 from gangsched_plugins.common.selectors import LabelMatcher, Labels, SelectorError, compile_label_selector
@@ -33,6 +34,11 @@ class Term:
             if self.namespace_matcher is None or not self.namespace_matcher.matches(namespace_labels):
                 return False
         return self.matcher.matches(pod.labels)
+
+    @property
+    def requirements(self) -> Requirements:
+        """What an index can use to find the pods that the term matches."""
+        return requirements_of(self.matcher, self.namespaces if self.namespace_matcher is None else None)
 
     @property
     def meaning(self) -> Hashable:

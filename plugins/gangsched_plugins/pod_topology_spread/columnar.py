@@ -21,6 +21,8 @@ from gangsched_framework.objects import Pod
 from gangsched_framework.state.node_table import NodeTable
 from gangsched_framework.status import Rows, Status
 from gangsched_plugins.common.arithmetic import round_half_away
+from gangsched_plugins.common.by_nodes import ByNodes
+from gangsched_plugins.common.label_index import requirements_of
 from gangsched_plugins.common.pod_sums import Cells, Domains, DomainSums, Mask, RowSums, SumsCache, domains_of
 from gangsched_plugins.pod_topology_spread.constraints import HOSTNAME, Constraint, NodeInclusion
 from gangsched_plugins.pod_topology_spread.scoring import turned
@@ -62,7 +64,9 @@ class _Part:
         present, ids = self.present[view.rows], self.domains.ids[view.rows]
         in_order = len(ids) == len(self.present) and bool((view.rows[1:] > view.rows[:-1]).all())
         rows = slice(None) if in_order else view.rows
-        items = _Items(rows, ids, None if present.all() else present, len(np.unique(ids)))
+        if in_order:
+            ids = self.domains.ids  # shared by all columns
+        items = _Items(rows, ids, None if present.all() else present, _domains_among(ids, self.domains))
         if view.whole:
             self._seen = (view, items)
         return items
@@ -86,12 +90,14 @@ class SpreadSums:
 
     def __init__(self) -> None:
         self._cache = SumsCache()
+        self._domains: ByNodes[str, Domains] = ByNodes(lambda key, table: domains_of(table.classes, key))
+        self._filled: ByNodes[Domains, Domains] = ByNodes(lambda domains, _: _with_missing(domains))
 
     def parts(
         self, table: NodeTable, pod: Pod, constraints: Sequence[Constraint], inclusion: NodeInclusion, all_keys: bool
     ) -> list[_Part]:
         """``all_keys``: a node must have every key; otherwise a missing label is a domain, that of the empty value."""
-        own = [domains_of(table.classes, constraint.key) for constraint in constraints]
+        own = [self._domains.of(constraint.key, table) for constraint in constraints]
         everywhere = np.ones(len(table.names), np.bool_)
         keyed = np.logical_and.reduce([domains.present for domains in own]) if all_keys else everywhere
         return [
@@ -118,7 +124,7 @@ class SpreadSums:
     ) -> _Part:
         present = domains.present
         if not all_keys:
-            domains = _with_missing(domains)
+            domains = self._filled.of(domains, table)
         rows = self._rows(table, pod.namespace, constraint)
         key = (constraint.key, all_keys, None if counting is None else counting.tobytes())
         exists = _existing(domains, counting)
@@ -135,7 +141,8 @@ class SpreadSums:
                 return 0
             return int(matcher.matches(other.labels))
 
-        return self._cache.of(table, (namespace, everything, matcher.equal, matcher.tests), counts)
+        meaning = (namespace, everything, matcher.equal, matcher.tests)
+        return self._cache.of(table, meaning, counts, [requirements_of(matcher, (namespace,))])
 
 
 def _with_missing(domains: Domains) -> Domains:
@@ -224,7 +231,9 @@ def score_column(parts: Sequence[_Part], all_keys: bool) -> DomainScore:
 
     splits: list[NDArray[np.intp]] = []
     for part in parts:
-        splits += [part.present.astype(np.intp), np.arange(rows) if _is_hostname(part) else part.domains.ids]
+        splits += [np.arange(rows) if _is_hostname(part) else part.domains.ids]
+        if not part.present.all():
+            splits.append(part.present.astype(np.intp))
     return DomainScore(splits, scores)
 
 

@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterable, Mapping, Sequence
+from contextlib import suppress
+from operator import attrgetter
 from typing import Any
 
 from attrs import frozen
 
+from gangsched_framework.handle import Handle
 from gangsched_framework.objects import Node, Pod, SelectorOwner
 from gangsched_framework.pod_spec import PodSpec, TopologySpreadConstraint
 from gangsched_framework.state.node_table import NodeTable
+from gangsched_plugins.common.label_index import NAMESPACE, SelectorIndex, requirements_of
 from gangsched_plugins.common.row_counts import RowCounts
 from gangsched_plugins.common.selectors import (
     EVERYTHING,
@@ -28,6 +32,7 @@ HARD, SOFT = "DoNotSchedule", "ScheduleAnyway"
 
 SYSTEM_DEFAULTS = (TopologySpreadConstraint(3, HOSTNAME, SOFT), TopologySpreadConstraint(5, ZONE, SOFT))
 _CONTROLLERS = ("ReplicationController", "ReplicaSet", "StatefulSet")
+_CONTROLLER = attrgetter("owner")
 
 
 @frozen(eq=False)
@@ -104,6 +109,33 @@ def default_matcher(pod: Pod, owners: Iterable[SelectorOwner]) -> LabelMatcher:
         if owner.kind in _CONTROLLERS or matcher.matches(pod.labels):
             merged = merged.also(matcher)
     return merged
+
+
+class OwnerIndex:
+    """The Services and controllers that may select a pod. It is rebuilt when the listers change."""
+
+    def __init__(self, handle: Handle) -> None:
+        self._handle = handle
+        self._version = (-1, 0)
+        self._index: SelectorIndex[SelectorOwner] = SelectorIndex()
+
+    def candidates(self, pod: Pod) -> Iterable[SelectorOwner]:
+        owners = self._handle.selector_owners
+        if self._handle.oracle or not owners:
+            return owners
+        version = (self._handle.lister_version, len(owners))  # a test may add to a FakeHandle without a new version
+        if version != self._version:
+            self._version, self._index = version, SelectorIndex()
+            for owner in owners:
+                self._add(owner)
+        return self._index.candidates(pod)
+
+    def _add(self, owner: SelectorOwner) -> None:
+        if owner.kind in _CONTROLLERS:
+            self._index.add([(_CONTROLLER, [(owner.kind, owner.name)]), (NAMESPACE, [owner.namespace])], owner)
+        elif owner.selector is not None:
+            with suppress(SelectorError):
+                self._index.add(requirements_of(compile_label_selector(owner.selector), [owner.namespace]), owner)
 
 
 class NodeInclusion:

@@ -25,6 +25,7 @@ from gangsched_plugins.pod_topology_spread.constraints import (
     Constraint,
     MatchCounts,
     NodeInclusion,
+    OwnerIndex,
     compile_constraints,
     default_matcher,
     parse_defaults,
@@ -54,6 +55,7 @@ class PodTopologySpread:
         self._system = args.get("defaultingType", "System") == "System"
         self._counts = MatchCounts()
         self._sums = SpreadSums()
+        self._owners = OwnerIndex(handle)
         self._defaults = SYSTEM_DEFAULTS if self._system else parse_defaults(args)
 
     def _constraints(self, pod: Pod, action: str) -> tuple[Constraint, ...]:
@@ -63,7 +65,7 @@ class PodTopologySpread:
             return compile_constraints(own, action, pod)
         if not any(default.when_unsatisfiable == action for default in self._defaults):
             return ()
-        matcher = default_matcher(pod, self._handle.selector_owners)
+        matcher = default_matcher(pod, self._owners.candidates(pod))
         return () if matcher.everything else compile_constraints(self._defaults, action, pod, matcher)
 
     def _columns(self, pod: Pod, constraints: tuple[Constraint, ...]) -> list[Sequence[int]]:
