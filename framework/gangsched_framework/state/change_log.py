@@ -32,6 +32,11 @@ class ChangeLog(Generic[T]):
         """A new cursor. Its first read returns None."""
         return Cursor(self)
 
+    def read_all(self) -> list[T]:
+        """``entries``, for a reader that keeps its own position. ``rewind`` treats it like a cursor at the end."""
+        self._furthest = len(self.entries)
+        return self.entries
+
     def restart(self) -> None:
         """Drop all entries. The next read of every cursor returns None."""
         self.entries = []

@@ -214,6 +214,11 @@ class Forest:
         pods = ((uid, record.pods[uid], node) for uid, node in record.scheduled.items())
         return {uid: pod if pod.node_name else pod.bound_to(node) for uid, pod, node in pods}
 
+    def scheduled_nodes(self, leaf: EntityKey) -> Mapping[str, str]:
+        """The node of each assigned or assumed pod of a leaf, by UID."""
+        record = self._records.get(leaf)
+        return record.scheduled if record is not None else {}
+
     def scheduled_count(self, leaf: EntityKey) -> int:
         record = self._records.get(leaf)
         return len(record.scheduled) if record is not None else 0

@@ -7,50 +7,23 @@ requests only notes their rows. ``counted`` adds them to the sums before anythin
 from __future__ import annotations
 
 from array import array
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
+from typing import TypeVar
 
 import numpy as np
-from attrs import frozen
 
 from gangsched_framework.objects import EntityKey, Pod
 from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, MEMORY, PODS, PodRequests
 from gangsched_framework.saved_state import Derived, State
 from gangsched_framework.state.node_images import ImageIndex
+from gangsched_framework.state.tally import Tally
+
+T = TypeVar("T")
 
 FIXED = (CPU, MEMORY, EPHEMERAL_STORAGE, PODS)
 
 MANY = 50
 """Noted changes from which a pass over whole columns is cheaper (measured: 40 at 5,000 nodes, 75 at 15,000)."""
-
-
-@frozen(eq=False)
-class Vacancy:
-    """Pods of one row that leave together, and what they take along. Pods with host ports or affinity terms cannot."""
-
-    row: int
-    pods: tuple[Pod, ...]
-    amounts: tuple[tuple[str, int], ...]
-    nonzero_cpu: int
-    nonzero_memory: int
-    leaves: tuple[EntityKey, ...]
-    """Group of each pod that has one."""
-
-    @classmethod
-    def of(cls, row: int, pods: Iterable[Pod]) -> Vacancy | None:
-        """None when a pod cannot leave this way."""
-        leaving = tuple(pods)
-        amounts = {PODS: len(leaving)}
-        cpu = memory = 0
-        for pod in leaving:
-            if pod.spec.host_ports or pod.spec.has_affinity:
-                return None
-            usage = pod.usage
-            for name in (CPU, MEMORY, EPHEMERAL_STORAGE, *usage.requested.scalars):
-                amounts[name] = amounts.get(name, 0) + usage.requested.get(name)
-            cpu += usage.nonzero_milli_cpu
-            memory += usage.nonzero_memory
-        leaves = tuple(pod.group_key for pod in leaving if pod.group_key is not None)
-        return cls(row, leaving, tuple((n, amount) for n, amount in amounts.items() if amount), cpu, memory, leaves)
 
 
 class NodeRows:
@@ -103,13 +76,20 @@ class NodeRows:
         if usage.large:
             self._any_large = True
 
-    def count_vacancy(self, vacancy: Vacancy, sign: int) -> None:
-        """``count`` for all pods of a vacancy at once."""
-        row, used = vacancy.row, self.counted().used
-        for resource, amount in vacancy.amounts:
-            used[resource][row] += sign * amount
-        self.nonzero_cpu[row] += sign * vacancy.nonzero_cpu
-        self.nonzero_memory[row] += sign * vacancy.nonzero_memory
+    def swap(self, vacancy: Vacancy, sign: int) -> None:
+        """The bulk remove (-1) and its undo (1): exchange the pods of all rows, and shift each column in one pass."""
+        other = vacancy.rows
+        self.pods[:], other.pods = other.pods, self.pods[:]
+        other.affinity_pods = _exchange(self.affinity_pods, other.affinity_pods)
+        other.ports = _exchange(self.ports, other.ports)
+        used = [(self.counted().column(resource), amounts) for resource, amounts in other.used.items()]
+        for column, amounts in (
+            *used,
+            (self.nonzero_cpu, other.nonzero_cpu),
+            (self.nonzero_memory, other.nonzero_memory),
+        ):
+            sums = np.frombuffer(column, np.int64)
+            sums += sign * np.frombuffer(amounts, np.int64)
 
     def note(self, rows: Sequence[int], usage: PodRequests) -> bool:
         """The bulk add: one pod that requests ``usage`` arrives on each of ``rows``.
@@ -216,6 +196,63 @@ class NodeRows:
                 assert column[row] == sum(_amount(usage, resource) for usage in usages), (row, resource)
             assert self.nonzero_cpu[row] == sum(usage.nonzero_milli_cpu for usage in usages)
             assert self.nonzero_memory[row] == sum(usage.nonzero_memory for usage in usages)
+
+
+class Vacancy:
+    """Pods that leave their nodes together, in a form that ``NodeRows.swap`` applies without visiting each pod.
+
+    Its owner calls ``set_row`` for every row, and again for each row whose pods change. ``rows`` holds the pods and
+    ports that stay, and the sums of the pods that leave. ``priorities`` and ``leaves`` count the pods that leave.
+    """
+
+    def __init__(self, size: int) -> None:
+        self.rows = NodeRows()
+        self.rows.renumber([-1] * size)
+        self.leaving: dict[int, Sequence[Pod]] = {}
+        self.moves: dict[int, dict[int, list[tuple[Pod, int, int]]]] = {-1: {}, 1: {}}
+        """The entries for the log of moves, by sign and row."""
+        self.priorities = Tally()
+        self.leaves: dict[EntityKey, int] = {}
+
+    def set_row(self, source: NodeRows, row: int, leaving: Sequence[Pod]) -> None:
+        """Of the pods that ``source`` has on a row now, these leave."""
+        rows = self.rows
+        for pod in self.leaving.pop(row, ()):
+            self.priorities.remove(pod.priority)
+            self._count(row, pod, -1)
+        staying, ports = dict(source.pods[row]), dict(source.ports.get(row, ()))
+        for pod in leaving:
+            self.priorities[pod.priority] += 1
+            self._count(row, pod, 1)
+            del staying[pod.key]
+            for port in pod.spec.host_ports:
+                ports.pop(port, None)  # as upstream, even if a pod that stays uses the same port
+        rows.pods[row] = staying
+        _put(rows.affinity_pods, row, {key: pod for key, pod in staying.items() if pod.spec.has_affinity})
+        _put(rows.ports, row, ports)
+        _put(self.leaving, row, leaving)
+        for sign, moves in self.moves.items():
+            _put(moves, row, [(pod, row, sign) for pod in leaving])
+
+    def _count(self, row: int, pod: Pod, sign: int) -> None:
+        self.rows.count(row, pod.usage, sign)
+        if pod.group_key is not None and (count := self.leaves.pop(pod.group_key, 0) + sign):
+            self.leaves[pod.group_key] = count
+
+
+def _put(sparse: dict[int, T], row: int, value: T) -> None:
+    if value:
+        sparse[row] = value
+    else:
+        sparse.pop(row, None)
+
+
+def _exchange(sparse: dict[int, T], new: dict[int, T]) -> dict[int, T]:
+    """Replace the content in place, because readers hold on to the dict. Returns the old content."""
+    old = dict(sparse)
+    sparse.clear()
+    sparse.update(new)
+    return old
 
 
 def _amount(usage: PodRequests, resource: str) -> int:

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from array import array
 from collections.abc import Sequence
+from itertools import chain
 
 from attrs import frozen
 
@@ -88,14 +89,14 @@ class NodeTable:
     @property
     def touched(self) -> list[int]:
         self._rows.counted()
-        return self.row_log.entries
+        return self.row_log.read_all()
 
     @property
     def moves(self) -> list[Move] | None:
-        return None if self.move_log is None else self.move_log.entries
+        return None if self.move_log is None else self.move_log.read_all()
 
     def follow_moves(self) -> list[Move]:
-        return self._log_moves().entries
+        return self._log_moves().read_all()
 
     # --- sums over pods -----------------------------------------------------------------------------------------
 
@@ -350,28 +351,16 @@ class NodeTable:
             self.move_log.entries += [(pod, row, 1) for pod, row in zip(pods, rows, strict=True)]
         return True
 
-    def remove_pods(self, vacancy: Vacancy) -> dict[str, Pod]:
-        """Take the pods of a vacancy off their row. Returns the row's pods as they were, for ``restore_pods``."""
-        before = self.pods[vacancy.row]
-        left = self.pods[vacancy.row] = dict(before)
-        for pod in vacancy.pods:
-            del left[pod.key]
-            self.priorities.remove(pod.priority)
-        self._count_vacancy(vacancy, -1)
-        return before
-
-    def restore_pods(self, vacancy: Vacancy, before: dict[str, Pod]) -> None:
-        """Undo ``remove_pods``."""
-        self.pods[vacancy.row] = before
-        for pod in vacancy.pods:
-            self.priorities[pod.priority] += 1
-        self._count_vacancy(vacancy, 1)
-
-    def _count_vacancy(self, vacancy: Vacancy, sign: int) -> None:
-        self._rows.count_vacancy(vacancy, sign)
-        self.row_log.entries.append(vacancy.row)
+    def shift_pods(self, vacancy: Vacancy, sign: int) -> None:
+        """Remove all pods of a vacancy (-1), or put them back exactly as they were (1)."""
+        self._rows.swap(vacancy, sign)
+        for priority, count in vacancy.priorities.items():
+            self.priorities[priority] += sign * count
+            if not self.priorities[priority]:
+                del self.priorities[priority]
+        self.row_log.entries += vacancy.leaving
         if self.move_log is not None:
-            self.move_log.entries += [(pod, vacancy.row, sign) for pod in vacancy.pods]
+            self.move_log.entries += chain.from_iterable(vacancy.moves[sign].values())
 
     # --- what sums cannot undo --------------------------------------------------------------------------------------
 

@@ -38,7 +38,7 @@ class Snapshot:
         self.placement = ALL_NODES
         self.cycle = 0
         self.followed = False
-        """Whether somebody reads the undo log: then no pods are taken off outside it."""
+        """Whether somebody reads the undo log: then ``vacate`` writes a step for each pod."""
         self._order = order
         self._undo: list[Step] = []
         self._group_delta: dict[EntityKey, int] = {}
@@ -163,23 +163,27 @@ class Snapshot:
             if pod.group_key is not None:
                 self._shift(pod.group_key, -sign)
 
-    def vacate(self, vacancies: Sequence[Vacancy]) -> list[dict[str, Pod]]:
-        """Take the pods of whole nodes off at once, outside the undo log; for ``reoccupy``, which must follow.
+    def vacate(self, vacancy: Vacancy) -> tuple[Trial, int]:
+        """Remove many pods at once. Only ``reoccupy`` undoes it, and nothing may roll back past it until then."""
+        trial = self.begin_trial()
+        self._shift_all(vacancy, -1)
+        if self.followed:
+            names = self.table.names
+            self._undo += [(-1, pod, names[row], None) for row, pods in vacancy.leaving.items() for pod in pods]
+        return trial, self.mark()
 
-        Only while nobody follows the log.
-        """
-        assert not self.followed
-        for vacancy in vacancies:
-            for leaf in vacancy.leaves:
-                self._shift(leaf, -1)
-        return [self.table.remove_pods(vacancy) for vacancy in vacancies]
+    def reoccupy(self, vacancy: Vacancy, vacated: tuple[Trial, int]) -> None:
+        """Undo ``vacate``, which returned ``vacated``, and every step since."""
+        trial, mark = vacated
+        self.rollback(mark)
+        del self._undo[trial[0] :]
+        self._shift_all(vacancy, 1)
+        self.end_trial(trial)
 
-    def reoccupy(self, vacancies: Sequence[Vacancy], stood: Sequence[dict[str, Pod]]) -> None:
-        """Put back what ``vacate`` took off, every later step being undone."""
-        for vacancy, pods in zip(vacancies, stood, strict=True):
-            self.table.restore_pods(vacancy, pods)
-            for leaf in vacancy.leaves:
-                self._shift(leaf, 1)
+    def _shift_all(self, vacancy: Vacancy, sign: int) -> None:
+        self.table.shift_pods(vacancy, sign)
+        for leaf, count in vacancy.leaves.items():
+            self._shift(leaf, sign * count)
 
     def begin_trial(self) -> Trial:
         """Begin tentative steps that nobody who follows the table's logs should look at before ``end_trial``."""

@@ -1,20 +1,30 @@
-"""The cluster without its lesser units, in thought: unit by unit, or node by node where units are single plain pods."""
+"""The cluster without its lower-priority units, on which gang preemption tries the preemptor.
+
+``UnitByUnit`` is the plain way: it removes each pod. ``AllAtOnce`` swaps in a ``Vacancy`` that is kept between
+attempts, so an attempt visits only the nodes that changed since the last one and the nodes that the preemptor takes.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from typing import Protocol
 
-from attrs import define, field, frozen
+from attrs import define, field
 
 from gangsched_framework.handle import Handle
-from gangsched_framework.objects import POD, Pod
+from gangsched_framework.objects import POD, EntityKey
+from gangsched_framework.state import snapshot as snapshots
+from gangsched_framework.state.change_log import Cursor
+from gangsched_framework.state.hierarchy import MAX_PARENT_LINKS
+from gangsched_framework.state.node_classes import NodeClasses
 from gangsched_framework.state.node_rows import Vacancy
+from gangsched_framework.state.node_table import Move
 from gangsched_framework.status import Status
-from gangsched_plugins.default_preemption.dry_runs import Climbs, climbs_of, still
-from gangsched_plugins.default_preemption.row_memo import RowMemo
 from gangsched_plugins.default_preemption.trial import Trial
 from gangsched_plugins.default_preemption.units import Unit, UnitFinder
+
+MAX_PRIORITIES = 16
+"""The number of preemptor priorities for which a vacancy is kept."""
 
 
 class Emptied(Protocol):
@@ -61,87 +71,142 @@ class UnitByUnit:
         return [unit for unit in self._units if any(node.row in inside for _, node in unit.pods)]
 
 
-@frozen(eq=False)
-class LesserRow:
-    """The lesser units on one node, each a pod of its own. ``vacancy`` None: one of them cannot leave with the rest.
+@define(eq=False)
+class _Lesser:
+    """The pods below one priority. ``stale``: rows to redo. ``units``: of rows whose units are all single pods."""
 
-    ``climbs``: what the groups of all pods on the node were when this was found.
-    """
-
-    units: tuple[Unit, ...]
-    vacancy: Vacancy | None
-    climbs: Climbs
+    vacancy: Vacancy
+    stale: dict[int, None]
+    units: dict[int, list[Unit]] = field(factory=dict)
 
 
 @define(eq=False)
-class NodeByNode:
-    """Units that are single pods without host ports and affinity terms."""
+class AllAtOnce:
+    """Units that do not overlap. They are built only for the rows that the caller asks about."""
 
-    trial: Trial
-    _rows: dict[int, LesserRow]
-    _vacancies: list[Vacancy] = field(init=False)
-    _stood: list[dict[str, Pod]] = field(factory=list)
-    _mark: int = 0
-
-    def __attrs_post_init__(self) -> None:
-        self._vacancies = [row.vacancy for row in self._rows.values() if row.vacancy is not None]
+    _snapshot: snapshots.Snapshot
+    _finder: UnitFinder
+    _priority: int
+    _lesser: _Lesser
+    _cursor: Cursor[Move]
+    _vacated: tuple[snapshots.Trial, int] = field(init=False)
 
     def take_off(self) -> Status | None:
-        self._mark = self.trial.mark()
-        self._stood = self.trial.snapshot.vacate(self._vacancies)
+        self._finder.keep_pods()
+        self._vacated = self._snapshot.vacate(self._lesser.vacancy)
         return None
 
     def put_back(self) -> None:
-        self.trial.rollback(self._mark)
-        self.trial.snapshot.reoccupy(self._vacancies, self._stood)
+        self._snapshot.reoccupy(self._lesser.vacancy, self._vacated)
+        self._cursor.skip()  # every move since ``take_off`` is undone
 
     def units(self) -> Sequence[Unit]:
-        return self.on(self._rows)
+        return self.on(self._lesser.vacancy.leaving)
 
     def on(self, rows: Iterable[int]) -> Sequence[Unit]:
-        found = (unit for row in dict.fromkeys(rows) if row in self._rows for unit in self._rows[row].units)
+        found = dict.fromkeys(unit for row in sorted(set(rows)) for unit in self._on(row))
         return sorted(found, key=lambda unit: unit.rank)
+
+    def _on(self, row: int) -> list[Unit]:
+        units = self._lesser.units.get(row)
+        if units is None:
+            units = self._finder.on_node(self._snapshot.all_nodes[row], self._priority)
+            if all(unit.key.kind == POD for unit in units):  # a group's unit also changes with other rows
+                self._lesser.units[row] = units
+        return units
+
+
+@define(eq=False)
+class _Leaf:
+    """A PodGroup with running pods: their nodes by UID, and (unit, priority) as the last attempt found them."""
+
+    nodes: dict[str, str] = field(factory=dict)
+    climbed: tuple[EntityKey | None, int | None] | None = None
 
 
 class LesserUnits:
-    """Finds the units of less priority in the whole cluster; what stands on untouched nodes is remembered."""
+    """Finds the units of lower priority in the whole cluster, and keeps a vacancy for each recent priority."""
 
     def __init__(self, handle: Handle) -> None:
         self._handle = handle
-        self._memo: RowMemo[LesserRow] = RowMemo(handle)
+        self._cursor: Cursor[Move] | None = None
+        self._classes: NodeClasses | None = None
+        self._by_priority: dict[int, _Lesser] = {}
+        self._leaves: dict[EntityKey, _Leaf] = {}
+        self._members: dict[int, list[tuple[EntityKey, str]]] = {}  # by row: leaf and UID of its pods in groups
 
     def below(self, priority: int, finder: UnitFinder, trial: Trial) -> Emptied | None:
-        """The units below a priority; None when there are none. O(nodes), and the pods of touched nodes."""
-        snapshot = self._handle.snapshot
+        """The units below a priority; None when there are none. O(running groups + pods of changed nodes)."""
         if not finder.any_below(priority):
             return None
-        if not self._handle.oracle and not snapshot.followed:
-            rows = self._rows(priority, finder)
-            if rows is not None:
-                return NodeByNode(trial, rows) if rows else None
+        if not self._handle.oracle:
+            cursor = self._follow_table()
+            self._follow_groups(finder)
+            if self._units_are_disjoint():
+                lesser = self._lesser(priority, finder)
+                return AllAtOnce(trial.snapshot, finder, priority, lesser, cursor) if lesser.vacancy.leaving else None
         units = finder.everywhere(priority)
         return UnitByUnit(trial, units) if units else None
 
-    def _rows(self, priority: int, finder: UnitFinder) -> dict[int, LesserRow] | None:
-        """Nodes with lesser units; None when one of these is not a single plain pod."""
-        kept = self._memo.of(priority)
-        found: dict[int, LesserRow] = {}
-        for row, node in enumerate(self._handle.snapshot.all_nodes):
-            known = kept.get(row)
-            if known is None or (known.climbs and not still(known.climbs, finder)):
-                climbs = climbs_of(node.pods.values(), finder)
-                if climbs is None:
-                    return None
-                units = tuple(finder.on_node(node, priority))
-                assert all(unit.key.kind == POD for unit in units)
-                vacancy = Vacancy.of(row, (pod for unit in units for pod, _ in unit.pods))
-                known = kept[row] = LesserRow(units, vacancy, climbs)
-            if known.units:
-                if known.vacancy is None:
-                    return None
-                found[row] = known
-        return found
+    def _follow_table(self) -> Cursor[Move]:
+        table = self._handle.snapshot.table
+        self._cursor = cursor = self._cursor or table.move_cursor()
+        moves = cursor.read()
+        if moves is None:
+            self._by_priority, self._leaves, self._members = {}, {}, {}
+        rows = dict.fromkeys(range(len(table.names)) if moves is None else (row for _, row, _ in moves))
+        for row in rows:
+            for leaf, uid in self._members.pop(row, ()):
+                self._leaves[leaf].nodes.pop(uid, None)
+        for row in rows:
+            for pod in table.pods[row].values():
+                if pod.group_key is not None:
+                    self._members.setdefault(row, []).append((pod.group_key, pod.uid))
+                    self._leaves.setdefault(pod.group_key, _Leaf()).nodes[pod.uid] = table.names[row]
+        self._leaves = {key: leaf for key, leaf in self._leaves.items() if leaf.nodes}
+        for lesser in self._by_priority.values():
+            lesser.stale.update(rows)
+            if self._classes is not table.classes:  # units refer to node objects
+                lesser.units.clear()
+        self._classes = table.classes
+        return cursor
 
-    def restored(self) -> None:
-        """All that was taken off stands where it stood."""
-        self._memo.unchanged()
+    def _follow_groups(self, finder: UnitFinder) -> None:
+        """A pod counts with its group's priority, which can change while the pod stays where it is."""
+        row_of = self._handle.snapshot.table.row_of
+        for key, leaf in self._leaves.items():
+            whole, priority = finder.climb(key)
+            climbed = (None if whole is None else whole.key, priority)
+            if climbed != leaf.climbed:
+                leaf.climbed = climbed
+                for lesser in self._by_priority.values():
+                    lesser.stale.update((row_of[name], None) for name in leaf.nodes.values())
+
+    def _units_are_disjoint(self) -> bool:
+        """True if every running pod is in exactly one unit.
+
+        That fails for a group that is evicted as a whole if its tree is deeper than upstream climbs, or if a member
+        came or went during this cycle: the forest knows of that before the node table does.
+        """
+        forest, none = self._handle.forest, _Leaf()
+        wholes = dict.fromkeys(leaf.climbed[0] for leaf in self._leaves.values() if leaf.climbed and leaf.climbed[0])
+        for whole in wholes:
+            for key in (whole,) if whole in self._leaves else forest.leaves_below(whole):
+                if forest.scheduled_nodes(key) != self._leaves.get(key, none).nodes:
+                    return False
+                if key != whole and len(forest.climb(key, MAX_PARENT_LINKS + 1)) > MAX_PARENT_LINKS:
+                    return False
+        return True
+
+    def _lesser(self, priority: int, finder: UnitFinder) -> _Lesser:
+        rows = self._handle.snapshot.table.counted()
+        size = len(rows.pods)
+        lesser = self._by_priority.pop(priority, None) or _Lesser(Vacancy(size), dict.fromkeys(range(size)))
+        if len(self._by_priority) >= MAX_PRIORITIES:
+            del self._by_priority[next(iter(self._by_priority))]
+        self._by_priority[priority] = lesser  # the most recently used comes last
+        for row in lesser.stale:
+            lesser.vacancy.set_row(rows, row, [p for p in rows.pods[row].values() if finder.priority(p) < priority])
+            lesser.units.pop(row, None)
+        lesser.stale.clear()
+        return lesser

@@ -65,7 +65,6 @@ class GroupPreemption:
             victims = self._reprieve(emptied, self._seats(attempt))
         finally:
             emptied.put_back()
-            self._lesser.restored()
         if isinstance(victims, Status):
             return None, error(PREFIX + victims.message)
         nominations = {assignment.pod.key: assignment.node_name for assignment in attempt.assignments}

@@ -86,7 +86,7 @@ class DefaultPreemption:
     def pod_group_post_filter(
         self, state: PodGroupCycleState, root: PoppedPodGroupInfo, schedule: SchedulingFunction
     ) -> tuple[PodGroupPostFilterResult | None, Status | None]:
-        """Make room for the whole tree, or for nobody. O(running pods) and a second run of the root's algorithm."""
+        """Make room for the whole tree, or for nobody. Costs a second run of the root's algorithm."""
         framework = self._framework(root.members()[0].pod)
         attempt = GroupPreemption(self._handle, framework, root, self._lesser, policy_gate=self._policy_gate)
         result, status = attempt.run(schedule)

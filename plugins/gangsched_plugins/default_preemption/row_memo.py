@@ -58,8 +58,3 @@ class RowMemo(Generic[V]):
                 for row in stale:
                     kept.pop(row, None)
         self._classes, self._listed = table.classes, listed
-
-    def unchanged(self) -> None:
-        """Every row is as it was at the last question, whatever the logs say: tentative steps were taken back."""
-        for cursor in self._cursors or ():
-            cursor.skip()

@@ -78,8 +78,13 @@ class UnitFinder:
     def __init__(self, forest: Forest, snapshot: Snapshot) -> None:
         self._forest = forest
         self._snapshot = snapshot
+        self._pods = snapshot.table.pods
         self._climbed: dict[EntityKey, tuple[Group | None, int | None]] = {}
         self._whole: dict[EntityKey, Unit] = {}
+
+    def keep_pods(self) -> None:
+        """Go on finding the pods that are on the nodes now, even after ``Snapshot.vacate`` has swapped them out."""
+        self._pods = list(self._pods)
 
     def priority(self, pod: Pod) -> int:
         """Priority of the unit the pod belongs to: its group's, not its own."""
@@ -102,7 +107,7 @@ class UnitFinder:
     def _units(self, nodes: Sequence[NodeInfo], below: int) -> Iterator[Unit]:
         seen: dict[EntityKey, None] = {}
         for node in nodes:
-            for pod in node.pods.values():
+            for pod in self._pods[node.row].values():
                 group, priority = self._climb(pod)
                 rank = pod.priority if priority is None else priority
                 if rank >= below:
@@ -157,7 +162,7 @@ class UnitFinder:
         """Scheduled pods of the subtree that stand on a node, as the table holds them (spec §5.3: any node)."""
         for pod in self._members(group):
             node = self._snapshot.node(pod.node_name)
-            counted = node.pods.get(pod.key) if node is not None else None
+            counted = self._pods[node.row].get(pod.key) if node is not None else None
             if node is not None and counted is not None:
                 yield counted, node
 

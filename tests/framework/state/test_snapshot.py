@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from random import Random
 
 import pytest
 from attrs import evolve
@@ -15,6 +16,7 @@ from gangsched_framework.objects import Pod
 from gangsched_framework.placement import Placement
 from gangsched_framework.state.hierarchy import Forest
 from gangsched_framework.state.node_order import upstream
+from gangsched_framework.state.node_rows import Vacancy
 from gangsched_framework.state.node_table import NodeTable
 from gangsched_framework.state.snapshot import ALL_NODES, Snapshot
 from gangsched_framework.testing import make_node, make_pod, make_pod_group, make_snapshot
@@ -223,8 +225,48 @@ def test_nothing_is_taken_off_outside_a_log_that_is_followed() -> None:
     steps = snapshot.follow()
     snapshot.assume(make_pod("w").obj(), "n1")
     assert [(sign, pod.name, node) for sign, pod, node, _ in steps] == [(1, "w", "n1")]
-    with pytest.raises(AssertionError):
-        snapshot.vacate([])
+    vacancy = vacancy_of(snapshot, {"w"})
+    vacated = snapshot.vacate(vacancy)
+    assert [(sign, pod.name, node) for sign, pod, node, _ in steps] == [(1, "w", "n1"), (-1, "w", "n1")]
+    snapshot.reoccupy(vacancy, vacated)
+    assert len(steps) == 1
+
+
+def vacancy_of(snapshot, names):
+    vacancy = Vacancy(len(snapshot.all_nodes))
+    for node in snapshot.all_nodes:
+        vacancy.set_row(snapshot.table.counted(), node.row, list(node.pods.values()))  # replaced by the next call
+        vacancy.set_row(snapshot.table.counted(), node.row, [pod for pod in node.pods.values() if pod.name in names])
+    return vacancy
+
+
+@pytest.mark.parametrize("seed", range(10))
+def test_a_vacancy_equals_removing_each_pod_and_can_be_used_again(seed):
+    rng, snapshot, leaving = Random(seed), make_snapshot(NODES), []
+    for number in range(12):
+        plain = make_pod(f"p{number}").requests(cpu=number).priority(number % 3)
+        pod = rng.choice((plain, plain.host_port(80), plain.anti_affinity("zone", {}), plain.in_group("g"))).obj()
+        node = rng.choice(snapshot.table.names)
+        snapshot.assume(pod, node)
+        leaving += [(pod, node)] * rng.randrange(2)
+
+    def state():
+        snapshot.table._check()
+        return picture(snapshot), dict(snapshot.table.priorities), dict(snapshot._group_delta)
+
+    before, mark = state(), snapshot.mark()
+    for pod, node in leaving:
+        snapshot.remove(pod, node)
+    emptied = state()
+    snapshot.rollback(mark)
+    vacancy = vacancy_of(snapshot, {pod.name for pod, _ in leaving})
+    for pod, node in leaving:
+        vacated = snapshot.vacate(vacancy)
+        assert state() == emptied
+        snapshot.assume(pod, node)
+        snapshot.remove(pod, node)
+        snapshot.reoccupy(vacancy, vacated)
+        assert state() == before
 
 
 @pytest.mark.parametrize("leftover", ["a step", "a placement"])
