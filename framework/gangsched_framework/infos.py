@@ -6,12 +6,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
+from functools import reduce
 
 from attrs import Factory, define, field
 
+from gangsched_framework.durations import duration_of, estimate_of
 from gangsched_framework.entity_key import key_of_pod
 from gangsched_framework.objects import EntityKey, Group, Pod, PodGroup
+from gangsched_framework.resources import Resources
 from gangsched_framework.status import Status
 from gangsched_framework.values import value
 
@@ -81,6 +84,42 @@ class QueueingParams:
     gating_plugin: str
     refusal: Status | None
     """What the gating plugin said; for the debugging view."""
+    sequence: int = field(default=0, init=False)
+    """Rises with each pod that enters the queue; a tree has the number of its first member."""
+    awaits_release: bool = field(default=False, init=False)
+    """Under ``retry: on-release``: it was rejected, and nothing has been released since."""
+    set_aside: bool = field(default=False, init=False)
+    """Under a Backfill plugin: it failed on an empty cluster, so no job waits behind it."""
+
+    def members(self) -> Iterable[QueuedPodInfo]:
+        raise NotImplementedError
+
+    @property
+    def source(self) -> Pod | Group:
+        raise NotImplementedError
+
+    # What a QueueSort plugin reads; ``interface.Sortable`` describes each.
+
+    @property
+    def pods(self) -> list[Pod]:
+        return [info.pod for info in self.members()]
+
+    @property
+    def requests(self) -> Resources:
+        pods = self.pods
+        return reduce(Resources.plus, (pod.incoming.requested for pod in pods), Resources(pods=len(pods)))
+
+    @property
+    def duration(self) -> int:
+        return max(map(duration_of, self.pods))
+
+    @property
+    def time_limit(self) -> int:
+        return max(map(estimate_of, self.pods))
+
+    @property
+    def arrival(self) -> int:
+        return self.source.creation_timestamp
 
     def __lt__(self, other: object) -> bool:
         """Two of one key and sort key meet in an order only when one of them has left: either may stand first."""
@@ -101,11 +140,12 @@ class QueuedPodInfo(QueueingParams):
     unschedulable_plugins: frozenset[str]
     pending_plugins: frozenset[str]
 
-    def __init__(self, pod: Pod, timestamp: int) -> None:
+    def __init__(self, pod: Pod, timestamp: int, sequence: int = 0) -> None:
+        self.sequence = sequence
         self.timestamp = timestamp
         self.attempts = self.unschedulable_count = self.consecutive_errors = self.flush_timestamp = 0
         self.backoff_expiration = self.refusal = self.initial_attempt_timestamp = None
-        self.was_flushed = False
+        self.was_flushed = self.awaits_release = self.set_aside = False
         self.gating_plugin = ""
         self.pod = pod
         self.priority = pod.priority

@@ -20,6 +20,7 @@ from gangsched_framework.handle import Handle
 from gangsched_framework.infos import PodGroupInfo, PoppedPodGroupInfo
 from gangsched_framework.objects import Pod
 from gangsched_framework.placement import Assignment, Placement, Progress
+from gangsched_framework.resources import Resources
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.status import Status
 
@@ -43,14 +44,46 @@ PluginFactory = Callable[[Mapping[str, Any], Handle], Plugin]
 
 
 class Sortable(Protocol):
-    """What QueueSort may look at: a waiting entity."""
+    """What QueueSort may look at: a waiting job, which is a plain pod or a tree of groups. Times in nanoseconds."""
 
     @property
     def key(self) -> str: ...
     @property
     def priority(self) -> int: ...
     @property
-    def timestamp(self) -> int: ...
+    def timestamp(self) -> int:
+        """When it entered the queue; under ``retry: backoff``, each failed attempt resets it."""
+        ...
+
+    @property
+    def arrival(self) -> int:
+        """The creation time of the pod or root group."""
+        ...
+
+    @property
+    def sequence(self) -> int:
+        """Its number in the order of entry; for the jobs of a table, by arrival and then row."""
+        ...
+
+    @property
+    def pods(self) -> Sequence[Pod]:
+        """Its waiting pods."""
+        ...
+
+    @property
+    def requests(self) -> Resources:
+        """The sum of their requests."""
+        ...
+
+    @property
+    def duration(self) -> int:
+        """The longest run time among them; ``durations.FOREVER`` if one has none."""
+        ...
+
+    @property
+    def time_limit(self) -> int:
+        """As ``duration``, but a pod's time limit counts where it has one."""
+        ...
 
 
 @runtime_checkable
@@ -61,7 +94,7 @@ class QueueSortPlugin(Plugin, Protocol):
     first; the queue appends the entity key as the last tie. Undo: nothing.
     """
 
-    def sort_key(self, entity: Sortable) -> tuple[int, ...]: ...
+    def sort_key(self, entity: Sortable) -> tuple[float, ...]: ...
 
 
 @runtime_checkable

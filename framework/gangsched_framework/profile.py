@@ -24,6 +24,7 @@ POINTS: dict[str, tuple[str, ...]] = {
     "placementFeasible": ("placement_feasible",),
     "placementScore": ("score_placement",),
     "podGroupPostFilter": ("pod_group_post_filter",),
+    "backfill": ("never_fits", "backfill_limit", "popped"),  # not in kube-scheduler: see backfill.py
 }
 """Extension point (name of KubeSchedulerConfiguration) -> the methods a plugin must have to serve it."""
 

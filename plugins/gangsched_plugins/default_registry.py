@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from gangsched_framework.registry import Registry
+from gangsched_plugins.backfill import EasyBackfill, NoBackfill
 from gangsched_plugins.capacity import Capacity
 from gangsched_plugins.default_binder import DefaultBinder
 from gangsched_plugins.default_preemption import DefaultPreemption
@@ -14,6 +15,7 @@ from gangsched_plugins.gang_scheduling import GangScheduling
 from gangsched_plugins.hdrf import HDRF
 from gangsched_plugins.image_locality import ImageLocality
 from gangsched_plugins.inter_pod_affinity import InterPodAffinity
+from gangsched_plugins.job_order import ArrivalSort, DurationSort
 from gangsched_plugins.node_affinity import NodeAffinity
 from gangsched_plugins.node_name import NodeName
 from gangsched_plugins.node_ports import NodePorts
@@ -33,6 +35,7 @@ from gangsched_plugins.pod_topology_spread import PodTopologySpread
 from gangsched_plugins.priority import Priority
 from gangsched_plugins.priority_sort import PrioritySort
 from gangsched_plugins.proportion import Proportion
+from gangsched_plugins.queue_drf import QueueDRF
 from gangsched_plugins.scheduling_gates import SchedulingGates
 from gangsched_plugins.taint_toleration import TaintToleration
 from gangsched_plugins.topology_placement_generator import TopologyPlacementGenerator
@@ -65,9 +68,12 @@ _PLUGINS: tuple[type[Any], ...] = (
 )
 
 # Not in the default profile: tiers of a dynamic queueSort (spec fair-share.md §2.3).
-_FAIR_SHARE: tuple[type[Any], ...] = (Priority, Gang, DRF, HDRF, Proportion, Capacity)
+_FAIR_SHARE: tuple[type[Any], ...] = (Priority, Gang, DRF, HDRF, Proportion, Capacity, QueueDRF)
+
+# Not in the default profile: what the policy presets enable.
+_BATCH: tuple[type[Any], ...] = (ArrivalSort, DurationSort, NoBackfill, EasyBackfill)
 
 
 def default_registry() -> Registry:
     """A new registry of every in-tree plugin; third parties' are added by ``load_entry_points``."""
-    return Registry({plugin.name: plugin for plugin in (*_PLUGINS, *_FAIR_SHARE)})
+    return Registry({plugin.name: plugin for plugin in (*_PLUGINS, *_FAIR_SHARE, *_BATCH)})

@@ -79,11 +79,12 @@ class QueuedPodGroupInfo(QueueingParams):
     _gates: MemberGates | None
     _rejected: RejectedMembers | None
 
-    def __init__(self, key: EntityKey, group: Group, timestamp: int) -> None:
+    def __init__(self, key: EntityKey, group: Group, timestamp: int, sequence: int = 0) -> None:
+        self.sequence = sequence
         self.timestamp = timestamp
         self.attempts = self.unschedulable_count = self.consecutive_errors = self.flush_timestamp = 0
         self.backoff_expiration = self.refusal = self.initial_attempt_timestamp = None
-        self.was_flushed = False
+        self.was_flushed = self.awaits_release = self.set_aside = False
         self.gating_plugin = ""
         self.key = key
         self.group = group

@@ -18,7 +18,6 @@ from gangsched_queue.entities import Entity, QueuedPodGroupInfo
 from gangsched_queue.member_gates import Kind
 from gangsched_queue.nominations import PodNominator
 from gangsched_queue.settings import QueueSettings
-from gangsched_queue.stores.backoff import count_failure
 from gangsched_queue.stores.in_flight import EventObject, InFlight
 from gangsched_queue.stores.incomplete_pods import IncompletePods
 from gangsched_queue.stores.pending_pods import PendingPods
@@ -53,6 +52,8 @@ class SchedulingQueue:
         self.pending = PendingPods()
         self.in_flight = InFlight()
         self._waker = Waker(forest, clock, settings, self.registrations, self.waiting, self.in_flight)
+        self.arrivals = 0
+        """How many pods have entered the queue."""
         self.last_popped: EntityKey | None = None
         """The tree whose cycle is open. Its members wait in ``pending`` until the cycle ends."""
         self.popped_alike: Kind | None = None
@@ -66,7 +67,8 @@ class SchedulingQueue:
         """A waiting pod appears. A member's arrival is also an event, unless an update brought it (``announce``)."""
         self.nominator.add(pod)  # even a gated pod's nomination counts for others
         leaf = pod.group_key
-        info = QueuedPodInfo(pod, self.clock.time)
+        self.arrivals += 1
+        info = QueuedPodInfo(pod, self.clock.time, self.arrivals)
         if leaf is None:
             self.waiting.enter(info)
             return
@@ -155,8 +157,8 @@ class SchedulingQueue:
                 entity, place = self.waiting.find_pod(key_of_pod(pod.key)) or (None, None)
             else:
                 _, entity, place = self._find_member(leaf, pod.key) or (None, None, None)
-            if entity is not None and place is not ACTIVE:
-                self.waiting.requeue(entity, IMMEDIATELY, place)
+            if entity is not None:
+                self.waiting.activate(entity, place)
 
     def _place_member(self, leaf: EntityKey, info: QueuedPodInfo, arrives: bool = False) -> EntityKey | None:
         """Put a member that is nowhere to where its root is (spec §2.11 Add 3).
@@ -177,7 +179,7 @@ class SchedulingQueue:
         if found is None:
             group = self.forest.group(root)
             assert group is not None
-            entity = QueuedPodGroupInfo(root, group, info.timestamp)
+            entity = QueuedPodGroupInfo(root, group, info.timestamp, info.sequence)
             if arrives:
                 self.waiting.join(entity, None, leaf, info)
             else:
@@ -330,13 +332,12 @@ class SchedulingQueue:
         try:
             if self.waiting.find_pod(info.key) is not None:
                 raise _queued_already(info)
-            info.timestamp = self.clock.time
             info.backoff_expiration = None
             info.was_flushed = False
             info.flush_timestamp = 0
-            count_failure(info, not info.unschedulable_plugins and not info.pending_plugins)
+            error = not info.unschedulable_plugins and not info.pending_plugins
             missed = self.in_flight.missed(uid)
-            self.waiting.requeue(info, strategy_of_missed(info, missed, self.registrations))
+            self.waiting.requeue_failed(info, strategy_of_missed(info, missed, self.registrations), error)
         finally:
             self.in_flight.done(uid)
 
@@ -368,9 +369,7 @@ class SchedulingQueue:
                 entity.timestamp = self.clock.time
             self.waiting.requeue(entity, IMMEDIATELY)
             return
-        count_failure(entity, root_status.code is Code.ERROR)
-        entity.timestamp = self.clock.time
-        self.waiting.requeue(entity, AFTER_BACKOFF)
+        self.waiting.requeue_failed(entity, AFTER_BACKOFF, root_status.code is Code.ERROR)
 
     def done(self, uid: str) -> None:
         """The attempt of one pod is over; unknown UIDs do nothing."""

@@ -16,3 +16,5 @@ class QueueSettings:
     pop_from_backoff: bool = True
     unschedulable_timeout: int = 300 * SECOND
     leftover_period: int = 30 * SECOND
+    on_release: bool = False
+    """A rejected entity waits for resources to be released, not for a timer. Errors still back off."""

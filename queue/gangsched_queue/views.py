@@ -18,10 +18,17 @@ def queue_state(
 ) -> QueueState:
     backoff = [*_backoff(waiting.backoff.entity_heap, "entity", forest)]
     backoff += _backoff(waiting.backoff.error_heap, "error", forest)
+    active, parked = [], list(waiting.parked)
+    for entity in waiting.active.in_order():
+        reason = "" if entity.awaits_release else waiting.active.why_not(entity)
+        if not reason and waiting.backlog is not None and waiting.backlog.is_unschedulable(entity):
+            parked.append(entity)
+        else:
+            active.append(_state(entity, forest, reason=reason))
     return QueueState(
-        active=tuple(_state(e, forest, reason=waiting.active.why_not(e)) for e in waiting.active.in_order()),
+        active=tuple(active),
         backoff=tuple(sorted(backoff, key=lambda entity: (entity.expires or 0, entity.key))),
-        parked=tuple(_state(entity, forest) for entity in sorted(waiting.parked, key=lambda entity: entity.key)),
+        parked=tuple(_state(entity, forest) for entity in sorted(parked, key=lambda entity: entity.key)),
         incomplete={leaf: _names(list(pods.values())) for leaf, pods in sorted(incomplete.leaves())},
         pending={leaf: _names(list(pods.values())) for leaf, pods in sorted(pending.leaves())},
         in_flight=tuple(in_flight.pods()),

@@ -13,9 +13,11 @@ from gangsched_framework.state.hierarchy import Forest
 from gangsched_queue.entities import Entity, QueuedPodGroupInfo
 from gangsched_queue.fair.fair_backoff import FairBackoffQueue
 from gangsched_queue.fair.fair_tenants import FairTenants, Shares
+from gangsched_queue.on_release.backlog import Backlog
 from gangsched_queue.pre_enqueue import PreEnqueue
 from gangsched_queue.settings import QueueSettings
 from gangsched_queue.stores.active_queue import ActiveQueue, ReadyEntities
+from gangsched_queue.stores.backoff import count_failure
 from gangsched_queue.stores.backoff_queue import BackoffQueue
 from gangsched_queue.stores.unschedulable_entities import UnschedulableEntities
 from gangsched_queue.wakeup.registrations import Frameworks
@@ -54,8 +56,10 @@ class WaitingEntities:
         self._settings = settings
         self._pre_enqueue = PreEnqueue(frameworks, forest)
         order = getattr(sort, "fair_order", None)
-        if order is None:
-            self.active: ReadyEntities = ActiveQueue(sort.sort_key)
+        self.backlog = Backlog(forest, frameworks) if settings.on_release else None
+        """The active queue under ``retry: on-release``."""
+        if self.backlog is not None or order is None:
+            self.active: ReadyEntities = ActiveQueue(sort.sort_key) if self.backlog is None else self.backlog
             self.backoff = BackoffQueue(settings, sort.sort_key)
         else:
             shares = Shares(order)
@@ -164,6 +168,22 @@ class WaitingEntities:
             place = ACTIVE if self._pre_enqueue.passes(entity) else PARKED
         self._move(entity, origin, place)
         return place
+
+    def requeue_failed(self, entity: Entity, strategy: Strategy, error: bool) -> None:
+        """Take back an entity whose attempt failed. One that waits for a release keeps its place in the order."""
+        count_failure(entity, error)
+        if self.backlog is None or error:
+            entity.timestamp = self._clock.time
+            self.requeue(entity, strategy)
+        elif self.requeue(entity, IMMEDIATELY) is ACTIVE:
+            self.backlog.reject(entity)
+
+    def activate(self, entity: Entity, place: Place | None) -> None:
+        """Make an entity ready to be popped, whatever it waits for, unless it is gated."""
+        if place is not ACTIVE:
+            self.requeue(entity, IMMEDIATELY, place)
+        elif self.backlog is not None:
+            self.backlog.retry(entity.key)
 
     def _move(self, entity: Entity, origin: Place | None, place: Place) -> None:
         if place is origin:

@@ -12,6 +12,7 @@ from attrs import evolve
 from gangsched.config import FeatureGates, SchedulerConfig, check_choices, default_config, load_config, override
 from gangsched.config.plugin_loading import PluginSource, plugin_sources
 from gangsched.config.plugin_loading import plugin_registry as plugin_registry
+from gangsched.config.policies import with_policy
 from gangsched.config.user_plugins import enable_supplied
 from gangsched.engine.explain import Explanation, explain
 from gangsched.engine.model.decisions import Bind, Decision, Evict
@@ -43,6 +44,7 @@ class Engine:
     (docs/choices.md), such as ``{"childOrder": "smallest"}``; both override the configuration. Raises GangschedError
     for bad input.
 
+    ``policy``: a preset such as ``fifo``; ``retry``: ``backoff`` or ``on-release`` (docs/policies.md).
     ``plugins``: classes or ``file.py:Class``. Each is enabled at every point it serves, unless ``config`` enables it.
     """
 
@@ -50,6 +52,8 @@ class Engine:
         self,
         config: str | os.PathLike[str] | Mapping[str, Any] | SchedulerConfig | None = None,
         *,
+        policy: str | None = None,
+        retry: str | None = None,
         plugins: Iterable[PluginSource] = (),
         feature_gates: Mapping[str, bool] | None = None,
         node_order: Literal["name", "upstream"] | None = None,
@@ -72,6 +76,7 @@ class Engine:
             config = default_config(gates)
         elif not isinstance(config, SchedulerConfig):
             config = load_config(config, gates, registry)
+        config = with_policy(config, policy, retry, registry)
         config = enable_supplied(evolve(config, gates=gates), registry)
         for warning in config.warnings:
             warnings.warn(warning, GangschedWarning, stacklevel=2)
@@ -84,6 +89,7 @@ class Engine:
             tracing=tracing,
             logging=logging,
             idle=idle,
+            retry=config.retry,
         )
         self.core = Scheduler(config.profiles, registry, settings=settings, feature_gates=gates)
         self.host = Host(self.core)
@@ -241,7 +247,8 @@ class Engine:
         """Whether waiting could still get an entity popped that is not in ``tried``; if not, a run is over."""
         state = self.queue_state()
         ready = (entity for entity in state.active if not entity.reason)  # the others wait for a change, not for time
-        waiting = (*ready, *state.backoff, *(e for e in state.parked if not e.gated_by))
+        flushed = state.parked if self.config.retry == "backoff" else ()
+        waiting = (*ready, *state.backoff, *(entity for entity in flushed if not entity.gated_by))
         return any(entity.key not in tried for entity in waiting)
 
     def _wait(self) -> bool:

@@ -77,8 +77,8 @@ MUTATIONS: tuple[Mutation, ...] = (
     _queue(
         "scheduling_queue",
         "a root in error counts as a rejection",
-        "count_failure(entity, root_status.code is Code.ERROR)",
-        "count_failure(entity, False)",
+        "AFTER_BACKOFF, root_status.code is Code.ERROR)",
+        "AFTER_BACKOFF, False)",
     ),
     _queue(
         "stores/backoff",
@@ -93,10 +93,10 @@ MUTATIONS: tuple[Mutation, ...] = (
         "        finally:\n            pass",
     ),
     _queue(
-        "scheduling_queue",
+        "waiting",
         "a failed pod keeps its timestamp",
-        "            info.timestamp = self.clock.time\n            info.backoff",
-        "            info.backoff",
+        "entity.timestamp = self._clock.time",
+        "pass",
     ),
     _queue(
         "scheduling_queue",

@@ -27,8 +27,10 @@ def facts() -> dict[str, Any]:
     return recorded
 
 
-FAIR_SHARE = {names.PRIORITY, names.GANG, names.DRF, names.HDRF, names.PROPORTION, names.CAPACITY}
+FAIR_SHARE = {names.PRIORITY, names.GANG, names.DRF, names.HDRF, names.PROPORTION, names.CAPACITY, names.QUEUE_DRF}
 """Tiers of a dynamic queueSort: kube-scheduler has none."""
+BATCH = {names.ARRIVAL_SORT, names.DURATION_SORT, names.NO_BACKFILL, names.EASY_BACKFILL}
+"""What the policy presets enable: kube-scheduler has none of these either."""
 
 
 def test_the_tiers_of_fair_sharing_sort_dynamically() -> None:
@@ -53,7 +55,7 @@ def test_every_plugin_serves_the_recorded_points(facts: dict[str, Any]) -> None:
         for point, entries in facts["profiles"]["default-scheduler"].items()
         if isinstance(entries, list)
     }
-    upstream = [name for name in registry if name not in FAIR_SHARE]
+    upstream = [name for name in registry if name not in FAIR_SHARE | BATCH]
     got = {point: {name for name in upstream if registry.implements(name, point)} for point in points}
     assert got == {point: plugins - NO_PERMIT.get(point, set()) for point, plugins in points.items()}
 

@@ -25,7 +25,7 @@ class BackoffQueue:
     def is_backing_off(self, entity: Entity, now: int) -> bool:
         """Whether a penalty is open; its end is computed once and kept in the entity (spec §2.4.6)."""
         if entity.backoff_expiration is None:
-            count = backoff_count(entity)
+            count = entity.consecutive_errors if self._settings.on_release else backoff_count(entity)
             if count == 0 or self._settings.max_backoff == 0:
                 return False
             members = 1 if isinstance(entity, QueuedPodInfo) else entity.size

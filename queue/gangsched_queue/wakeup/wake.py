@@ -6,12 +6,13 @@ from collections.abc import Callable, Collection, Iterable
 
 from attrs import define
 
-from gangsched_framework.events import WILDCARD_EVENT, ClusterEvent
+from gangsched_framework.events import WILDCARD_EVENT, Action, ClusterEvent, Resource
 from gangsched_framework.handle import Clock
 from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.objects import EntityKey, Node, Pod
 from gangsched_framework.state.hierarchy import Forest
 from gangsched_queue.entities import Entity
+from gangsched_queue.on_release.backlog import Backlog
 from gangsched_queue.settings import QueueSettings
 from gangsched_queue.stores.in_flight import EventObject, InFlight
 from gangsched_queue.waiting import PARKED, WaitingEntities
@@ -26,6 +27,13 @@ from gangsched_queue.wakeup.requeue import (
 )
 
 PreCheck = Callable[[Pod], bool]
+
+_RELEASES = {
+    Resource.ASSIGNED_POD: Action.DELETE | Action.UPDATE_POD_SCALE_DOWN,
+    Resource.NODE: Action.ALL,
+    Resource.QUEUE: Action.ALL,
+}
+"""The events after which there may be more space, or a tenant may be allowed more."""
 
 
 @define(eq=False)
@@ -53,6 +61,8 @@ class Waker:
         parked, in_flight = self.waiting.parked, self.in_flight
         if self.waiting.suspended and isinstance(new, Pod) and (root := self._tree_of(new)):
             self.waiting.resume(root)  # an assigned pod counts towards the minimum of its group
+        if self.waiting.backlog is not None:
+            self._tell_backlog(self.waiting.backlog, event, old if new is None else new)
         if not parked.waits_for and not in_flight.marks:
             return  # nobody to wake, nobody to remember it for
         if event.wildcard:
@@ -66,6 +76,16 @@ class Waker:
         if concerned:
             self._wake(concerned, Occurrence(event, old, new), pre_check)
         in_flight.record(event, old, new)
+
+    def _tell_backlog(self, backlog: Backlog, event: ClusterEvent, subject: EventObject) -> None:
+        if event.resource in (Resource.POD_GROUP, Resource.COMPOSITE_POD_GROUP):
+            return  # a failed attempt writes its group's status, which must not cause the next attempt
+        if (root := self._tree_of(subject)) and (tree := backlog.get(root)):
+            backlog.refresh(tree)  # its assigned pods count towards its minimum
+        if event.wildcard or (event.resource in _RELEASES and event.action in _RELEASES[event.resource]):
+            backlog.release()
+        else:
+            backlog.retry_rejected_by(self.registrations.of_any(event).everywhere)
 
     def member_added(self, pod: Pod, tree: EntityKey | None) -> None:
         """Send the event of a member's arrival.

@@ -7,6 +7,7 @@ from typing import Any, TypeVar
 
 import click
 
+from gangsched.config.policies import POLICIES, RETRIES
 from gangsched_framework.errors import did_you_mean
 
 
@@ -54,3 +55,17 @@ def verbose_option(command: Command) -> Command:
     """``-v``."""
     text = "Log every stage of every cycle on stderr."
     return click.option("-v", "--verbose", is_flag=True, help=text)(command)
+
+
+policy_option = click.option(
+    "--policy",
+    type=Words(tuple(POLICIES)),
+    metavar="NAME",
+    help=f"A preset, laid over the configuration: {', '.join(POLICIES)}.  [default: kube]",
+)
+retry_option = click.option(
+    "--retry",
+    type=Words(RETRIES),
+    help="When a rejected job is tried again: when its timer fires, or in queue order as soon as resources are freed.  "
+    "[default: backoff, or as the policy says]",
+)

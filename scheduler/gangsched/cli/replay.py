@@ -10,7 +10,16 @@ import click
 from gangsched.api import Engine
 from gangsched.cli.inputs import warn
 from gangsched.cli.logs import configure_logging
-from gangsched.cli.options import Words, config_option, gates_option, groups_option, plugin_option, verbose_option
+from gangsched.cli.options import (
+    Words,
+    config_option,
+    gates_option,
+    groups_option,
+    plugin_option,
+    policy_option,
+    retry_option,
+    verbose_option,
+)
 from gangsched.cli.output import print_document, show_cycles
 from gangsched.cli.progress import Progress
 from gangsched.collector import calm_collector
@@ -57,6 +66,8 @@ class PodKey(click.ParamType[str]):
 @click.option("--nodes", metavar="FILE|COUNTxSHAPE", help="Nodes at time 0, as manifests, a table or like 80x8gpu.")
 @click.option("--queues", metavar="FILE", help="Queues at time 0, as manifests; then shares are reported, too.")
 @click.option("--until", type=Moment(), help="End after this time: seconds, or like 1d12h.")
+@policy_option
+@retry_option
 @config_option
 @plugin_option
 @gates_option

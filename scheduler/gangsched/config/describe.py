@@ -67,6 +67,7 @@ def describe(config: SchedulerConfig, registry: Registry) -> Description:
             ("podInitialBackoffSeconds", config.initial_backoff // _SECOND),
             ("podMaxBackoffSeconds", config.max_backoff // _SECOND),
             ("nodeOrder", config.node_order),
+            *([("retry", config.retry)] if "retry" in config.origins else []),
         )
     ]
     choices = fields_of(config.group_scheduling)

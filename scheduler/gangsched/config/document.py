@@ -14,6 +14,7 @@ from gangsched.config.problems import ConfigFileError, Problem, Source, dotted, 
 from gangsched.config.schema import Bool, Fields, FreeMap, Int, ListOf, Number, OneOf, Shape, Text, read
 from gangsched.documents.strict_yaml import parse
 from gangsched.documents.yaml_lines import ValuePath, line_of
+from gangsched.engine.model.settings import Retry
 from gangsched_framework.errors import InputError
 from gangsched_framework.profile import POINTS
 
@@ -43,6 +44,7 @@ _DOCUMENT = Fields(
         "profiles": ListOf(_PROFILE),
         SECTION: GROUP_SCHEDULING,  # ours (docs/choices.md)
         "nodeOrder": OneOf(get_args(NodeOrder)),  # ours (architecture.md §4)
+        "retry": OneOf(get_args(Retry)),  # ours (docs/policies.md)
         "extenders": ListOf(FreeMap()),
         # Known, and without meaning for decisions: read and left.
         "delayCacheUntilActive": Bool(),
@@ -115,6 +117,7 @@ class Document:
     profiles: tuple[WrittenProfile, ...] = ()
     group_scheduling: Mapping[str, str | bool] = {}
     node_order: NodeOrder | None = None
+    retry: Retry | None = None
 
 
 def read_document(content: object, source: Source) -> Document:
@@ -130,7 +133,7 @@ def read_document(content: object, source: Source) -> Document:
         _profile(item, ("profiles", index), source) for index, item in enumerate(values.get("profiles", ()))
     )
     settings = {key: value for key, value in values.items() if isinstance(_DOCUMENT.fields[key], Int)}
-    return Document(source, settings, profiles, values.get(SECTION, {}), values.get("nodeOrder"))
+    return Document(source, settings, profiles, values.get(SECTION, {}), values.get("nodeOrder"), values.get("retry"))
 
 
 def parse_document(source: Source) -> object:

@@ -99,6 +99,8 @@ class _Builder:
             self._origins[key] = self._origin((key,)) if key in document.settings else "default"
         written_order = self._origin(("nodeOrder",)) if document.node_order else "default"
         self._origins["nodeOrder"] = "option" if node_order else written_order
+        if document.retry:
+            self._origins["retry"] = self._origin(("retry",))
         groups = chosen(document.group_scheduling, GroupScheduling())
         for key in fields_of(groups):
             written_here = key in document.group_scheduling
@@ -115,6 +117,7 @@ class _Builder:
             percentage_of_placements_to_score=settings["percentageOfPlacementsToScore"],
             node_order=node_order or document.node_order or "name",
             group_scheduling=groups,
+            retry=document.retry or "backoff",
             origins=self._origins,
             warnings=(*self._misspelt(), *self._halved(written, profiles), *dict.fromkeys(self._unused(profiles))),
         )

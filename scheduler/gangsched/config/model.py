@@ -8,7 +8,7 @@ from typing import Literal
 from attrs import frozen
 
 from gangsched.config.gates import FeatureGates
-from gangsched.engine.model.settings import GroupScheduling
+from gangsched.engine.model.settings import GroupScheduling, Retry
 from gangsched_framework.profile import Profile
 
 NodeOrder = Literal["name", "upstream"]
@@ -36,3 +36,4 @@ class SchedulerConfig:
     group_scheduling: GroupScheduling
     origins: Mapping[str, str]
     warnings: tuple[str, ...] = ()
+    retry: Retry = "backoff"

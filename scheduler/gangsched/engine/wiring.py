@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from typing import cast
 
 from attrs import frozen
 
@@ -11,6 +12,7 @@ from gangsched.engine.accel.columns.column_search import ColumnSearch
 from gangsched.engine.accel.columns.columns import ColumnCache
 from gangsched.engine.accel.placements.placement_board import PlacementBoards
 from gangsched.engine.accel.retries.memo import Memo
+from gangsched.engine.accel.retries.no_space import NoSpace
 from gangsched.engine.accel.retries.order import RetryOrder
 from gangsched.engine.accel.retries.skipper import RetrySkipper
 from gangsched.engine.cluster.handle import EngineClock, EngineHandle
@@ -25,6 +27,8 @@ from gangsched.engine.model.trace import Tracer
 from gangsched.engine.placing.commit import Committer
 from gangsched.engine.placing.pod_algorithm import PodAlgorithm
 from gangsched.engine.placing.seam import ORACLE
+from gangsched_framework.backfill import BackfillPlugin
+from gangsched_framework.errors import ConfigurationError
 from gangsched_framework.framework import Framework
 from gangsched_framework.profile import Profile
 from gangsched_framework.registry import Registry
@@ -98,8 +102,20 @@ def _queue(handle: EngineHandle, settings: Settings) -> SchedulingQueue:
         max_backoff=settings.max_backoff,
         unschedulable_timeout=settings.unschedulable_timeout,
         pop_from_backoff=handle.feature_gates["SchedulerPopFromBackoffQ"],
+        on_release=settings.retry == "on-release",
     )
-    return SchedulingQueue(handle.forest, handle.frameworks, handle.clock, handle.world.nominator, queue_settings)
+    queue = SchedulingQueue(handle.forest, handle.frameworks, handle.clock, handle.world.nominator, queue_settings)
+    backlog = queue.waiting.backlog
+    for name, framework in handle.frameworks.items():
+        for ref in framework.profile.points.get("backfill", ()):
+            if backlog is None:
+                raise ConfigurationError(f"backfill plugin {ref.name} needs retry on-release, found backoff")
+            if name in backlog.backfill:
+                raise ConfigurationError(f"profile {name}: found a second backfill plugin, {ref.name}; allowed one")
+            backlog.backfill[name] = cast("BackfillPlugin", framework.plugins[ref.name])
+    if backlog is not None and not settings.oracle:
+        backlog.no_space = NoSpace(handle)
+    return queue
 
 
 def _accelerators(handle: EngineHandle, settings: Settings, queue: SchedulingQueue, outbox: Outbox) -> Accelerators:
@@ -118,7 +134,7 @@ def _retry_skipper(
     """None where retries cannot be foreseen: no memo, a changing order of children, asynchronous evictions."""
     if memo is None or settings.groups.child_order not in ("name", "creation"):
         return None
-    if handle.feature_gates.get("SchedulerAsyncPreemption", False):
+    if settings.retry != "backoff" or handle.feature_gates.get("SchedulerAsyncPreemption", False):
         return None
     memo.lasting = True
     order = RetryOrder(next(iter(handle.frameworks.values())))  # one QueueSort serves all profiles

@@ -6,6 +6,7 @@ from gangsched.manifests.errors import InputError, describe, found
 from gangsched.manifests.own_annotations import DELETE_WHEN_FINISHED, DURATION
 from gangsched.replay.events import Identity
 from gangsched.replay.times import parse_duration
+from gangsched_framework.durations import TIME_LIMIT
 from gangsched_framework.objects import Group, Pod
 
 
@@ -30,11 +31,16 @@ def tidied(group: Group) -> bool:
 
 def duration_of(identity: Identity, pod: Pod) -> int | None:
     """How long the pod runs, in nanoseconds; None = for ever. Raises InputError."""
-    text = pod.annotations.get(DURATION)
+    _annotated(identity, pod, TIME_LIMIT)  # only checked here: a Backfill plugin reads it
+    return _annotated(identity, pod, DURATION)
+
+
+def _annotated(identity: Identity, pod: Pod, annotation: str) -> int | None:
+    text = pod.annotations.get(annotation)
     if text is None:
         return None
     try:
         return parse_duration(text)
     except ValueError as problem:
-        fault = found(describe(text), f"a duration such as 300s ({problem})", "metadata", "annotations", DURATION)
+        fault = found(describe(text), f"a duration such as 300s ({problem})", "metadata", "annotations", annotation)
         raise at(identity, fault) from None

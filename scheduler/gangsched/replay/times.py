@@ -3,19 +3,20 @@
 from __future__ import annotations
 
 import re
-from decimal import ROUND_HALF_EVEN, Context, Decimal, InvalidOperation
+from decimal import Decimal, InvalidOperation
 
-SECOND = 1_000_000_000
+from gangsched_framework.durations import LATEST as LATEST
+from gangsched_framework.durations import (
+    LONGEST,
+    to_nanoseconds,
+)
+from gangsched_framework.durations import SECOND as SECOND
+from gangsched_framework.durations import parse_duration as parse_duration
+
 DAY = 86_400 * SECOND
-LATEST = 9_223_372_036 * SECOND
-"""Last nanosecond a trace may name (292 years)."""
 
-_LONGEST = 60  # characters of a number; more digits than that mean nothing in a time
-_EXACT = Context(prec=100)
-_PARTS = re.compile(r"([0-9]+(?:\.[0-9]*)?|\.[0-9]+)(h|ms|m|s|us|µs|ns)")
 _DAYS = re.compile(r"([0-9]{1,9})d ?")
 _GAP = re.compile(r"(?<=[a-z]) (?=[0-9.])")
-_UNITS = {"h": 3600 * SECOND, "m": 60 * SECOND, "s": SECOND, "ms": 10**6, "us": 1000, "µs": 1000, "ns": 1}
 
 
 def parse_seconds(text: str) -> int:
@@ -23,8 +24,8 @@ def parse_seconds(text: str) -> int:
 
     Raises ValueError with the reason for what is no finite number, negative or beyond ``LATEST``.
     """
-    if len(text) > _LONGEST:
-        raise ValueError(f"more than {_LONGEST} characters")
+    if len(text) > LONGEST:
+        raise ValueError(f"more than {LONGEST} characters")
     try:
         # Decimal by itself takes the digits of any script, and underscores.
         amount = Decimal(text if text.isascii() and "_" not in text else "")
@@ -32,25 +33,7 @@ def parse_seconds(text: str) -> int:
         raise ValueError("not a decimal number") from None
     if not amount.is_finite():
         raise ValueError("not a finite number")
-    return _nanoseconds(amount, SECOND)
-
-
-def parse_duration(text: str) -> int:
-    """Nanoseconds of a duration as Kubernetes writes it: ``300s``, ``1h30m``, ``1.5s``, ``250ms``, ``0``.
-
-    Raises ValueError with the reason.
-    """
-    if text == "0":
-        return 0
-    total, position = 0, 0
-    while position < len(text) <= _LONGEST and (part := _PARTS.match(text, position)):
-        total += _nanoseconds(Decimal(part[1]), _UNITS[part[2]])
-        position = part.end()
-    if not text or position < len(text):
-        raise ValueError("numbers with units h, m, s, ms, us or ns")
-    if total > LATEST:
-        raise ValueError(f"longer than {LATEST // SECOND} s")
-    return total
+    return to_nanoseconds(amount, SECOND)
 
 
 def parse_span(text: str) -> int:
@@ -67,12 +50,3 @@ def seconds(nanoseconds: int) -> int | float:
     """Engine time for people and JSON: seconds, a whole number where it is one."""
     whole, rest = divmod(nanoseconds, SECOND)
     return nanoseconds / SECOND if rest else whole
-
-
-def _nanoseconds(amount: Decimal, unit: int) -> int:
-    if amount < 0:
-        raise ValueError("must not be negative")
-    if amount > LATEST // unit:
-        raise ValueError(f"beyond {LATEST // SECOND} s")
-    product = _EXACT.multiply(amount, Decimal(unit))
-    return int(product.to_integral_value(ROUND_HALF_EVEN, _EXACT))

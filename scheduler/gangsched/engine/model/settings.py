@@ -18,6 +18,9 @@ BASE_GATES = {
 """Gates the core itself reads, with the product's defaults (conformance README §2)."""
 
 
+Retry = Literal["backoff", "on-release"]
+"""What brings a rejected job back: its timer, as in kube-scheduler, or a release of resources."""
+
 Evaluation = Literal["greedy", "doubleRun"]
 ChildOrder = Literal["name", "creation", "smallest", "hardest"]
 ExtraPodPreemption = Literal["nonePlaced", "anyFailed"]
@@ -60,3 +63,4 @@ class Settings:
     memo: bool = True
     idle: bool = False
     logging: bool = False
+    retry: Retry = "backoff"

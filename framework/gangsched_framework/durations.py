@@ -1,0 +1,70 @@
+"""Durations in engine nanoseconds: how they are written, and the annotations that say how long a pod runs."""
+
+from __future__ import annotations
+
+import re
+from decimal import ROUND_HALF_EVEN, Context, Decimal
+from functools import lru_cache
+
+from gangsched_framework.objects import Pod
+
+DURATION = "gangsched.dev/duration"
+"""In a replay, the pod succeeds this long after it is bound."""
+TIME_LIMIT = "gangsched.dev/time-limit"
+"""The user's estimate of that duration. Backfill plans with it; it ends no pod."""
+
+SECOND = 1_000_000_000
+LATEST = 9_223_372_036 * SECOND
+"""Last nanosecond a trace may name (292 years)."""
+FOREVER = (1 << 63) - 1
+"""The duration of a pod that has none; longer than any that can be written."""
+
+LONGEST = 60  # characters of a number; more digits than that mean nothing in a time
+_EXACT = Context(prec=100)
+_PARTS = re.compile(r"([0-9]+(?:\.[0-9]*)?|\.[0-9]+)(h|ms|m|s|us|µs|ns)")
+_UNITS = {"h": 3600 * SECOND, "m": 60 * SECOND, "s": SECOND, "ms": 10**6, "us": 1000, "µs": 1000, "ns": 1}
+
+
+def duration_of(pod: Pod) -> int:
+    return _annotated(pod.annotations.get(DURATION, ""))
+
+
+def estimate_of(pod: Pod) -> int:
+    """The pod's time limit, or else its duration."""
+    return _annotated(pod.annotations.get(TIME_LIMIT) or pod.annotations.get(DURATION, ""))
+
+
+@lru_cache(maxsize=4096)
+def _annotated(text: str) -> int:
+    """A malformed annotation must not stop the queue, so it counts as absent; a replay refuses it when it reads it."""
+    try:
+        return parse_duration(text)
+    except ValueError:
+        return FOREVER
+
+
+def parse_duration(text: str) -> int:
+    """Nanoseconds of a duration as Kubernetes writes it: ``300s``, ``1h30m``, ``1.5s``, ``250ms``, ``0``.
+
+    Raises ValueError with the reason.
+    """
+    if text == "0":
+        return 0
+    total, position = 0, 0
+    while position < len(text) <= LONGEST and (part := _PARTS.match(text, position)):
+        total += to_nanoseconds(Decimal(part[1]), _UNITS[part[2]])
+        position = part.end()
+    if not text or position < len(text):
+        raise ValueError("numbers with units h, m, s, ms, us or ns")
+    if total > LATEST:
+        raise ValueError(f"longer than {LATEST // SECOND} s")
+    return total
+
+
+def to_nanoseconds(amount: Decimal, unit: int) -> int:
+    if amount < 0:
+        raise ValueError("must not be negative")
+    if amount > LATEST // unit:
+        raise ValueError(f"beyond {LATEST // SECOND} s")
+    product = _EXACT.multiply(amount, Decimal(unit))
+    return int(product.to_integral_value(ROUND_HALF_EVEN, _EXACT))

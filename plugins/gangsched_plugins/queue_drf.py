@@ -1,0 +1,33 @@
+"""QueueDRF: Dominant Resource Fairness between queues. Volcano's DRF only orders the jobs inside a queue."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from gangsched_framework.accounting.account import TenantAccount
+from gangsched_framework.fair_order import Key
+from gangsched_framework.handle import Handle
+from gangsched_plugins import names
+
+
+class QueueDRF:
+    """QueueSort of tenants: the smallest dominant share divided by the queue's weight goes first. It sets no limit."""
+
+    name = names.QUEUE_DRF
+
+    def __init__(self, args: Mapping[str, Any], handle: Handle) -> None:
+        self._accounts = handle.accounts
+        self._total = self._accounts.total
+
+    def tenant_key(self, tenant: TenantAccount) -> Key:
+        weight = max(1, tenant.queue.weight) if tenant.queue is not None else 1
+        amounts = zip(tenant.allocated, self._accounts.total, strict=False)
+        return (max((held / (total * weight) for held, total in amounts if total > 0), default=0.0),)
+
+    def settle(self) -> None:
+        """Every share changes with the size of the cluster."""
+        if self._total != self._accounts.total:
+            self._total = self._accounts.total
+            for name in self._accounts.tenants:
+                self._accounts.moved.note(name, grew=False)

@@ -1,0 +1,90 @@
+"""Waiting jobs grouped so that one question about a group answers for all its jobs."""
+
+from __future__ import annotations
+
+from array import array
+from bisect import bisect_left
+from functools import reduce
+from typing import NamedTuple
+
+import numpy as np
+
+from gangsched_framework.accounting.vectors import Vector, plus
+from gangsched_framework.backfill import JobShape
+from gangsched_framework.fair_order import FairOrder, Key
+from gangsched_framework.infos import PodGroupInfo, QueuedPodInfo
+from gangsched_framework.state.hierarchy import Forest
+from gangsched_queue.entities import Entity
+
+Entry = tuple[Key, int, Entity]
+"""A job after its sort key and its sequence number, which breaks ties."""
+
+
+class Traits(NamedTuple):
+    """What the jobs of a lane have in common."""
+
+    shape: JobShape
+    tenant: str
+    minimum_request: Vector
+    """What the tenant has to be allowed for the job to start; empty without fair sharing."""
+    must_try: bool
+    """Even an attempt that fails has an effect: it writes a first condition, or clears a nomination."""
+    may_block: bool
+    """It can be the first waiting job for a Backfill plugin: it has not started, and is not set aside."""
+    awaits_release: bool
+
+    @staticmethod
+    def of(entity: Entity, forest: Forest, fair: FairOrder | None) -> Traits:
+        pods, minimum, started = entity.pods, 1, False
+        if not isinstance(entity, QueuedPodInfo):
+            missing = _missing(forest.tree(entity.key), forest)
+            minimum, started = max(1, missing), not missing
+        request: Vector = ()
+        if fair is not None:
+            vectors = [fair.accounts.vector(pod) for pod in pods]
+            if minimum < len(pods):
+                vectors = [tuple(minimum * min(amounts) for amounts in zip(*vectors, strict=False))]
+            request = reduce(plus, vectors)
+        new = not entity.unschedulable_count or entity.consecutive_errors > 0
+        return Traits(
+            JobShape.of(pods, minimum, entity.priority),
+            "" if fair is None else fair.tenant_of(entity),
+            request,
+            new or any(not info.attempts or info.pod.status.nominated_node_name for info in entity.members()),
+            not started and not entity.set_aside,
+            entity.awaits_release,
+        )
+
+
+def _missing(tree: PodGroupInfo, forest: Forest) -> int:
+    """The fewest further pods with which a group reaches its minimum."""
+    if tree.is_leaf:
+        return max(0, tree.group.required - forest.scheduled_count(tree.key))
+    return sum(sorted(_missing(child, forest) for child in tree.children)[: tree.group.required])
+
+
+class Lane:
+    """Jobs with equal ``traits``, in queue order, each with its estimated run time."""
+
+    def __init__(self, traits: Traits) -> None:
+        self.traits = traits
+        self.entries: list[Entry] = []
+        self._estimates = array("q")
+
+    def add(self, entry: Entry, estimate: int) -> None:
+        at = bisect_left(self.entries, entry)
+        self.entries.insert(at, entry)
+        self._estimates.insert(at, estimate)
+
+    def remove(self, entry: Entry) -> int:
+        """Take a job out, and return its estimate."""
+        at = bisect_left(self.entries, entry)
+        del self.entries[at]
+        return self._estimates.pop(at)
+
+    def first_within(self, limit: int) -> Entry | None:
+        """The first job whose estimate is at most ``limit``."""
+        if limit < 0:
+            return None
+        at = 0 if self._estimates[0] <= limit else int(np.argmax(np.frombuffer(self._estimates, np.int64) <= limit))
+        return self.entries[at] if self._estimates[at] <= limit else None

@@ -1,0 +1,79 @@
+"""Policy presets: each changes a configuration in ways that a file could too (docs/policies.md)."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import cast, get_args
+
+from attrs import evolve, frozen
+
+from gangsched.config.model import SchedulerConfig
+from gangsched.engine.model.settings import Retry
+from gangsched_framework.errors import ConfigurationError, did_you_mean
+from gangsched_framework.profile import POINTS, PluginRef, Profile
+from gangsched_framework.registry import Registry
+from gangsched_plugins import names
+
+
+@frozen
+class Policy:
+    """``plugins`` replace the configuration's queueSort and backfill plugins; none leaves the profiles as they are."""
+
+    summary: str
+    plugins: tuple[str, ...] = ()
+
+
+POLICIES: Mapping[str, Policy] = {
+    "kube": Policy("kube-scheduler's defaults: priority, backoff timers, preemption"),
+    "fifo": Policy("arrival order, skipping jobs that do not fit", (names.ARRIVAL_SORT,)),
+    "strict-fifo": Policy(
+        "arrival order; nothing passes the first waiting job", (names.ARRIVAL_SORT, names.NO_BACKFILL)
+    ),
+    "sjf": Policy("shortest duration first, skipping jobs that do not fit", (names.DURATION_SORT,)),
+    "easy": Policy("arrival order with EASY backfill", (names.ARRIVAL_SORT, names.EASY_BACKFILL)),
+    "drf": Policy("the queue with the smallest dominant share first", (names.QUEUE_DRF, names.DRF)),
+    "hdrf": Policy("dominant shares along the hierarchy of queues", (names.HDRF,)),
+    "proportion": Policy("each queue is limited to its weighted share", (names.DRF, names.PROPORTION)),
+}
+RETRIES: tuple[str, ...] = get_args(Retry)
+
+# CPU decides only for pods without GPUs: the score leaves out an extended resource that a pod does not request.
+_PACK = {
+    "type": "MostAllocated",
+    "resources": [{"name": "nvidia.com/gpu", "weight": 100}, {"name": "cpu", "weight": 1}],
+}
+_DISABLED = (names.DEFAULT_PREEMPTION, names.NODE_RESOURCES_BALANCED_ALLOCATION)
+
+
+def with_policy(config: SchedulerConfig, policy: str | None, retry: str | None, registry: Registry) -> SchedulerConfig:
+    """Lay a preset, and then a retry mode, over a configuration. Raises ConfigurationError for an unknown name."""
+    for option, value, allowed in (("policy", policy, tuple(POLICIES)), ("retry", retry, RETRIES)):
+        if value is not None and value not in allowed:
+            hint = did_you_mean(str(value), allowed)
+            raise ConfigurationError(f"{option}: found {value!r}, allowed {', '.join(allowed)}{hint}")
+    if policy is not None and POLICIES[policy].plugins:
+        origins = {**config.origins, "retry": f"policy {policy}"}
+        profiles = tuple(_with_preset(profile, policy, registry, origins) for profile in config.profiles)
+        config = evolve(config, profiles=profiles, retry="on-release", origins=origins)
+    if retry is not None:
+        config = evolve(config, retry=cast("Retry", retry), origins={**config.origins, "retry": "option"})
+    return config
+
+
+def _with_preset(profile: Profile, policy: str, registry: Registry, origins: dict[str, str]) -> Profile:
+    prefix, origin = f"profiles.{profile.scheduler_name}", f"policy {policy}"
+    replaced = [ref.name for point in ("queueSort", "backfill") for ref in profile.points.get(point, ())]
+    removed = (*_DISABLED, *replaced, *POLICIES[policy].plugins)
+    points = {}
+    for point in POINTS:
+        added = [name for name in POLICIES[policy].plugins if registry.implements(name, point)]
+        kept = [ref for ref in profile.points.get(point, ()) if ref.name not in removed]
+        origins.update({f"{prefix}.{point}.{name}": origin for name in added})
+        if kept or added:
+            points[point] = (*kept, *map(PluginRef, added))
+    args = {name: values for name, values in profile.args.items() if name not in _DISABLED}
+    strategy = f"{prefix}.args.{names.NODE_RESOURCES_FIT}.scoringStrategy"
+    if origins.get(strategy) == "default":  # a strategy that the user wrote stays
+        args[names.NODE_RESOURCES_FIT] = {**args[names.NODE_RESOURCES_FIT], "scoringStrategy": _PACK}
+        origins[strategy] = origin
+    return evolve(profile, points=points, args=args)

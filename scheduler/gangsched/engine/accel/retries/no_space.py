@@ -1,0 +1,33 @@
+"""Under ``retry: on-release``, tells the queue which retries cannot succeed, by counting free resources."""
+
+from __future__ import annotations
+
+from gangsched.engine.cluster.handle import EngineHandle
+from gangsched_framework.backfill import JobShape
+from gangsched_plugins.common.free_space import FreeSpace
+
+
+class NoSpace:
+    """True for a shape if its jobs are sure to be rejected, without preempting anything, until the next release."""
+
+    def __init__(self, handle: EngineHandle) -> None:
+        self._world = handle.world
+        self._spaces = {name: FreeSpace(handle, name) for name in handle.frameworks}
+        self._post_filters = {
+            name: [
+                framework.plugins[ref.name]
+                for point in ("postFilter", "podGroupPostFilter")
+                for ref in framework.profile.points.get(point, ())
+            ]
+            for name, framework in handle.frameworks.items()
+        }
+
+    def __call__(self, shape: JobShape) -> bool:
+        if self._world.held is not None:  # an open cycle's assumed pods may yet be reverted
+            return False
+        space = self._spaces[shape.scheduler_name]
+        space.refresh()
+        if space.fits_now(shape):
+            return False
+        plugins = self._post_filters[shape.scheduler_name]
+        return all(hasattr(plugin, "powerless") and plugin.powerless(shape.priority) for plugin in plugins)
