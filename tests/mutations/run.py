@@ -1,52 +1,39 @@
-"""Apply each mutation to a copy of the tree and see whether the tests notice: ``python -m tests.mutations.run``.
+"""Apply each mutation to a copy of the tree and check that a test fails: ``python -m tests.mutations.run``.
 
-Writes ``docs/mutations.md`` with ``--write``, where the answers of mutations that were not tried now stay as they were.
-The test file which that page says noticed a mutation is asked first. Exit code 1 when a mutation survives, 2 when one
-cannot be applied.
+Prints a Markdown table. The test that ``caught_by.json`` names runs first, so most mutations cost one test.
+Exit code 1: a mutation survived. Exit code 2: a mutation cannot be applied, or a test also fails without it.
 """
 
-from __future__ import annotations
-
 import argparse
+import importlib
+import importlib.util
+import json
+import multiprocessing
 import os
-import re
-import resource
 import shutil
 import signal
-import subprocess
 import sys
 import tempfile
-from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 import pytest
-from attrs import frozen
+from hypothesis import Phase, settings
 
-from tests.mutations.mutations import MUTATIONS, QUEUE, Mutation
+from tests.locate import ROOT, locate
+from tests.mutations.mutations import MUTATIONS, QUEUE
 
-ROOT = Path(__file__).parent.parent.parent
-ROOMS = ("scheduler", "framework", "plugins", "queue")
-FOLDERS = ("tests/cycles", "tests/queue_room", "tests/scheduler/engine", "tests/properties")
-SLOW = ("machine", "costs", "properties", "idle")
-"""Words in the names of the test files that are asked last."""
-STATISTICS = ("reach_what_they_are_about", "columns_are_used")
-"""Tests of the stories themselves, which say nothing about the engine."""
-LIMIT = 200
-"""Seconds of processor time one test file may take, which is many times what any needs."""
-PAGE = ROOT / "docs" / "mutations.md"
-NONE = "**none**"
-ROW = re.compile(r"\| \d")
+SOURCES = ("scheduler", "framework", "plugins", "queue")
+FOLDERS = ("cycles", "queue*", "scheduler/engine", "properties")
+LAST = ("machine", "costs", "properties", "idle")
+"""Test files with one of these words in their path are expensive and run last."""
+SELECTION = "not reach_what_they_are_about and not columns_are_used"
+"""Leaves out the tests of the random generators, which say nothing about the engine."""
+LIMIT = 60
+"""CPU seconds after which a test counts as an endless loop."""
+CAUGHT_BY = Path(__file__).with_name("caught_by.json")
 
 
-@frozen
-class Outcome:
-    """``by``: the first test that failed, '' when none did."""
-
-    mutation: Mutation
-    by: str
-
-
-def broken(mutation: Mutation, root: Path = ROOT) -> str:
+def broken(mutation, root=ROOT):
     """Why a mutation cannot be applied, '' when it can."""
     path = root / mutation.file
     if not path.exists():
@@ -57,116 +44,121 @@ def broken(mutation: Mutation, root: Path = ROOT) -> str:
     return ""
 
 
-def copy_tree(target: Path) -> None:
-    for room in (*ROOMS, "tests"):
-        shutil.copytree(ROOT / room, target / room, ignore=shutil.ignore_patterns("__pycache__", ".hypothesis"))
-    for file in ("pyproject.toml",):
-        shutil.copy(ROOT / file, target / file)
+def copy_tree(target):
+    for folder in (*SOURCES, "tests", "examples"):
+        shutil.copytree(ROOT / folder, target / folder, ignore=shutil.ignore_patterns("__pycache__", ".hypothesis"))
+    shutil.copy(ROOT / "pyproject.toml", target)
 
 
-def tests_for(mutation: Mutation, tree: Path) -> list[str]:
-    """Test files in the order to be asked: tables of the mutated room, other tables, machines."""
-    files = [path for folder in FOLDERS for path in sorted((tree / folder).glob("test_*.py"))]
-    own = "queue_room" if mutation.file.startswith(QUEUE) else "cycles"
-    names = [file.relative_to(tree).as_posix() for file in files]
-    return sorted(names, key=lambda name: (any(word in name for word in SLOW), own not in name))
+def attempts(mutation, known, search):
+    """The arguments of each pytest run to try, cheapest first."""
+    tests = locate(known)
+    if tests:
+        yield tests
+        yield ["-m", "slow", *tests]
+    if search:
+        paths = [path for folder in FOLDERS for path in sorted(ROOT.glob(f"tests/{folder}/**/test_*.py"))]
+        own = "tests/queue" if mutation.file.startswith(QUEUE) else "tests/cycles"
+        stem = Path(mutation.file).stem
+        files = [path.relative_to(ROOT).as_posix() for path in paths]
+        yield sorted(files, key=lambda name: (stem not in name, any(word in name for word in LAST), own not in name))
 
 
-def noticed_before(page: Path = PAGE) -> dict[str, str]:
-    """What is wrong -> the test that noticed it when the page was written, '' when none did."""
-    lines = page.read_text(encoding="utf-8").splitlines() if page.exists() else []
-    rows = [[cell.strip() for cell in line.split("|")[1:-1]] for line in lines if ROW.match(line)]
-    return {what: "" if by == NONE else f"tests/{by.strip('`')}" for _, _, what, by in rows}
-
-
-def try_mutation(mutation: Mutation, tree: Path, before: Mapping[str, str]) -> Outcome:
+def try_mutation(mutation, tree, known, search):
+    """The node id of the first test that fails under the mutation, '' when none does."""
     path = tree / mutation.file
     text = path.read_text(encoding="utf-8")
-    path.write_text(text.replace(mutation.old, mutation.new), encoding="utf-8")
-    likely = before.get(mutation.what, "").split(":")[0]
+    _rewrite(path, text.replace(mutation.old, mutation.new))
     try:
-        files = sorted(tests_for(mutation, tree), key=lambda name: name != likely)
-        return Outcome(mutation, next(filter(None, (_run_tests(tree, name) for name in files)), ""))
+        return next(filter(None, (first_failure(tree, run) for run in attempts(mutation, known, search))), "")
     finally:
-        path.write_text(text, encoding="utf-8")
-        shutil.rmtree(tree / ".hypothesis", ignore_errors=True)  # what failed for one is nothing to the next
+        _rewrite(path, text)
 
 
-def _run_tests(tree: Path, file: str) -> str:
-    """The first failing test of a file, '' when all pass. One that runs for too long has noticed the mutation, too."""
-    paths = os.pathsep.join(str(tree / room) for room in ROOMS)
-    environment = {**os.environ, "PYTHONPATH": paths, "PYTHONDONTWRITEBYTECODE": "1"}
-    left_out = " and ".join(f"not {word}" for word in STATISTICS)
-    options = ["-x", "-q", "-p", "no:cacheprovider", "--hypothesis-seed=1", "-k", left_out]
-    command = [sys.executable, "-m", "pytest", *options, file]
-    done = subprocess.run(
-        command, cwd=tree, env=environment, capture_output=True, text=True, check=False, preexec_fn=_limit
-    )
-    if done.returncode in (pytest.ExitCode.OK, pytest.ExitCode.NO_TESTS_COLLECTED):
+def _rewrite(path, text):
+    path.write_text(text, encoding="utf-8")
+    # Python would reuse the bytecode of a file that changed within one second and kept its size.
+    Path(importlib.util.cache_from_source(path)).unlink(missing_ok=True)
+
+
+def first_failure(tree, arguments):
+    """Run pytest in a forked child, which saves importing the libraries again. Returns '' when all tests pass."""
+    progress = Progress(tree / "current-test")
+    child = multiprocessing.get_context("fork").Process(target=_pytest, args=(tree, arguments, progress))
+    child.start()
+    child.join()
+    if child.exitcode in (pytest.ExitCode.OK, pytest.ExitCode.NO_TESTS_COLLECTED):
         return ""
-    if done.returncode == -signal.SIGXCPU:
-        return f"{file}: the time limit"
-    failed = [line.split(" ")[1] for line in done.stdout.splitlines() if line.startswith(("FAILED ", "ERROR "))]
-    return failed[0].split("[")[0] if failed else f"{file}: exit code {done.returncode}"
+    return progress.file.read_text(encoding="utf-8") or arguments[-1]
 
 
-def _limit() -> None:
-    resource.setrlimit(resource.RLIMIT_CPU, (LIMIT, LIMIT + 5))
+def _pytest(tree, arguments, progress):
+    os.chdir(tree)
+    log = os.open("pytest.log", os.O_WRONLY | os.O_CREAT | os.O_TRUNC)
+    os.dup2(log, 1)
+    os.dup2(log, 2)
+    sys.dont_write_bytecode = False
+    sys.path[:0] = [str(tree), *(str(tree / folder) for folder in SOURCES)]
+    for name in [name for name in sys.modules if name.startswith(("tests", "gangsched"))]:
+        del sys.modules[name]
+    settings.register_profile("mutations", database=None, phases=[Phase.explicit, Phase.generate])
+    settings.load_profile("mutations")
+    options = ["-xq", "--assert=plain", "--tb=line", "--hypothesis-seed=1", "-k", SELECTION]
+    options += [f"-pno:{plugin}" for plugin in ("cacheprovider", "benchmark", "xdist", "xdist.looponfail")]
+    sys.exit(int(pytest.main([*options, *arguments], plugins=[progress])))
 
 
-def report(outcomes: Sequence[Outcome]) -> str:
-    """The text of docs/mutations.md."""
-    caught = sum(bool(outcome.by) for outcome in outcomes)
-    lines = [
-        "# Mutations",
-        "",
-        f"{len(outcomes)} small wrong changes of queue and engine; {caught} are noticed by the tests. Each is applied",
-        "to a copy of the tree (`tests/mutations/mutations.py` holds the texts), then the tests of `queue_room`,",
-        "`cycles`, `scheduler/engine` and `properties` run until the first failure.",
-        "`python -m tests.mutations.run --write` makes this page anew, `-k TEXT` some rows of it.",
-        "",
-        "| # | Where | What is wrong | Test that notices |",
-        "|---|---|---|---|",
-    ]
-    for number, outcome in enumerate(outcomes, 1):
-        where = outcome.mutation.file.rsplit("/", 1)[1]
-        by = f"`{outcome.by.removeprefix('tests/')}`" if outcome.by else NONE
-        lines.append(f"| {number} | {where} | {outcome.mutation.what} | {by} |")
-    return "\n".join(lines) + "\n"
+class Progress:
+    """A pytest plugin that writes the running test to a file, where the parent finds it even after a timeout."""
+
+    def __init__(self, file):
+        self.file = file
+        file.write_text("")
+
+    def pytest_collectreport(self, report):
+        if report.failed:
+            self.file.write_text(report.nodeid, encoding="utf-8")
+
+    def pytest_runtest_logstart(self, nodeid):
+        self.file.write_text(nodeid, encoding="utf-8")
+        signal.setitimer(signal.ITIMER_VIRTUAL, LIMIT)  # the signal ends the process
 
 
-def write(before: Mapping[str, str], outcomes: Sequence[Outcome]) -> None:
-    """The page, with what it said before of mutations that were not tried."""
-    known = {**before, **{outcome.mutation.what: outcome.by for outcome in outcomes}}
-    kept = [Outcome(mutation, known[mutation.what]) for mutation in MUTATIONS if mutation.what in known]
-    PAGE.write_text(report(kept), encoding="utf-8")
-
-
-def main(arguments: Sequence[str] | None = None) -> int:
+def main(arguments=None):
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("-k", default="", help="only mutations whose words or file contain this text")
-    parser.add_argument("--open", action="store_true", help="only mutations that the page does not call noticed")
-    parser.add_argument("--write", action="store_true", help="write docs/mutations.md")
+    parser.add_argument("-k", default="", help="only mutations whose description or file contains this text")
+    parser.add_argument("--open", action="store_true", help="only mutations without a known test")
+    parser.add_argument("--known", action="store_true", help="run only the known test; do not search for another")
+    parser.add_argument("--write", action="store_true", help="update caught_by.json")
     options = parser.parse_args(arguments)
-    before = noticed_before()
-    chosen = [m for m in MUTATIONS if options.k in f"{m.file}: {m.what}" and not (options.open and before.get(m.what))]
+    stored = json.loads(CAUGHT_BY.read_text(encoding="utf-8"))
+    known = {mutation.what: stored.get(mutation.what, "") for mutation in MUTATIONS}
+    chosen = [m for m in MUTATIONS if options.k in f"{m.file}: {m.what}"]
+    chosen = [m for m in chosen if not (options.open and locate(known[m.what]))]
     problems = [problem for mutation in chosen if (problem := broken(mutation))]
     if problems:
         print("\n".join(problems), file=sys.stderr)
         return 2
+    for library in ("numpy", "yaml", "structlog", "sortedcontainers", "hypothesis.stateful"):
+        importlib.import_module(library)  # once, for all children
+    print("| File | Mutation | Caught by |\n|---|---|---|", flush=True)
+    caught = []
     with tempfile.TemporaryDirectory() as folder:
         tree = Path(folder)
         copy_tree(tree)
-        outcomes: list[Outcome] = []
         for mutation in chosen:
-            outcomes.append(try_mutation(mutation, tree, before))
-            by = outcomes[-1].by
-            print(f"{'caught  ' if by else 'SURVIVED'} {mutation.file}: {mutation.what} ({by})", flush=True)
-            if options.write:
-                write(before, outcomes)
-    survived = sum(not outcome.by for outcome in outcomes)
-    print(f"{len(outcomes) - survived} of {len(outcomes)} caught")
-    return 1 if survived else 0
+            test = try_mutation(mutation, tree, known[mutation.what], search=not options.known)
+            print(f"| {Path(mutation.file).name} | {mutation.what} | {test or 'SURVIVED'} |", flush=True)
+            if test:
+                caught.append(test)
+            known[mutation.what] = test.partition("[")[0].partition("::")[2].partition("::")[0]
+        if caught and (test := first_failure(tree, ["-m", "", *sorted(set(caught))])):
+            print(f"{test} also fails without a mutation:\n{(tree / 'pytest.log').read_text()}", file=sys.stderr)
+            return 2
+    if options.write:
+        CAUGHT_BY.write_text(json.dumps(known, indent=1, ensure_ascii=False) + "\n", encoding="utf-8")
+    print(f"\n{len(caught)} of {len(chosen)} caught")
+    return 0 if len(caught) == len(chosen) else 1
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""Every mutation can still be applied (``python -m tests.mutations.run`` tries them, docs/mutations.md)."""
+"""Every mutation can still be applied (``python -m tests.mutations.run`` tries them)."""
 
 from __future__ import annotations
 
