@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import Any, Protocol
 
 from gangsched_framework.saved_state import State, detached
@@ -49,6 +50,7 @@ class PlacementCycleState(_Store):
         self.group = group
 
 
+_OF_NODE_SEARCH = re.compile(r"^Pre(Filter|Score)|/(filter|score)$")
 _NOBODY: frozenset[str] = frozenset()
 
 
@@ -65,8 +67,8 @@ class CycleState(_Store):
         self.skip_filter = self.skip_score = _NOBODY
 
     def export_state(self) -> State:
-        """What Unreserve may still read. Like upstream's, the caches of an attempt have keys that name their point."""
-        kept = {key: value for key, value in self._data.items() if not key.startswith(("PreFilter", "PreScore"))}
+        """What Unreserve may still read. What was stored for Filter and Score refers to this engine's nodes."""
+        kept = {key: value for key, value in self._data.items() if not _OF_NODE_SEARCH.search(key)}
         return {key: value.clone() if hasattr(value, "clone") else detached(value) for key, value in kept.items()}
 
     def restore_state(self, state: State) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from difflib import get_close_matches
+from numbers import Real
 from operator import index
 from typing import Any, SupportsIndex
 
@@ -58,6 +59,8 @@ def unreadable(problem: Exception) -> str:
 
 def whole(what: str, found: object, unit: str) -> int:
     """A whole number of units, not negative. Raises GangschedError, beginning with ``what``, for anything else."""
+    if not isinstance(found, SupportsIndex) and isinstance(found, Real) and float(found).is_integer():
+        found = int(float(found))
     if not isinstance(found, SupportsIndex) or index(found) < 0:
         raise GangschedError(f"{what}: found {found!r}, allowed a whole number of {unit}, not negative")
     return index(found)

@@ -3,17 +3,19 @@
 from __future__ import annotations
 
 import os
-import warnings
-from collections.abc import Callable, Container, Iterable, Mapping, Sequence
-from typing import Any, Literal, get_args
+from collections.abc import Callable, Collection, Container, Iterable, Mapping, Sequence
+from itertools import takewhile
+from typing import Any, Literal, Self, get_args
+from warnings import warn
 
 from attrs import evolve
 
+from gangsched.checkpoint.file import read_checkpoint, write_checkpoint
 from gangsched.config import FeatureGates, SchedulerConfig, check_choices, default_config, load_config, override
 from gangsched.config.plugin_loading import PluginSource, plugin_sources
 from gangsched.config.plugin_loading import plugin_registry as plugin_registry
 from gangsched.config.policies import with_policy
-from gangsched.config.user_plugins import enable_supplied
+from gangsched.config.user_plugins import enable_supplied, require_same_plugins
 from gangsched.engine.explain import Explanation, explain
 from gangsched.engine.model.decisions import Bind, Decision, Evict
 from gangsched.engine.model.report import CycleReport, SkippedRetries, changes
@@ -22,12 +24,15 @@ from gangsched.engine.scheduler import Scheduler
 from gangsched.host import Host
 from gangsched.manifests import Decoder, read_files
 from gangsched.manifests.context import GROUPS
+from gangsched.manifests.decoder_state import export_context, restore_context
 from gangsched.updates import merged
 from gangsched_framework.accounting.shares import SharesView
 from gangsched_framework.errors import GangschedError, GangschedWarning, did_you_mean, whole
 from gangsched_framework.objects import ClusterObject, CompositePodGroup, EntityKey, Pod, PodGroup
 from gangsched_framework.plain import plain_document
 from gangsched_framework.queue_state import QueueState
+from gangsched_framework.registry import Registry
+from gangsched_framework.saved_state import State
 from gangsched_plugins.fairshare.view import ShareWatch
 
 Source = str | os.PathLike[str] | Mapping[str, Any] | ClusterObject
@@ -71,7 +76,7 @@ class Engine:
         base = config.gates if isinstance(config, SchedulerConfig) else FeatureGates.BASE
         gates = FeatureGates(feature_gates or {}, start=base)
         self._plugins = plugin_sources(plugins)
-        self.registry = registry = plugin_registry(self._plugins)
+        registry = plugin_registry(self._plugins)
         if config is None:
             config = default_config(gates)
         elif not isinstance(config, SchedulerConfig):
@@ -79,8 +84,8 @@ class Engine:
         config = with_policy(config, policy, retry, registry)
         config = enable_supplied(evolve(config, gates=gates), registry)
         for warning in config.warnings:
-            warnings.warn(warning, GangschedWarning, stacklevel=2)
-        self.config = config = override(config, check_choices(group_scheduling or {}))
+            warn(warning, GangschedWarning, stacklevel=2)
+        config = override(config, check_choices(group_scheduling or {}))
         settings = Settings(
             initial_backoff=config.initial_backoff,
             max_backoff=config.max_backoff,
@@ -91,7 +96,13 @@ class Engine:
             idle=idle,
             retry=config.retry,
         )
-        self.core = Scheduler(config.profiles, registry, settings=settings, feature_gates=gates)
+        self._build(config, settings, registry)
+
+    def _build(self, config: SchedulerConfig, settings: Settings, registry: Registry) -> None:
+        """Make the parts of an empty engine. A copy is built here too, so every option must be in the arguments."""
+        self.config, self._settings, self.registry = config, settings, registry
+        self._carrying_out = False
+        self.core = Scheduler(config.profiles, registry, settings=settings, feature_gates=config.gates)
         self.host = Host(self.core)
         self.decoder = Decoder()
         self.decoder.heed_gates(self.gates)
@@ -112,10 +123,6 @@ class Engine:
             for obj in objects:
                 known = None if replaces else self.core.known(obj)
                 self.core.add(obj if known is None else merged(known, obj))
-                if isinstance(obj, Pod) and obj.key in self.bindings:
-                    pod = self.core.pod(obj.key)
-                    if pod is None or pod.node_name != self.bindings[obj.key]:
-                        del self.bindings[obj.key]
 
     def delete(self, source: Source) -> None:
         """Remove an object, or those of a file or manifest: only their identity is looked at; unknown ones are ignored.
@@ -125,8 +132,7 @@ class Engine:
         for obj in self._read("delete", source):
             self.core.delete(obj)
             self._settle()
-            if isinstance(obj, Pod):
-                self.host.bindings.pop(obj.key, None)
+            self.decoder.forget(type(obj).__name__, obj.name)
 
     def _read(self, call: str, source: Source) -> Sequence[ClusterObject]:
         if isinstance(source, str | os.PathLike):
@@ -156,7 +162,11 @@ class Engine:
         report = self.core.step()
         if report is None:
             return None
-        report = report.with_decisions(self.host.carry_out(report.decisions))
+        self._carrying_out = True
+        try:
+            report = report.with_decisions(self.host.carry_out(report.decisions))
+        finally:
+            self._carrying_out = False
         if self.on_skipped:
             self._report_skipped()
         for listener in self.on_report:
@@ -214,21 +224,40 @@ class Engine:
             whole("max_cycles", max_cycles, "cycles")
         reports: list[CycleReport] = []
         tried: dict[EntityKey, None] = {}
+        in_front: set[EntityKey | None] = set()
+        retried_at = 0
         while max_cycles is None or len(reports) < max_cycles:
             head = self.core.peek()
-            if head is None or head in tried:
-                if not wait or not self.has_untried(tried) or not self._wait():
+            if head is None or (head in tried and head not in in_front):
+                if not wait or not self.has_untried(tried):
                     break
-                continue
+                in_front = set() if head is None else self._in_front_of_untried(tried)
+                if not in_front:
+                    if self._wait():
+                        continue
+                    break
+                if retried_at == len(tried):  # they came straight back, as with no backoff: the rest starves
+                    break
+                retried_at = len(tried)
+            in_front.discard(head)
             report = self.step()
             if report is None:
                 break
             reports.append(report)
             if self._changed(report):
                 tried.clear()
+                in_front.clear()
+                retried_at = 0
             else:
                 tried[report.entity] = None
         return reports
+
+    def _in_front_of_untried(self, tried: Collection[EntityKey]) -> set[EntityKey | None]:
+        """Tried entities that must be popped again, because all untried ones are behind them in the active queue."""
+        active = [entity.key for entity in self.queue_state().active if not entity.reason]
+        if self.has_untried({*tried, *active}):
+            return set()
+        return set(takewhile(tried.__contains__, active))
 
     def _changed(self, report: CycleReport) -> bool:
         """Whether the cycle changed the state; a binding that failed at once, or a victim left as it was, did not."""
@@ -258,6 +287,61 @@ class Engine:
         self.core.advance(due - self.now)
         return True
 
+    # --- copies (docs/checkpoints.md) ---------------------------------------------------------------------------------
+
+    def fork(self) -> Self:
+        """An independent engine that decides as this one would. Callbacks are not copied.
+
+        Raises GangschedError in the middle of a cycle.
+        """
+        return self._restored(self._export("fork"), self._plugins, self.registry)
+
+    __copy__ = fork
+
+    def __deepcopy__(self, memo: dict[int, Any]) -> Self:
+        return self.fork()
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return self._restored, (self._export("pickle"), self._plugins)
+
+    def save(self, path: str | os.PathLike[str]) -> None:
+        """Write a checkpoint that every later release can load, replacing the file atomically."""
+        write_checkpoint(path, self._export("save"))
+
+    @classmethod
+    def load(cls, path: str | os.PathLike[str], *, plugins: Iterable[PluginSource] = ()) -> Self:
+        """The engine in a checkpoint. A file never names code, so pass the ``plugins`` that the saved engine had.
+
+        Raises GangschedError for a file that is damaged, or newer than this release.
+        """
+        sources = plugin_sources(plugins)
+        registry = plugin_registry(sources)
+        with read_checkpoint(path) as state:
+            require_same_plugins(state["config"], registry)
+            return cls._restored(state, sources, registry)
+
+    def _export(self, call: str) -> State:
+        self.core.require_closed(call)
+        if self._carrying_out:
+            raise GangschedError(f"{call}: the cycle's decisions are only half applied; call it from on_report instead")
+        return {
+            "config": self.config,
+            "settings": self._settings,
+            "core": self.core.export_state(),
+            "host": self.host.export_state(),
+            "decoder": export_context(self.decoder.context),
+        }
+
+    @classmethod
+    def _restored(cls, state: State, plugins: tuple[PluginSource, ...], registry: Registry | None = None) -> Self:
+        engine = cls.__new__(cls)
+        engine._plugins = plugins
+        engine._build(state["config"], state["settings"], registry or plugin_registry(plugins))
+        engine.core.restore_state(state["core"])
+        engine.host.restore_state(state["host"])
+        restore_context(engine.decoder.context, state["decoder"])
+        return engine
+
     # --- views --------------------------------------------------------------------------------------------------------
 
     @property
@@ -270,6 +354,11 @@ class Engine:
     def bindings(self) -> dict[str, str]:
         """Pods bound by this engine and still there: ``namespace/name`` -> node."""
         return self.host.bindings
+
+    @property
+    def warnings(self) -> list[str]:
+        """What the configuration and the manifests read so far hold that has no effect."""
+        return [*self.config.warnings, *self.decoder.warnings]
 
     @property
     def evicted(self) -> dict[str, EntityKey]:

@@ -22,6 +22,7 @@ from gangsched.engine.model.decisions import (
 from gangsched.engine.scheduler import Scheduler
 from gangsched_framework.errors import GangschedError, PluginError
 from gangsched_framework.objects import POD_GROUP, Condition, EntityKey, PodStatus, replace_condition
+from gangsched_framework.saved_state import State
 
 PodWrite = SetCondition | Nominate
 """A decision that changes the status of a pod."""
@@ -80,6 +81,7 @@ class Host:
         self.evict: Callable[[Evict], None] = self.delete_victim
         self.bindings: dict[str, str] = {}
         self.evicted: dict[str, EntityKey] = {}
+        core.world.on_pod_left.append(lambda key: self.bindings.pop(key, None))
         self._pods = core.world.pods
         self._clock = core.clock
         self._update_status = core.update_status
@@ -230,12 +232,17 @@ class Host:
         for write in writes:
             self._update_group_status(write.group, write.condition)
 
+    def export_state(self) -> State:
+        return {"bindings": self.bindings.copy(), "evicted": self.evicted.copy()}
+
+    def restore_state(self, state: State) -> None:
+        self.bindings, self.evicted = state["bindings"], state["evicted"]
+
     def delete_victim(self, evict: Evict) -> None:
         """The victim is gone at once (architecture.md §11)."""
         pod = self.core.pod(evict.pod)
         if pod is not None:
             self.evicted[evict.pod] = evict.by
-            self.bindings.pop(evict.pod, None)
             self.core.delete(pod)
 
 

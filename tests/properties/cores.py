@@ -91,6 +91,12 @@ class Picky:
         known = self._held.pop(pod.uid, node_name)  # one that was refused is told, too
         assert known == node_name, f"{pod.key} was reserved on {known}"
 
+    def export_state(self):
+        return self._held
+
+    def restore_state(self, state):
+        self._held = state
+
     def permit(self, state: CycleState, pod: Pod, node_name: str) -> Status | None:
         return unschedulable("not now", plugin=self.name) if pod.name == "p3" else None
 

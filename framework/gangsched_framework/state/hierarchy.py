@@ -8,9 +8,11 @@ on every change (``readiness.py``), O(depth) each.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
+from typing import cast
 
 from gangsched_framework.infos import PodGroupInfo
 from gangsched_framework.objects import EntityKey, Group, Pod, PodGroup
+from gangsched_framework.saved_state import State
 from gangsched_framework.state import readiness
 from gangsched_framework.state.readiness import Record, tree_of
 from gangsched_framework.state.tally import Tally
@@ -333,6 +335,20 @@ class Forest:
             if record.is_leaf:
                 yield current
             stack.extend((child.key, level + 1) for child in reversed(record.children))
+
+    # --- fork and checkpoint --------------------------------------------------------------------------------------
+
+    def export_state(self) -> State:
+        return {key: (each.group, each.pods.copy(), each.scheduled.copy()) for key, each in self._records.items()}
+
+    def restore_state(self, state: State) -> None:
+        """Links and readiness are derived again. The records come first, to keep their order."""
+        for name, (_, pods, scheduled) in state.items():
+            key = cast("EntityKey", name)
+            self._records[key] = Record(key, pods=pods, scheduled=scheduled, ready=bool(pods))
+        for group, _, _ in state.values():
+            if group is not None:
+                self.add_group(group)
 
     def _check(self) -> None:
         """Assert that links and counters equal a recomputation (tests only)."""

@@ -50,10 +50,10 @@ class EntityHeap:
         """The sort key under which an entity that is here entered."""
         return self._live[key][0]
 
-    def enter(self, entity: Entity) -> None:
-        """Enter an entity that is not here."""
+    def enter(self, entity: Entity, order: SortKey | None = None) -> None:
+        """Enter an entity that is not here; ``order`` is its sort key, if that is already known."""
         key = entity.key
-        entry = (self._order(entity), key, entity)
+        entry = (self._order(entity) if order is None else order, key, entity)
         if self._live.setdefault(key, entry) is not entry:
             raise InvariantError(f"{key} is queued twice")
         self._newcomers.append(entry)

@@ -63,6 +63,17 @@ def enable_supplied(config: SchedulerConfig, registry: Registry) -> SchedulerCon
     return evolve(config, profiles=profiles, origins={**config.origins, **origins}, warnings=tuple(warnings))
 
 
+def require_same_plugins(config: SchedulerConfig, registry: Registry) -> None:
+    """Raise ConfigurationError unless the plugins passed to ``Engine.load`` are those the saved configuration needs."""
+    enabled = [name for profile in config.profiles for name in profile.plugin_names()]
+    for name in enabled:
+        if name not in registry:
+            raise ConfigurationError(f'needs plugin "{name}"; install it, or pass it as Engine.load(path, plugins=[…])')
+    for name in registry.supplied:
+        if name not in enabled:
+            raise ConfigurationError(f'was saved without plugin "{name}"; a checkpoint keeps its configuration')
+
+
 def _enable(profile: Profile, added: Sequence[str], registry: Registry) -> Profile:
     points = {}
     for point in POINTS:

@@ -22,7 +22,10 @@ from gangsched_framework.objects import ClusterObject, Condition, EntityKey, Nod
 from gangsched_framework.profile import Profile
 from gangsched_framework.queue_state import QueueState
 from gangsched_framework.registry import Registry
+from gangsched_framework.runtime.plugin_state import export_plugins, restore_plugins
+from gangsched_framework.saved_state import State
 from gangsched_framework.status import error
+from gangsched_queue.checkpoint import export_queue, restore_queue
 
 LEFTOVER_PERIOD = 30 * SECOND
 
@@ -62,6 +65,7 @@ class Scheduler:
         self._submitter = tools.submitter
         self._skipper = None if accelerators is None else accelerators.skipper
         self._hears_of_bindings = any(each.capabilities.hears_of_bindings for each in self.frameworks.values())
+        self._registry = registry
         self._popped = 0
 
     # --- events in ----------------------------------------------------------------------------------------------------
@@ -264,6 +268,41 @@ class Scheduler:
     def queue_state(self) -> QueueState:
         """Every waiting entity and where it stands."""
         return self.queue.state()
+
+    # --- fork and checkpoint ------------------------------------------------------------------------------------------
+
+    def export_state(self) -> State:
+        """All that later decisions depend on (``gangsched_framework.saved_state``). Refused while a cycle is open."""
+        self.require_closed("export_state")
+        self.queue.resume_all()
+        if self._skipper is not None:
+            self._skipper.settle()
+        return {
+            "time": self.clock.time,
+            "cycles": self._popped,
+            "skipped_retries": self.idle_retries,
+            "next_start": self.algorithm.next_start,
+            "queue": export_queue(self.queue),
+            "world": self.world.export_state(),
+            "binding": self._submitter.export_state(),
+            "outbox": self._outbox.peek(),
+            "plugins": {name: export_plugins(each.plugins, self._registry) for name, each in self.frameworks.items()},
+        }
+
+    def restore_state(self, state: State) -> None:
+        """Take over an exported state. This core must be new, and built with the same profiles, settings and gates."""
+        self.clock.time = state["time"]
+        self._popped = state["cycles"]
+        if self._skipper is not None:
+            self._skipper.skipped = state["skipped_retries"]
+        self.algorithm.next_start = state["next_start"]
+        self.world.restore_state(state["world"], self.snapshot)
+        for name, saved in state["plugins"].items():
+            restore_plugins(self.frameworks[name].plugins, saved)
+        restore_queue(self.queue, state["queue"])
+        self._submitter.restore_state(state["binding"])
+        for decision in state["outbox"]:
+            self._outbox.emit(decision)
 
     def _check(self) -> None:
         """Assert every invariant between cycles (tests only)."""

@@ -23,6 +23,7 @@ from gangsched_framework.objects import (
     Queue,
     SelectorOwner,
 )
+from gangsched_framework.saved_state import State
 from gangsched_framework.state.hierarchy import Forest
 from gangsched_framework.state.node_order import zone_of
 from gangsched_framework.state.node_table import NodeTable
@@ -58,6 +59,8 @@ class World:
     held: list[tuple[Callable[..., object], tuple[Any, ...]]] | None = None
     """Changes that wait for the node table; None while nobody keeps them away."""
     nominator: Nominator = field(init=False)
+    on_pod_left: list[Callable[[str], object]] = field(factory=list)
+    """Called with the key of a pod that is deleted from its node, or shows another one."""
 
     def __attrs_post_init__(self) -> None:
         self.nominator = Nominator(self.pods.get, self.touch)
@@ -93,15 +96,21 @@ class World:
     def keep_accounts(self, snapshot: Snapshot) -> Accounts:
         """The accounts, from now on kept in step with the world and with the steps of ``snapshot``."""
         if self.accounts is None:
-            accounts = self.accounts = Accounts(self.forest, snapshot.follow())
-            for queue in self.queues.values():
-                accounts.set_queue(queue.name, queue)
-            for node in self.nodes.values():
-                accounts.set_node(node, node.name)
-            for pod in self.pods.values():
-                if self._takes_part(pod):
-                    accounts.see(pod, self._has_place(pod))
+            self.accounts = Accounts(self.forest, snapshot.follow())
+            self._count_all(self.accounts)
         return self.accounts
+
+    def _count_all(self, accounts: Accounts) -> None:
+        for queue in self.queues.values():
+            accounts.set_queue(queue.name, queue)
+        for node in self.nodes.values():
+            accounts.set_node(node, node.name)
+        for pod in self.pods.values():
+            if self._has_place(pod):
+                accounts.add(pod)
+                accounts.place(pod.key, True)
+            elif self._takes_part(pod):
+                accounts.add(pod)
 
     def _takes_part(self, pod: Pod) -> bool:
         return pod.node_name != "" or pod.scheduler_name in self.schedulers
@@ -192,9 +201,14 @@ class World:
         self.forest.delete_pod(pod)
         node_name = self._assumed.pop(pod.key, "") or ("" if known is None else known.node_name)
         if node_name:
-            self._on_table(self.table.remove_pod, pod, node_name)
+            self._leave(pod, node_name)
         if self.accounts is not None:
             self.accounts.drop(pod.key)
+
+    def _leave(self, pod: Pod, node_name: str) -> None:
+        self._on_table(self.table.remove_pod, pod, node_name)
+        for listener in self.on_pod_left:
+            listener(pod.key)
 
     def assume(self, pod: Pod, node_name: str, counted: bool = False) -> bool:
         """Count a pod on its node before the binding is known; ``counted``: the committed snapshot did so already.
@@ -258,7 +272,7 @@ class World:
             self._on_table(table.replace_pod, pod, node_name)
             return
         if before:
-            self._on_table(table.remove_pod, pod, before)
+            self._leave(pod, before)
         self._on_table(table.add_pod, pod, node_name)
 
     # --- nodes ------------------------------------------------------------------------------------------------------
@@ -292,6 +306,44 @@ class World:
     def _account_node(self, name: str) -> None:
         if self.accounts is not None:
             self.accounts.set_node(self.nodes.get(name), name)
+
+    # --- fork and checkpoint ----------------------------------------------------------------------------------------
+
+    def export_state(self) -> State:
+        return {
+            "objects": {kind: objects.copy() for kind, objects in self._objects_by_kind().items()},
+            "assumed": self._assumed.copy(),
+            "table": self.table.export_state(),
+            "forest": self.forest.export_state(),
+            "nominations": self.nominator.export_state(),
+            "accounts": None if self.accounts is None else self.accounts.export_state(),
+        }
+
+    def restore_state(self, state: State, snapshot: Snapshot) -> None:
+        """Other parts already hold the dicts of objects, so these are filled in place."""
+        if state["accounts"] is not None:
+            self.keep_accounts(snapshot).restore_state(state["accounts"])
+        for kind, objects in state["objects"].items():
+            self._objects_by_kind()[kind].update(objects)
+        self._assumed.update(state["assumed"])
+        self.table.restore_state(state["table"])
+        self.forest.restore_state(state["forest"])
+        self.nominator.restore_state(state["nominations"])
+        if self.accounts is not None:
+            self._count_all(self.accounts)
+        self.version += 1
+        self.listed += 1
+
+    def _objects_by_kind(self) -> dict[str, dict[str, Any]]:
+        return {
+            "Node": self.nodes,
+            "Pod": self.pods,
+            "Queue": self.queues,
+            "Namespace": self.namespaces,
+            "PriorityClass": self.priority_classes,
+            "PodDisruptionBudget": self.disruption_budgets,
+            "SelectorOwner": self.selector_owners,
+        }
 
     def _check(self) -> None:
         """Assert that table and forest count exactly the assigned and assumed pods (tests only)."""

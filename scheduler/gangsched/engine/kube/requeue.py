@@ -21,7 +21,9 @@ from gangsched_framework.errors import GangschedError
 from gangsched_framework.framework import Framework
 from gangsched_framework.infos import NO_PLUGINS, QueuedPodInfo
 from gangsched_framework.objects import Pod
+from gangsched_framework.saved_state import State
 from gangsched_framework.values import value
+from gangsched_queue.checkpoint import export_pod, restore_pod
 from gangsched_queue.scheduling_queue import SchedulingQueue
 
 
@@ -75,6 +77,17 @@ class Submitter:
                     continue
             verdicts[info.pod.key] = self.fail(info, answer)
         return verdicts
+
+    def export_state(self) -> State:
+        """The unanswered bindings. One that fails returns to the queue with its record."""
+        return {
+            uid: (export_pod(each.info), each.node, each.state.export_state()) for uid, each in self.binding.items()
+        }
+
+    def restore_state(self, state: State) -> None:
+        for uid, (record, node, cycle_state) in state.items():
+            self.binding[uid] = PodOutcome(restore_pod(record), node)
+            self.binding[uid].state.restore_state(cycle_state)
 
     def answered(self, key: str, uid: str) -> PodOutcome:
         """Take out the binding of a pod; without a uid, the oldest of pods of that name. Raises GangschedError."""

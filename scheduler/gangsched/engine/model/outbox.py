@@ -19,6 +19,10 @@ class Outbox:
         self._decisions.clear()
         return decisions
 
+    def peek(self) -> tuple[Decision, ...]:
+        """What ``take`` would return."""
+        return tuple(self._decisions)
+
     def waiting(self) -> int:
         """How many decisions nobody has taken yet."""
         return len(self._decisions)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import ClassVar
 
-from attrs import frozen
+from attrs import field, frozen
 
 from gangsched.engine.model.decisions import Bind, Decision, RecordEvent, SetCondition, SetGroupCondition
 from gangsched.engine.model.trace import TraceStep
@@ -55,9 +55,9 @@ class CycleReport:
     attempt: int
     early: bool = False
     root: Status | None = None
-    raw: Mapping[EntityKey, Code] = {}
-    groups: Mapping[EntityKey, GroupVerdict] = {}
-    pods: Mapping[str, PodVerdict] = {}
+    raw: Mapping[EntityKey, Code] = field(factory=dict)
+    groups: Mapping[EntityKey, GroupVerdict] = field(factory=dict)
+    pods: Mapping[str, PodVerdict] = field(factory=dict)
     decisions: tuple[Decision, ...] = ()
     trace: tuple[TraceStep, ...] = ()
 

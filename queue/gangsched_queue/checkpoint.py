@@ -1,0 +1,100 @@
+"""The queue's records as plain data, for a fork or a checkpoint.
+
+Between cycles no pod is in flight or pending. Restoring asks no plugin: each entity returns to the store it was in,
+with the gate and the sort key it had there.
+"""
+
+from __future__ import annotations
+
+from attrs import fields
+
+from gangsched_framework.errors import GangschedError
+from gangsched_framework.infos import QueuedPodInfo, QueueingParams
+from gangsched_framework.saved_state import State
+from gangsched_queue.entities import Entity, QueuedPodGroupInfo
+from gangsched_queue.scheduling_queue import SchedulingQueue
+from gangsched_queue.stores.entity_heap import EntityHeap, SortKey
+from gangsched_queue.waiting import ACTIVE, BACKOFF, Place, WaitingEntities
+
+_TREE_FIELDS = tuple(field.name for field in fields(QueueingParams))
+_POD_FIELDS = (*_TREE_FIELDS, "pod", "unschedulable_plugins", "pending_plugins")
+
+
+def export_queue(queue: SchedulingQueue) -> State:
+    """Suspended entities must be resumed first."""
+    if queue.in_flight.marks:
+        raise GangschedError("an engine cannot be copied from inside a cycle")
+    entities = []
+    for entity, place in queue.waiting.entities():
+        record = export_pod(entity) if isinstance(entity, QueuedPodInfo) else _export_tree(entity)
+        heap = _sorted_heap(queue.waiting, entity, place)
+        entities.append((record, place.name, None if heap is None else heap.order_of(entity.key)))
+    return {
+        "arrivals": queue.arrivals,
+        "entities": entities,
+        "incomplete": [(leaf, export_pod(info)) for leaf, pods in queue.incomplete.leaves() for info in pods.values()],
+    }
+
+
+def restore_queue(queue: SchedulingQueue, state: State) -> None:
+    """Fill an empty queue whose forest is already restored."""
+    queue.arrivals = state["arrivals"]
+    for record, name, sort_key in state["entities"]:
+        entity = restore_pod(record) if "pod" in record else _restore_tree(record)
+        _put_back(queue.waiting, entity, Place[name], sort_key)
+    for leaf, record in state["incomplete"]:
+        queue.incomplete.add(leaf, restore_pod(record))
+
+
+def _put_back(waiting: WaitingEntities, entity: Entity, place: Place, sort_key: SortKey | None) -> None:
+    if isinstance(entity, QueuedPodGroupInfo):
+        waiting.trees[entity.key] = entity, place
+    if sort_key is not None and isinstance(waiting.active, EntityHeap):
+        (waiting.active if place is ACTIVE else waiting.backoff.entity_heap).enter(entity, sort_key)
+    elif place is ACTIVE:
+        waiting.active.enter(entity)
+    else:
+        (waiting.backoff if place is BACKOFF else waiting.parked).add(entity)
+
+
+def _sorted_heap(waiting: WaitingEntities, entity: Entity, place: Place) -> EntityHeap | None:
+    """The heap that holds the entity under a static QueueSort's key, which the plugin might not give again."""
+    if not isinstance(waiting.active, EntityHeap):
+        return None
+    if place is BACKOFF and entity.key in waiting.backoff.entity_heap:
+        return waiting.backoff.entity_heap
+    return waiting.active if place is ACTIVE else None
+
+
+def export_pod(info: QueuedPodInfo) -> State:
+    return {name: getattr(info, name) for name in _POD_FIELDS}
+
+
+def restore_pod(record: State) -> QueuedPodInfo:
+    info = QueuedPodInfo(record["pod"], record["timestamp"])
+    for name, value in record.items():
+        setattr(info, name, value)
+    return info
+
+
+def _export_tree(entity: QueuedPodGroupInfo) -> State:
+    """PreEnqueue's cached answers are left out, so each member's record names the plugin that gates it."""
+    members = {info.pod.key: export_pod(info) for info in entity.members()}
+    if entity.alike is not None:
+        for member in members.values():
+            member["gating_plugin"] = entity.gating_plugin
+    elif not entity.unasked:
+        for cohort in entity.gates.cohorts.values():
+            for key in cohort.members:
+                members[key]["gating_plugin"] = cohort.plugin
+    params = {name: getattr(entity, name) for name in _TREE_FIELDS}
+    return {"group": entity.group, "params": params, "members": list(members.values())}
+
+
+def _restore_tree(record: State) -> QueuedPodGroupInfo:
+    entity = QueuedPodGroupInfo(record["group"].key, record["group"], 0)
+    for name, value in record["params"].items():
+        setattr(entity, name, value)
+    for member in record["members"]:
+        entity.insert(member["pod"].group_key, restore_pod(member))
+    return entity

@@ -1,0 +1,151 @@
+"""Converts exported state to JSON values and back.
+
+A file names types, never code: a name is looked up in ``stored_types()``. That table follows the type annotations from
+a few roots, so a new kind of ``ClusterObject`` and a new field with a default need no change here.
+"""
+
+from __future__ import annotations
+
+import json
+import math
+from collections.abc import Callable, Mapping
+from enum import Enum
+from functools import cache
+from typing import Any, get_args, get_type_hints
+
+import attrs
+
+from gangsched.config import FeatureGates, SchedulerConfig
+from gangsched.engine.model.decisions import Decision
+from gangsched.engine.model.settings import Settings
+from gangsched.manifests.context import Context
+from gangsched_framework.errors import GangschedError
+from gangsched_framework.objects import ClusterObject, EntityKey
+from gangsched_framework.plain import plain_scalar
+from gangsched_framework.saved_state import Derived
+from gangsched_framework.status import Status
+
+_ROOTS = (ClusterObject, Decision, Status, SchedulerConfig, Settings, Context)
+
+_BUILD: Mapping[str, Callable[[list[Any]], Any]] = {
+    "list": list,
+    "tuple": tuple,
+    "set": set,
+    "frozenset": frozenset,
+    "dict": lambda items: dict(zip(items[::2], items[1::2], strict=True)),
+    "float": lambda items: float(*items),
+    "key": lambda items: EntityKey(*items),
+    "gates": lambda items: FeatureGates(*items),
+}
+"""A JSON array is a tag followed by items. Tag -> what makes the value from the decoded items."""
+
+
+@cache
+def stored_types() -> dict[str, type[Any]]:
+    """The attrs classes, named tuples and enums that a checkpoint may hold, by name."""
+    found: dict[str, type[Any]] = {}
+    todo: list[Any] = list(_ROOTS)
+    while todo:
+        hint = todo.pop()
+        if not isinstance(hint, type):
+            todo += get_args(hint)
+        elif found.get(hint.__name__) is not hint and (names := _fields(hint)) is not None:
+            assert hint.__name__ not in found, f"two stored types are named {hint.__name__}"
+            found[hint.__name__] = hint
+            if not issubclass(hint, Enum):
+                hints = get_type_hints(hint)
+                todo += (hints[name] for name in names.values())
+    return found
+
+
+@cache
+def _fields(cls: Any) -> dict[str, str] | None:
+    """Constructor argument -> attribute. Fields that the constructor derives are not stored."""
+    if attrs.has(cls):
+        return {field.alias: field.name for field in attrs.fields(cls) if field.init}
+    if issubclass(cls, Enum):
+        return {"value": "value"}
+    return {name: name for name in cls._fields} if hasattr(cls, "_fields") else None
+
+
+def encode(state: object) -> dict[str, Any]:
+    """``types``, ``objects`` and ``state`` as JSON values. Raises GangschedError for a value of another type."""
+    encoder = _Encoder()
+    encoded = encoder.value(state)
+    return {"types": encoder.types, "objects": encoder.objects, "state": encoded}
+
+
+class _Encoder:
+    """Writes each object once, so that pods which shared a spec or their labels share them again when loaded."""
+
+    def __init__(self) -> None:
+        self.types: dict[str, list[str]] = {}
+        self.objects: list[Any] = []
+        self._refs: dict[int, list[Any]] = {}
+
+    def value(self, value: Any) -> Any:
+        kind = type(value)
+        if kind in (str, int, bool) or value is None:
+            return value
+        if kind in (tuple, list):
+            return [kind.__name__, *map(self.value, value)]
+        if kind is dict:
+            if all(type(key) is str for key in value):
+                return {key: self.value(item) for key, item in value.items()}
+            return ["dict", *(self.value(part) for pair in value.items() for part in pair)]
+        if stored_types().get(kind.__name__) is kind:
+            return self._ref(value)
+        if kind is EntityKey:
+            return ["key", str(value)]
+        if kind in (set, frozenset):
+            return [kind.__name__, *sorted(map(self.value, value), key=json.dumps)]
+        if kind is float:
+            return value if math.isfinite(value) else ["float", str(value)]
+        if kind is FeatureGates:
+            return ["gates", dict(value)]
+        if kind is Derived:
+            return None
+        if (plain := plain_scalar(value)) is not value:
+            return self.value(plain)
+        raise GangschedError(
+            f"save: found a {kind.__name__} in a plugin's arguments or state, or in an object; "
+            "allowed numbers, text, dict, list, tuple, set and API objects"
+        )
+
+    def _ref(self, value: Any) -> list[Any]:
+        if id(value) not in self._refs:
+            self.objects.append(self.value(dict(value)) if isinstance(value, dict) else self._record(value))
+            self._refs[id(value)] = ["ref", len(self.objects) - 1]
+        return self._refs[id(value)]
+
+    def _record(self, value: Any) -> list[Any]:
+        name, fields = type(value).__name__, _fields(value.__class__) or {}
+        self.types.setdefault(name, list(fields))
+        items = (getattr(value, field) for field in fields.values())
+        return [name, *(self._ref(item) if isinstance(item, dict) else self.value(item) for item in items)]
+
+
+def decode(document: Mapping[str, Any]) -> Any:
+    """The inverse of ``encode``. A field that the file lacks gets its default.
+
+    Raises GangschedError for a type or field that this release does not know.
+    """
+    objects: list[Any] = []
+    build = {**_BUILD, **{name: _constructor(name, fields) for name, fields in document["types"].items()}}
+
+    def value(item: Any) -> Any:
+        if type(item) is list:
+            return objects[item[1]] if item[0] == "ref" else build[item[0]]([value(each) for each in item[1:]])
+        return {key: value(each) for key, each in item.items()} if type(item) is dict else item
+
+    for item in document["objects"]:
+        objects.append(value(item))  # noqa: PERF401 (each may refer to those before it)
+    return value(document["state"])
+
+
+def _constructor(name: str, fields: list[str]) -> Callable[[list[Any]], Any]:
+    cls: Any = stored_types().get(name)
+    unknown = [name] if cls is None else [f"{name}.{field}" for field in fields if field not in (_fields(cls) or ())]
+    if unknown:
+        raise GangschedError(f"holds {unknown[0]}, which this release does not know; upgrade gangsched")
+    return lambda items: cls(**dict(zip(fields, items, strict=True)))

@@ -1,0 +1,21 @@
+"""What a decoder remembers, as plain data: a copy of an engine must go on with the same uids, names and classes."""
+
+from __future__ import annotations
+
+from attrs import fields
+
+from gangsched.manifests.context import Context
+from gangsched_framework.saved_state import State, detached
+
+_FIELDS = {field.alias: field.name for field in fields(Context) if field.name not in ("gates", "where", "label")}
+"""The engine sets the gates; the other two describe the object being read."""
+
+
+def export_context(context: Context) -> State:
+    return {key: detached(getattr(context, name)) for key, name in _FIELDS.items()}
+
+
+def restore_context(context: Context, state: State) -> None:
+    for key, name in _FIELDS.items():
+        if key in state:
+            setattr(context, name, state[key])
