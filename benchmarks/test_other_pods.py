@@ -10,7 +10,7 @@ from pytest_benchmark.fixture import BenchmarkFixture
 from benchmarks.running import run
 from gangsched.bench.cases import AnyCase, find
 
-CASES = find(["TopologySpreading", "PreferredTopologySpreading", "SchedulingPodAntiAffinity"])
+CASES = find(["TopologySpreading", "PreferredTopologySpreading", "SchedulingPodAntiAffinity", "ManyServices"])
 
 
 @pytest.mark.parametrize("case", CASES, ids=attrgetter("name"))

@@ -10,7 +10,7 @@ from pytest_benchmark.fixture import BenchmarkFixture
 from benchmarks.running import run
 from gangsched.bench.cases import AnyCase, find
 
-CASES = find(["Unschedulable", "FitsNowhere", "PreemptionBasic"])
+CASES = find(["Unschedulable", "FitsNowhere", "PreemptionBasic", "PreemptionGang/5000Nodes_100x8"])
 
 
 @pytest.mark.parametrize("case", CASES, ids=attrgetter("name"))

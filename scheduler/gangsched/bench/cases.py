@@ -50,6 +50,9 @@ SCHEDULING: tuple[Case, ...] = (
     Case("TopologySpreading", "hard spread over 3 zones", Sizes(5000, 5000), workloads.hard_spread),
     Case("PreferredTopologySpreading", "soft spread over 3 zones", Sizes(5000, 5000), workloads.soft_spread),
     Case("SchedulingPodAntiAffinity", "one pod a node", Sizes(5000, 2000), workloads.anti_affinity),
+    Case(
+        "ManyServices", "services with their own anti-affinity and spread", Sizes(5000, 10_000), workloads.many_services
+    ),
     Case("Unschedulable", "pods that fit while as many fit nowhere", Sizes(5000, 10_000), workloads.unschedulable),
     Case("FitsNowhere", "attempts of pods that fit nowhere", Sizes(5000, 10_000), workloads.fits_nowhere),
     Case("Churn", "a tenth goes and comes, ten times", Sizes(5000, 10_000), workloads.churn),

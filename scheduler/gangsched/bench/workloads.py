@@ -151,6 +151,18 @@ def anti_affinity(sizes: Sizes) -> Workload:
     return Workload(nodes.in_zones(sizes.nodes), (Step(pods_like(pod, sizes.entities)),))
 
 
+def many_services(sizes: Sizes) -> Workload:
+    """Services of ten replicas, each with its own size, preferred anti-affinity by node and hard spread over zones."""
+    dice = Random(1)
+    pods: list[Pod] = []
+    for start in range(0, sizes.entities, 10):
+        app = f"app-{start // 10:06}"
+        pod = make_pod("x").requests(cpu=f"{dice.randrange(100, 1000, 10)}m", memory="1Gi").label("app", app)
+        pod = pod.anti_affinity(nodes.HOSTNAME, {"app": app}, weight=100).spread(nodes.ZONE, {"app": app})
+        pods += pods_like(pod, min(10, sizes.entities - start), app)
+    return Workload(nodes.in_zones(sizes.nodes), (Step(tuple(pods)),))
+
+
 # --- groups -----------------------------------------------------------------------------------------------------------
 
 

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from array import array
 from collections.abc import Sequence
+from functools import cached_property, lru_cache
 
 import numpy as np
 from attrs import frozen
@@ -71,6 +72,29 @@ def classes_of(splits: Sequence[Split], rows: int) -> tuple[NDArray[np.intp], in
     return ids, count
 
 
+class Layout:
+    """The classes of the rows, and the rows sorted by class. Nothing in it changes, so columns share it."""
+
+    def __init__(self, splits: Sequence[Split], rows: int) -> None:
+        self.ids, self.count = classes_of(splits, rows)
+        self.everything = View(np.arange(rows), whole=True)
+
+    @cached_property
+    def order(self) -> Rows:
+        return np.argsort(self.ids, kind="stable")
+
+    @cached_property
+    def lists(self) -> tuple[list[int], list[int], list[int]]:
+        """For access to single rows: the slot of each row in ``order``, the row in each slot, the class of each row."""
+        return np.argsort(self.order).tolist(), self.order.tolist(), self.ids.tolist()
+
+
+@lru_cache(maxsize=32)
+def _layout(splits: tuple[bytes, ...], rows: int, _max_classes: int) -> Layout:
+    """Many services spread over the same few topology keys. The limit is in the key because ``classes_of`` reads it."""
+    return Layout([np.frombuffer(split, np.intp) for split in splits], rows)
+
+
 class DomainChoice:
     """The best node of one kind of pod under domain filters and relative scores.
 
@@ -92,10 +116,11 @@ class DomainChoice:
         rows = len(totals)
         splits = [score.split for score, _ in self._fixed]
         parts: list[DomainFilter | DomainScore] = [*filters, *(score for score, _ in self._moving)]
-        ids, count = classes_of([*splits, *(split for part in parts for split in part.splits)], rows)
-        few = rows > 0 and count <= MAX_CLASSES and largest * rows < _LARGEST_KEY
-        self._segments = Segments(ids, count) if few else None
-        self._everything = View(np.arange(rows), whole=True)
+        splits += (split for part in parts for split in part.splits)
+        layout = _layout(tuple(np.asarray(split, np.intp).tobytes() for split in splits), rows, MAX_CLASSES)
+        few = rows > 0 and layout.count <= MAX_CLASSES and largest * rows < _LARGEST_KEY
+        self._segments = Segments(layout) if few else None
+        self._everything = layout.everything
         self._known: tuple[bytes, NDArray[np.int64]] = (b"", np.zeros(0, np.int64))
 
     def added(self, rows: Rows) -> Scores:
@@ -180,14 +205,10 @@ class Segments:
     ``nodes``: how many rows of each class are feasible. ``view``: the classes.
     """
 
-    def __init__(self, ids: NDArray[np.intp], count: int) -> None:
+    def __init__(self, layout: Layout) -> None:
+        ids, count, order = layout.ids, layout.count, layout.order
         self._rows = len(ids)
-        order = np.argsort(ids, kind="stable")
-        slots = np.empty(len(ids), np.intp)
-        slots[order] = np.arange(len(ids))
-        self._slot_of: list[int] = slots.tolist()
-        self._row_at: list[int] = order.tolist()
-        self._class_of: list[int] = ids.tolist()
+        self._slot_of, self._row_at, self._class_of = layout.lists
         self._bounds: list[int] = np.searchsorted(ids[order], np.arange(count + 1)).tolist()
         self._buffer: array[int] = array("q", [-1]) * len(ids)
         self._totals = np.frombuffer(self._buffer, np.int64)

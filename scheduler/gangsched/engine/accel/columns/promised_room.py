@@ -42,6 +42,7 @@ class PromisedRoom:
         self._pod = pod
         self._state = state
         self._refused: dict[int, Status | None] = {}  # None = not asked yet
+        self._verdicts: dict[int, tuple[object, Status | None]] = {}  # by row: its contents then, and the verdict
         self._broken = False
         moving = [each for each in filters if each.test is not None]
         self._besides = [each.beside for each in moving if each.beside is not None]
@@ -68,8 +69,16 @@ class PromisedRoom:
         return passes
 
     def _status(self, row: int, others: list[Pod]) -> Status | None:
-        """The verdict of the per-node form with the others counted in; without them the other filters speak."""
+        """The verdict of the per-node form with the others counted in; without them the other filters speak.
+
+        A gang preemption touches every row and then restores it, so the verdict is kept by the row's contents.
+        """
+        contents = (others, list(self._table.pods[row].values()), list(self._table.ports.get(row, ())))
+        known = self._verdicts.get(row)
+        if known is not None and known[0] == contents:
+            return known[1]
         status = self._framework.run_filter_with(self._state, self._pod, self._table.infos[row], others)
+        self._verdicts[row] = contents, status
         self._broken = self._broken or (status is not None and not status.rejected)
         return status
 
