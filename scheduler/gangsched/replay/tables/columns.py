@@ -5,7 +5,7 @@ from __future__ import annotations
 import unicodedata
 from collections.abc import Mapping, Sequence
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from gangsched.manifests.errors import InputError, closest, describe, found, not_one_of
 from gangsched.replay.tables.cells import CPU_UNITS, MEMORY_UNITS, TIME_UNITS
@@ -16,8 +16,8 @@ ALIASES = {
     "duration": "duration runtime running_time elapsed elapsed_time execution_time exec_time job_duration length",
     "start": "start start_time started started_at scheduled_time",
     "end": "end end_time ended ended_at finish finish_time finished finished_at completion_time deletion_time",
-    "gpus": "gpus gpu num_gpus num_gpu gpu_num n_gpus n_gpu gpu_count total_gpus number_of_gpus gpu_request "
-    "req_gpus requested_gpus gpus_requested nvidia.com/gpu",
+    "gpus": "gpus num_gpus num_gpu gpu_num n_gpus n_gpu gpu_count total_gpus number_of_gpus gpu_request "
+    "req_gpus requested_gpus gpus_requested nvidia.com/gpu gpu",
     "cpu": "cpu cpus num_cpus num_cpu cpu_num n_cpus cpu_count cpu_request vcpus cores num_cores processors procs",
     "memory": "memory mem ram memory_request",
     "gpus_per_pod": "gpus_per_pod gpu_per_pod gpus_per_node gpus_per_worker gpus_per_replica",
@@ -85,6 +85,12 @@ def parse_columns(given: str | Mapping[str, str] | None) -> dict[str, str]:
     return result
 
 
+def meaning_of(name: str) -> tuple[str, int | None]:
+    """The field and unit that a column name stands for; the field is empty for an unknown name."""
+    field, _, unit = _KNOWN.get(normal(name), ("", 0, None))
+    return field, unit
+
+
 def count_known(header: Sequence[str], given: Mapping[str, str]) -> int:
     """How many different cells of a line are names of columns that could be read."""
     named = {normal(name) for text in given.values() for name in (text, text.rpartition(":")[0])}
@@ -117,6 +123,9 @@ def find_columns(header: Sequence[str], preset: Mapping[str, str], given: Mappin
         if names.count(names[column.index]) > 1:
             raise found(f'two columns "{column.name}"', f"one column for {field}")
     _require_fields(columns, header)
+    for field in ("start", "end"):  # the three times of a job are on one clock
+        if field in columns and columns[field].unit is None:
+            columns[field] = evolve(columns[field], unit=columns["submit"].unit)
     return columns
 
 
@@ -136,7 +145,7 @@ def _named(header: Sequence[str], field: str, text: str) -> Column | None:
         name, unit = text, "".join(c if c.isalnum() else " " for c in text).strip().rpartition(" ")[2]
     elif unit.lower() not in units:
         raise found(f"the unit {describe(unit)}", ", ".join(units) or "no unit", "--columns", field)
-    meant, _, implied = _KNOWN.get(normal(name), ("", 0, None))
+    meant, implied = meaning_of(name)
     factor = units.get(unit.lower(), implied if _UNITS.get(meant) is units else None)
     return next((Column(at, each, factor) for at, each in enumerate(header) if normal(each) == normal(name)), None)
 

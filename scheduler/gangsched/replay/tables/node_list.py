@@ -12,25 +12,16 @@ from gangsched.manifests.errors import describe, found
 from gangsched.manifests.names import DNS_SUBDOMAIN
 from gangsched.replay.complaints import Complaints
 from gangsched.replay.reading import TraceText
-from gangsched.replay.tables.cells import MEMORY_UNITS, Notation, is_missing
-from gangsched.replay.tables.columns import normal
-from gangsched.replay.tables.rows import from_lines
+from gangsched.replay.tables.cells import Ambiguous, Notation, is_missing
+from gangsched.replay.tables.columns import meaning_of, normal
+from gangsched.replay.tables.rows import from_lines, is_totals
 
-_COLUMNS: dict[str, tuple[str, int | None]] = {
-    **dict.fromkeys(("sn", "nodename", "node", "name", "hostname", "machineid"), ("name", None)),
-    **dict.fromkeys(("gpu", "gpus", "numgpus", "gpucapacitynum", "numberofgpus"), ("gpus", None)),
-    **dict.fromkeys(("cpu", "cpus", "cores", "cpunum"), ("cpu", None)),
-    "cpumilli": ("cpu", 1),
-    **{
-        name + unit: ("memory", size)
-        for name in ("memory", "mem")
-        for unit, size in (*MEMORY_UNITS.items(), ("", None))
-    },
-    **dict.fromkeys(("model", "gpumodel", "gputype"), ("model", None)),
+_NODE_ALIASES = {
+    **dict.fromkeys(("sn", "nodename", "node", "hostname", "machineid"), "name"),
+    "gpucapacitynum": "gpus",
+    "model": "gpu_model",
 }
-"""Normalised column name -> field and unit."""
-
-_JOB_COLUMNS = {"gpumilli", "creationtime", "duration", "submit", "submittime"}
+"""Column names of node lists, besides those that job tables have too."""
 
 
 @define
@@ -55,7 +46,7 @@ def is_table(path: str) -> bool:
 
 def is_node_list(header: Sequence[str]) -> bool:
     fields = _fields(header)
-    return "name" in fields and bool(fields & {"gpus", "cpu"}) and _JOB_COLUMNS.isdisjoint(map(normal, header))
+    return "name" in fields and bool(fields & {"gpus", "cpu"}) and not fields & {"submit", "duration", "gpu_milli"}
 
 
 def read_node_list(path: str, most: int) -> Iterator[ListedNode]:
@@ -64,14 +55,17 @@ def read_node_list(path: str, most: int) -> Iterator[ListedNode]:
     table = from_lines(TraceText(complaints).table_lines(), lambda header: len(_fields(header)), complaints)
     if table is None or not is_node_list(table.header):
         raise complaints.at(1, found("no node list", "a table with the columns name, gpus, cpu, memory and model"))
-    notation, seen = Notation(), set[str]()
+    notation, seen = Notation(prefer_point=table.separator == ","), set[str]()
     for line, cells in table.rows:
+        if is_totals(cells):
+            continue
         node = ListedNode()
         for column, text in zip(table.header, cells, strict=True):
             try:
                 _fill(node, column, text, notation)
             except ValueError as problem:
-                raise complaints.at(line, found(describe(text), f"an amount ({problem})", column)) from None
+                why = "ambiguous: write it without thousands separators" if isinstance(problem, Ambiguous) else problem
+                raise complaints.at(line, found(describe(text), f"an amount ({why})", column)) from None
         if node.name in seen or not DNS_SUBDOMAIN.accepts(node.name):
             raise complaints.at(line, found(describe(node.name), f"a unique node name of {DNS_SUBDOMAIN.allowed}"))
         if len(seen) == most:
@@ -80,17 +74,22 @@ def read_node_list(path: str, most: int) -> Iterator[ListedNode]:
         yield node
 
 
+def _meaning(column: str) -> tuple[str, int | None]:
+    own = _NODE_ALIASES.get(normal(column))
+    return (own, None) if own else meaning_of(column)
+
+
 def _fields(header: Sequence[str]) -> set[str]:
-    return {_COLUMNS[name][0] for name in map(normal, header) if name in _COLUMNS}
+    return {_meaning(column)[0] for column in header} - {""}
 
 
 def _fill(node: ListedNode, column: str, text: str, notation: Notation) -> None:
-    meaning, unit = _COLUMNS.get(normal(column), ("", None))
+    meaning, unit = _meaning(column)
     if meaning == "name":
         node.name = text.lower()
-    elif meaning == "model":
+    elif meaning == "gpu_model":
         node.model = "" if is_missing(text) else text
     elif meaning == "gpus":
         node.amounts[meaning] = notation.whole(text or "0", 0, 9999)
-    elif meaning:
+    elif meaning in ("cpu", "memory"):
         node.amounts[meaning] = (notation.milli_cpu if meaning == "cpu" else notation.memory)(text, unit)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 import unicodedata
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
@@ -16,7 +15,7 @@ from gangsched.replay.complaints import Complaints
 from gangsched.replay.tables.cells import UNIX_FROM, Ambiguous, Notation, is_date, is_missing
 from gangsched.replay.tables.columns import RESOURCES, find_columns, normal
 from gangsched.replay.tables.layouts import Layout
-from gangsched.replay.tables.rows import Row, Table
+from gangsched.replay.tables.rows import Row, Table, is_totals
 from gangsched.replay.times import SECOND
 
 MOST_ROWS = 5_000_000
@@ -26,7 +25,6 @@ LONGEST_NAME = 1024
 _TELL_EVERY = 250_000
 _SIZE_FIELDS = (*RESOURCES, *(f"{name}_per_pod" for name in RESOURCES), "pods", "minimum", "gpu_milli", "gpu_model")
 _NO_LIMIT = ("unlimited", "infinite", "inf", "partition_limit", "invalid", "-1")
-_TOTAL = re.compile(r"(grand )?(totals?|sum)\W*", re.IGNORECASE)
 _SERIAL_DATES = range(36_526 * SECOND, 51_136 * SECOND)
 """The day numbers that spreadsheets give the years 2000 to 2039, when they are read as seconds."""
 
@@ -83,6 +81,7 @@ class JobReader:
         self._queues: dict[str, str] = {}
         self._dated: dict[bool, int] = {}  # the first line whose submit time is a date, and the first where it is not
         self._last_pass = False
+        self._with_gaps: set[str] = set()
         self.left_out: Counter[str] = Counter()
 
     def read(self) -> list[Job]:
@@ -121,7 +120,7 @@ class JobReader:
                 self._complaints.tell(f"{self._complaints.name}: {count:,} rows so far")
             if held:
                 yield held.pop()
-            if count > 1 and _TOTAL.fullmatch(next(filter(None, row[1]), "")):
+            if count > 1 and is_totals(row[1]):
                 held.append(row)
             else:
                 yield row
@@ -163,6 +162,8 @@ class JobReader:
                 raise self._bad(cells, "duration", "a duration (--lenient skips such rows)")
             return duration
         start, end = self._moment(cells, "start"), self._moment(cells, "end")
+        if start == 0 and (self._moment(cells, "submit") or 0) >= UNIX_FROM * SECOND:
+            start = None  # among Unix times, 0 stands for none
         if (start is None or end is None) and not self._layout.window:
             raise _CannotRun("never started" if start is None else "still running")
         if end is not None and end < (start or 0):
@@ -185,6 +186,7 @@ class JobReader:
             amounts.append(self._value(cells, name, parse, "an amount") if each is None else each * pods)
         if amounts == [None] * 3:
             raise self._bad(cells, self._size_fields[0], "an amount, 0 for none")
+        self._with_gaps.update(field for field in self._size_fields if is_missing(cells[field]))
         gpus, cpu, memory = (amount or 0 for amount in amounts)
         if 0 < gpus < pods and not self._layout.columns:
             fix = f"if it counts per pod, add --columns gpus_per_pod={self._columns['gpus'].name}"
@@ -230,6 +232,8 @@ class JobReader:
             raise self._bad(cells, field, f"{allowed} ({problem})") from None
 
     def _bad(self, cells: dict[str, str], field: str, allowed: str) -> InputError:
+        if field in ("pods", "priority", "time_limit"):
+            allowed += f"; --columns {field}= ignores the column"
         return found(describe(cells[field]) if cells[field] else "nothing", allowed, self._columns[field].name)
 
     # --- the whole table ----------------------------------------------------------------------------------------------
@@ -258,6 +262,8 @@ class JobReader:
                 tell(f"  not read: {', '.join(unread)}")
             if "pods" in columns and (totals := [name for name in RESOURCES if name in columns]):
                 tell(f"  {', '.join(totals)}: of the whole job, divided among its pods")
+        if gaps := sorted(field for field in self._with_gaps if field.removesuffix("_per_pod") in RESOURCES):
+            tell(f"  cells without a value count as 0: {', '.join(gaps)}")
         if origin:
             tell("  times count from the first job")
         if self.left_out:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import csv
+import re
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from itertools import chain, islice
@@ -20,6 +21,7 @@ MOST_EMPTY_ROWS = 2**20
 """A spreadsheet has no more rows than this to pad a table with."""
 
 _SEPARATORS = (",", ";", "\t", "|", " ")
+_TOTALS = re.compile(r"(grand )?(totals?|sum)\W*", re.IGNORECASE)
 _LONGEST_HEADER = 2**16
 _MOST_LINES_PER_ROW = 100
 
@@ -79,6 +81,11 @@ def from_objects(source: Any, complaints: Complaints) -> Table:
     header = [str(name) for name in names]
     records = ((number, [_text(value) for value in row]) for number, row in enumerate(rows, start=1))
     return Table(0, header, _checked(records, header, complaints))
+
+
+def is_totals(cells: Sequence[str]) -> bool:
+    """Whether a row begins like the sums that people put below a table."""
+    return _TOTALS.fullmatch(next(filter(None, cells), "")) is not None
 
 
 def _named_rows(rows: list[Any]) -> tuple[list[Any], Iterable[Any]]:
