@@ -3,11 +3,23 @@
 from __future__ import annotations
 
 from gangsched.manifests.errors import InputError, describe, found
-from gangsched.manifests.own_annotations import DELETE_WHEN_FINISHED, DURATION
+from gangsched.manifests.own_annotations import DELETE_WHEN_FINISHED, DURATION, PREFIX
 from gangsched.replay.events import Identity
 from gangsched.replay.times import parse_duration
 from gangsched_framework.durations import TIME_LIMIT
 from gangsched_framework.objects import Group, Pod
+
+JOB_NAME = f"{PREFIX}job-name"
+"""A job's name in its table. It may be any text and may repeat, so it cannot name the PodGroup."""
+
+ROW = f"{PREFIX}row"
+"""A job's position among the rows of its table, from 0."""
+
+
+def source_of(obj: Pod | Group) -> tuple[str, int | None]:
+    """The name and row that an object has in its job table; its own name and None if it comes from no table."""
+    row = obj.annotations.get(ROW, "")
+    return obj.annotations.get(JOB_NAME, obj.name), int(row) if row.isdecimal() and len(row) < 20 else None
 
 
 def at(identity: Identity, problem: InputError) -> InputError:

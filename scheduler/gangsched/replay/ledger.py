@@ -5,12 +5,17 @@ It is fed with decisions and events only and never asks the engine, so it can al
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
+from functools import lru_cache
+from typing import TypeVar
 
-from attrs import define, field, frozen
+from attrs import define, evolve, field, frozen
 
-from gangsched_framework.objects import EntityKey, Group, Node, Pod, PodGroup
+from gangsched.replay.annotations import source_of
+from gangsched_framework.objects import QUEUE_NAME, EntityKey, Group, Node, Pod, PodGroup
 from gangsched_framework.resources import CPU, MEMORY, PODS, Resources
+
+_Object = TypeVar("_Object", Pod, PodGroup)
 
 
 @define(eq=False)
@@ -67,6 +72,20 @@ class GangRecord:
     gpus: int = 0
     duration: int | None = None
     first_pod: Pod | None = None
+    name: str = field(init=False)
+    row: int | None = field(init=False)
+
+    def __attrs_post_init__(self) -> None:
+        self.name, self.row = source_of(self.group)
+
+    def shrink(self, members: Iterable[PodRecord]) -> None:
+        """Drop the uids and annotations of a table's finished job. No result needs them, and long traces add up."""
+        if self.row is None:
+            return
+        kept = _only_queue(self.group.annotations.get(QUEUE_NAME))
+        self.group, self.first_pod = _shrunk(self.group, kept), None
+        for record in members:
+            record.pod = _shrunk(record.pod, kept)
 
     def add(self, record: PodRecord) -> None:
         """A pod joins the gang."""
@@ -296,6 +315,17 @@ def amounts(resources: Resources) -> dict[str, int]:
 def requested(pod: Pod) -> dict[str, int]:
     """What a pod takes of its node, itself included in the count of pods."""
     return {**amounts(pod.incoming.requested), PODS: 1}
+
+
+def _shrunk(obj: _Object, annotations: Mapping[str, str]) -> _Object:
+    small = evolve(obj, uid="", annotations=annotations)
+    object.__setattr__(small, "key", obj.key)  # evolve built an equal key, but the ledger's index keeps the first alive
+    return small
+
+
+@lru_cache(maxsize=4096)
+def _only_queue(name: str | None) -> Mapping[str, str]:
+    return {} if name is None else {QUEUE_NAME: name}
 
 
 def _count(total: dict[str, int], change: dict[str, int], sign: int) -> None:

@@ -170,13 +170,15 @@ class Player:
         self._forget(self._evictions.gone(key).entity_key)
 
     def _clear_away(self, gang: GangRecord) -> None:
-        for key in list(self.ledger.members[gang.group.key]):
+        members = dict(self.ledger.members[gang.group.key])
+        for key in members:
             del self._known[Identity.of(self.ledger.pods[key].pod)]
             self.ledger.pod_deleted(key)
         del self._known[Identity.of(gang.group)]
         self.engine.delete(gang.group)
         self.ledger.group_deleted(gang.group.key)
         self._forget(gang.group.key)
+        gang.shrink(members.values())
 
     def _forget(self, key: EntityKey) -> None:
         self._hash.forget(key)
@@ -307,6 +309,8 @@ class Player:
             if gang is not None and gang.placed is None and not verdict.status.ok:
                 gang.why = verdict.status.message
         for key_of_pod, refused in pods.items():
+            if refused.status is not None and (record := self.ledger.pods.get(key_of_pod)):
+                record.why = refused.status.message
             if refused.status is not None and refused.plugins:
                 gang = self.ledger.gang_of(self.ledger.pods[key_of_pod].pod)
                 if gang is not None and gang.placed is None:

@@ -8,11 +8,11 @@ from typing import Any
 
 from attrs import frozen
 
+from gangsched.replay.annotations import JOB_NAME
 from gangsched.replay.evictions import Evictions
 from gangsched.replay.ledger import GangRecord, Integrals, PodRecord
 from gangsched.replay.player import ReplayResult
 from gangsched.replay.share_series import ShareSeries
-from gangsched.replay.tables.trace import JOB_NAME
 from gangsched.replay.times import seconds
 from gangsched.report import queue_summary
 from gangsched.report.queue_summary import QueuesSummary

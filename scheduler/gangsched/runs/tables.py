@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+from gangsched.replay.annotations import source_of
 from gangsched.replay.ledger import GangRecord, PodRecord
-from gangsched.replay.tables.trace import JOB_NAME, ROW
 from gangsched.replay.times import seconds
 from gangsched.report.replay_summary import ReplaySummary
 from gangsched.report.unplaced import Reasons
@@ -85,7 +85,7 @@ def queue_rows(summary: ReplaySummary, jobs: Sequence[Row]) -> Iterator[Row]:
 def _gang_row(gang: GangRecord, reasons: Reasons) -> Row:
     group = gang.group
     return {
-        **_names(group.key.full_name, group, gang.first_pod),
+        **_names(group.key.full_name, gang.name, gang.row, group, gang.first_pod),
         "priority": group.effective_priority,
         "pods": gang.pods,
         "minimum": group.required,
@@ -97,7 +97,7 @@ def _gang_row(gang: GangRecord, reasons: Reasons) -> Row:
 
 def _plain_row(first: PodRecord, last: PodRecord, reasons: Reasons) -> Row:
     return {
-        **_names(str(first.pod.entity_key), first.pod, None),
+        **_names(str(first.pod.entity_key), *source_of(first.pod), first.pod),
         "priority": first.pod.priority,
         "pods": 1,
         "minimum": 1,
@@ -107,15 +107,9 @@ def _plain_row(first: PodRecord, last: PodRecord, reasons: Reasons) -> Row:
     }
 
 
-def _names(key: str, obj: Pod | PodGroup, member: Pod | None) -> Row:
-    annotations = obj.annotations
-    row = annotations.get(ROW, "")
-    return {
-        "job": key,
-        "name": annotations.get(JOB_NAME, obj.name),
-        "row": int(row) if row.isdecimal() and len(row) < 20 else None,
-        "queue": annotations.get(QUEUE_NAME) or (member or obj).annotations.get(QUEUE_NAME) or DEFAULT_QUEUE,
-    }
+def _names(key: str, name: str, row: int | None, *objects: Pod | PodGroup | None) -> Row:
+    queues = (obj.annotations.get(QUEUE_NAME) for obj in objects if obj is not None)
+    return {"job": key, "name": name, "row": row, "queue": next(filter(None, queues), DEFAULT_QUEUE)}
 
 
 def _times(duration: int | None, created: int, placed: int | None, finished: int | None) -> Row:

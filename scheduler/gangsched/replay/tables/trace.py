@@ -10,6 +10,7 @@ from gangsched.manifests.context import GROUPS
 from gangsched.manifests.errors import InputError, found
 from gangsched.manifests.names import LABEL_VALUE
 from gangsched.manifests.own_annotations import DELETE_WHEN_FINISHED, DURATION, PREFIX
+from gangsched.replay.annotations import JOB_NAME, ROW
 from gangsched.replay.complaints import Complaints
 from gangsched.replay.events import Identity, TraceEvent, TraceHeader
 from gangsched.replay.nodes import GPU, GPU_MODEL, nodes_of
@@ -24,9 +25,6 @@ from gangsched_framework.resources import CPU, MEMORY
 GPUS_PER_POD = 8
 
 TIME_LIMIT = f"{PREFIX}time-limit"
-JOB_NAME = f"{PREFIX}job-name"
-"""Annotation: the job's name in the table. It may be any text and may repeat, so it cannot name the PodGroup."""
-ROW = f"{PREFIX}row"
 GPU_MILLI = f"{PREFIX}gpu-milli"
 """Annotation: the thousandths of its one GPU that a pod uses. The pod requests the whole GPU."""
 

@@ -1,0 +1,147 @@
+"""A job table gives the same jobs however it was saved, or a message that names the cause."""
+
+import gzip
+
+import pytest
+
+from gangsched import GangschedError, replay_trace
+from gangsched.replay import reading
+from gangsched.replay.tables import reader, rows
+from gangsched.replay.tables.cells import Notation
+
+PLAIN = "submit,duration,gpus,queue\n0,1200.5,8,café\n60,30,12,b\n120,90,0,b\n"
+
+
+@pytest.fixture
+def replay(tmp_path):
+    def run(content, nodes="3x8gpu", **options):
+        path = tmp_path / "jobs.csv"
+        path.write_bytes(content if isinstance(content, bytes) else content.encode())
+        return replay_trace(path, nodes, check=True, **options)
+
+    return run
+
+
+def submitted(*times):
+    return "submit,duration,gpus,queue\n{},1200.5,8,café\n{},30,12,b\n{},90,0,b\n".format(*times)
+
+
+SAVED = {
+    "pandas": ",submit,duration,gpus,queue\n0,0.0,1200.5,8.0,café\n1,60.0,30.0,12.0,b\n2,120.0,90.0,0.0,b\n",
+    "pandas with tabs": "\tsubmit\tduration\tgpus\tqueue\n0\t0\t1200.5\t8\tcafé\n1\t60\t30\t12\tb\n2\t120\t90\t0\tb\n",
+    "German Excel": "sep=;\nTeam;GPUs;Arrival;Run Time\ncafé;8;0;1.200,5\n;;;\nb;12;60;30\nb;0;120;90\n;;;\n",
+    "titles and totals": f"Job name and GPU time by team and queue\n\nCreated,today\n{PLAIN}Total,1320.5,20,\n",
+    "unsorted": "submit,duration,gpus,queue\n120,90,0,b\n0,1200.5,8,café\n60,30,12,b\n",
+    "units": "Submit (min),duration_ms,gpus,queue\n0,1200500,8,café\n1,30s,12,b\n2,0:01:30,0,b\n",
+    "start and end": "submit,start,end,gpus,queue\n0,1,1201.5,8,café\n9,,,1,b\n60,70,100,12,b\n120,120,210,0,b\n",
+    "two-line note": 'submit,duration,gpus,queue,note\n0,"1,200.5",8,café,"a\n""b"""\n60,30,12,b,\n120,90,0,b,\n',
+    "two files joined": PLAIN.replace("60,", "submit,duration,gpus,queue\n60,"),
+    "aligned with spaces": PLAIN.replace(",", "   "),
+    "old Mac": PLAIN.replace("\n", "\r").replace("é", "e\u0301"),
+    "UTF-16 in gzip": gzip.compress(PLAIN.encode("utf-16")),
+    "Windows-1252": PLAIN.encode("cp1252"),
+    "Unix seconds": submitted(1700000000, 1700000060, 1700000120),
+    "Unix milliseconds": submitted(1700000000000, 1700000060000, 1700000120000),
+    "zones": submitted("2024-03-01T10:00:00Z", "2024-03-01 11:01:00+01:00", "1 Mar 2024 10:02"),
+    "dates as digits": submitted(20240301095900, 20240301100000, 20240301100100),
+    "day first, shown late": submitted("12/03/2024 23:58", "12/03/2024 23:59", "13/03/2024 00:00"),
+    "month first": submitted("3/12/24 11:58 PM", "3/12/24 11:59 PM", "3/13/24 12:00 AM"),
+}
+
+
+@pytest.mark.parametrize("content", SAVED.values(), ids=SAVED)
+def test_a_table_saved_in_another_way_gives_the_same_replay(replay, content):
+    run = replay(content)
+    jobs = [(job["created"], job["duration"], job["gpus"], job["queue"]) for job in run.jobs]
+    assert jobs == [(0, 1200.5, 8, "café"), (60, 30, 12, "b"), (120, 90, 0, "b")]
+    assert run.summary["decisions_hash"] == replay(PLAIN).summary["decisions_hash"]
+
+
+AMBIGUOUS = {
+    "dates=dmy": (submitted("01/02/2024", "01/02/2024", "02/02/2024"), 86_400),
+    "dates=mdy": (submitted("01/02/2024", "01/02/2024", "02/02/2024"), 31 * 86_400),
+    "submit=submit:days": (submitted(45352.5, 45352.5, 45352.501389), 120),
+    "decimal=comma": ("submit;duration;gpus\n1.234;1;1\n", 1234),
+    "decimal=point": ("submit;duration;gpus\n1.234;1;1\n", 1.234),
+}
+
+
+@pytest.mark.parametrize("fix", AMBIGUOUS)
+def test_an_ambiguous_table_is_refused_with_a_fix_that_works(replay, fix):
+    content, last_arrival = AMBIGUOUS[fix]
+    with pytest.raises(GangschedError, match=f"jobs.csv:2: submit: .*{fix}"):
+        replay(content)
+    assert replay(content, columns=fix).jobs[-1]["created"] == last_arrival
+
+
+REFUSED = {
+    ":1: the table has no durations": "name,time,application,num_replicas\na,1,bert,4\n",
+    ":1: the table has no GPU, CPU or memory": "submit,duration\n0,1\n",
+    ":1: found two columns": "submit,duration,gpus,GPUs\n0,1,1,2\n",
+    ":1: found a list of nodes": "sn,cpu_milli,memory_mib,gpu,model\na,1,1,1,T4\n",
+    ":2: found 4 columns": "submit,duration,gpus\n0,1,5,1\n",
+    ":2: duration: .*hours, minutes and seconds": "submit,duration,gpus\n0,01:30,1\n",
+    ":2: memory: .*no unit": "submit,duration,memory\n0,1,16\n",
+    ":2: gpus: .*gpus_per_pod=gpus": "submit,duration,gpus,pods\n0,1,1,4\n",
+    ":2: minimum: ": "submit,duration,gpus,minimum\n0,1,8,2\n",
+    ":2: end: .*not before the start": "submit,start,end,gpus\n0,5,4,1\n",
+    ":3: submit: found a number among dates": submitted("2024-01-01", 5, "2024-01-02"),
+    ":3: duration: .*have a decimal comma": "submit;duration;gpus\n0;1,5;1\n0;1.5;1\n",
+    ": found a spreadsheet workbook.*save it as CSV": "PK\x03\x04rest",
+}
+
+
+@pytest.mark.parametrize("message", REFUSED)
+def test_a_table_that_cannot_be_read_names_the_cause(replay, message):
+    with pytest.raises(GangschedError, match=f"jobs.csv{message}"):
+        replay(REFUSED[message])
+
+
+def test_columns_can_be_named_and_are_reported(replay, capsys):
+    content = "when,took,cards,duration,priority\n5,2,4,999,high\n"
+    (job,) = replay(content, columns="submit=when,duration=took:min,gpus=cards,priority=").jobs
+    assert (job["created"], job["duration"], job["gpus"]) == (5, 120, 4)
+    told = capsys.readouterr().err.splitlines()[1:]
+    assert told == ["  columns: submit=when, duration=took, gpus=cards", "  not read: duration, priority"]
+    with pytest.raises(GangschedError, match="did you mean cards"):
+        replay(content, columns="submit=when,gpus=card")
+
+
+def test_requests_are_divided_among_the_pods(replay):
+    run = replay("submit,duration,gpus,pods,minimum,cpu,mem_gb,time limit\n0,9,5,2,1,3,8,1h\n", until=1)
+    pods = [record.pod for record in run.figures.result.ledger.all_pods()]
+    assert [(pod.incoming.requested.milli_cpu, pod.incoming.requested.memory) for pod in pods] == [(1500, 2**32)] * 2
+    assert ([pod["gpus"] for pod in run.pods], run.jobs[0]["minimum"]) == ([3, 2], 1)
+    assert pods[0].annotations["gangsched.dev/time-limit"] == "3600000000000ns"
+
+
+def test_a_job_of_higher_priority_evicts_a_whole_gang_which_restarts(replay):
+    low, high = replay("submit,duration,gpus,priority\n0,100,24,0\n10,5,8,9\n").jobs
+    assert high["placed"] < 20
+    assert (low["gpus"], low["pods"]) == (24, 3)
+    assert low["finished"] >= high["finished"] + 100
+
+
+def test_an_open_quote_costs_one_row_and_renames_no_job(replay):
+    run = replay('submit,duration,gpus\n0,1,1\n1,"1,1\n2,1,1\n', lenient=True)
+    assert [job["job"] for job in run.jobs] == ["default/job-000001", "default/job-000003"]
+
+
+@pytest.mark.parametrize("text", ["1-02:00:30", "1 days 02:00:30", "1 day, 2:00:30", "26:00:30", "1d2h30s", "93 630"])
+def test_notations_of_a_duration(text):
+    assert Notation().duration(text, None) == 93_630 * 10**9
+
+
+@pytest.mark.parametrize(
+    "module, limit, line, message",
+    [
+        (reading, "MOST_BLANK", "\n", "more blank lines"),
+        (reading, "LARGEST_TABLE", "1,1,1,a\n", "a larger table"),
+        (rows, "MOST_EMPTY_ROWS", ",,,\n", "more empty rows"),
+        (reader, "MOST_ROWS", "1,1,1,a\n", "more rows"),
+    ],
+)
+def test_input_past_a_limit_is_refused_with_leniency_too(replay, monkeypatch, module, limit, line, message):
+    monkeypatch.setattr(module, limit, 200)
+    with pytest.raises(GangschedError, match=message):
+        replay(gzip.compress((PLAIN + line * 300).encode()), lenient=True)
