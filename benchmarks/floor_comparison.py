@@ -155,7 +155,7 @@ def compare(case: Case, rounds: int) -> tuple[float, float]:
 
 
 def _run(trial: Trial) -> Outcome:
-    with calm_collector():  # as the product does it
+    with calm_collector(collect=True):  # as the product does it
         return trial.run()
 
 

@@ -118,7 +118,7 @@ def compare(case: Case, rounds: int) -> Pair:
 
 
 def _run(trial: Trial) -> Outcome:
-    with calm_collector():  # as the product does it
+    with calm_collector(collect=True):  # as the product does it
         return trial.run()
 
 

@@ -3,27 +3,27 @@
 The names below are the documented ones; everything else may move.
 """
 
+from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
-from gangsched.api import Engine
-from gangsched.config import FeatureGates, SchedulerConfig, default_config, load_config
-from gangsched.engine.model.decisions import (
-    Bind,
-    Decision,
-    Evict,
-    Nominate,
-    RecordEvent,
-    SetCondition,
-    SetGroupCondition,
-)
-from gangsched.engine.model.report import CycleReport, GroupVerdict, PodVerdict, Refused
-from gangsched.engine.model.settings import Settings
-from gangsched.engine.scheduler import Scheduler
-from gangsched.host import Host
-from gangsched_framework.errors import GangschedError
-
 if TYPE_CHECKING:
+    from gangsched.api import Engine
+    from gangsched.config import FeatureGates, SchedulerConfig, default_config, load_config
+    from gangsched.engine.model.decisions import (
+        Bind,
+        Decision,
+        Evict,
+        Nominate,
+        RecordEvent,
+        SetCondition,
+        SetGroupCondition,
+    )
+    from gangsched.engine.model.report import CycleReport, GroupVerdict, PodVerdict, Refused
+    from gangsched.engine.model.settings import Settings
+    from gangsched.engine.scheduler import Scheduler
+    from gangsched.host import Host
     from gangsched.runs.replay import Replay, replay_trace
+    from gangsched_framework.errors import GangschedError
 
 __all__ = [
     "Bind",
@@ -50,11 +50,28 @@ __all__ = [
     "replay_trace",
 ]
 
+_MODULES = (
+    "gangsched_framework.errors",
+    "gangsched.api",
+    "gangsched.config",
+    "gangsched.engine.model.decisions",
+    "gangsched.engine.model.report",
+    "gangsched.engine.model.settings",
+    "gangsched.engine.scheduler",
+    "gangsched.host",
+    "gangsched.runs.replay",
+)
+"""Searched in this order for a name of ``__all__``; what only some users need comes last."""
+
 
 def __getattr__(name: str) -> Any:
-    """Import the trace readers on first use, so that other commands start without them."""
-    if name not in ("Replay", "replay_trace"):
-        raise AttributeError(f"module 'gangsched' has no attribute {name!r}")
-    from gangsched.runs import replay
+    """Import on first use, so that ``gangsched --version`` and the pytest plugin start without the engine."""
+    if name in __all__:
+        for module in map(import_module, _MODULES):
+            if hasattr(module, name):
+                return globals().setdefault(name, getattr(module, name))
+    raise AttributeError(f"module 'gangsched' has no attribute {name!r}")
 
-    return getattr(replay, name)
+
+def __dir__() -> list[str]:
+    return sorted({*globals(), *__all__})

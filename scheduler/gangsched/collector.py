@@ -12,10 +12,14 @@ a twentieth of that of rollbacks."""
 
 
 @contextmanager
-def calm_collector() -> Iterator[None]:
-    """What stands is not looked through again, and new objects are looked through rarely. For an application only."""
+def calm_collector(*, collect: bool = False) -> Iterator[None]:
+    """What stands is not looked through again, and new objects are looked through rarely. For an application only.
+
+    ``collect`` frees existing garbage first, which would otherwise pile up over the rounds of a benchmark.
+    """
     before = gc.get_threshold()
-    gc.collect()
+    if collect:
+        gc.collect()
     gc.freeze()
     gc.set_threshold(YOUNG, *before[1:])
     try:

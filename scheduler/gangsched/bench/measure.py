@@ -93,7 +93,7 @@ def _beside(case: Case, work: int) -> tuple[Outcome, Outcome]:
 
 
 def _run(trial: Trial, limit: float | None) -> Outcome:
-    with calm_collector():
+    with calm_collector(collect=True):
         return trial.run(limit)
 
 

@@ -4,17 +4,16 @@ from __future__ import annotations
 
 from typing import Any
 
-import structlog
-
 
 class StageLog:
     """``on`` tells whether anybody listens; callers test it before they gather values."""
 
     def __init__(self, on: bool) -> None:
         self.on = on
-        self._log = structlog.get_logger("gangsched")
 
     def stage(self, event: str, cycle: int, entity: str, **values: Any) -> None:
         """Log a stage: popped, reconciled, decided, completed, post_filtered, submitted, requeued."""
         if self.on:
-            self._log.bind(cycle=cycle, entity=entity).info(event, **values)
+            import structlog  # on use: it is slow to import, and most runs do not log
+
+            structlog.get_logger("gangsched").bind(cycle=cycle, entity=entity).info(event, **values)
