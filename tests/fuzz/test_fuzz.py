@@ -13,6 +13,7 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from gangsched.manifests import read_files
+from tests.budget import examples
 from tests.fuzz import samples
 from tests.fuzz.readers import READERS, SHARES, ask, one
 from tests.fuzz.sense import check_objects, check_run
@@ -22,7 +23,7 @@ FIXTURE = [HealthCheck.function_scoped_fixture]
 
 @pytest.mark.parametrize("kind", READERS)
 def test_damaged_input_is_accepted_or_refused_in_one_line(kind: str, tmp_path: Path) -> None:
-    @settings(max_examples=10 * SHARES[kind], deadline=None, suppress_health_check=FIXTURE, database=None)
+    @settings(max_examples=examples(10 * SHARES[kind]), deadline=None, suppress_health_check=FIXTURE, database=None)
     @given(seed=st.integers(0, 2**63))
     def look(seed: int) -> None:
         one(seed, tmp_path, kind)

@@ -55,7 +55,7 @@ def attempts(mutation, known, search):
     tests = locate(known)
     if tests:
         yield tests
-        yield ["-m", "slow", *tests]
+        yield ["-m", "", "--hypothesis-profile=thorough", *tests]
     if search:
         paths = [path for folder in FOLDERS for path in sorted(ROOT.glob(f"tests/{folder}/**/test_*.py"))]
         own = "tests/queue" if mutation.file.startswith(QUEUE) else "tests/cycles"

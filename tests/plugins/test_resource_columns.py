@@ -18,6 +18,7 @@ from gangsched_framework.testing import FakeHandle, make_node, make_pod
 from gangsched_plugins.common.float_columns import MANY, FloatColumns
 from gangsched_plugins.node_resources_balanced_allocation import NodeResourcesBalancedAllocation
 from gangsched_plugins.node_resources_fit import NodeResourcesFit
+from tests.budget import examples
 
 GPU = "nvidia.com/gpu"
 AMOUNTS = st.one_of(st.integers(0, 20), st.sampled_from((2**20, 2**46, 2**47, 2**53, 2**56, 2**57 - 1)))
@@ -70,7 +71,7 @@ def _weights(strategy: str, gpu: int, alone: bool) -> dict[str, Any]:
     gpu=st.integers(0, 3),
     alone=st.booleans(),
 )
-@settings(max_examples=150, deadline=None)
+@settings(max_examples=examples(150), deadline=None)
 def test_vector_row_and_node_agree(
     known: list[Node], running: list[tuple[Pod, int]], pod: Pod, strategy: str, gpu: int, alone: bool
 ) -> None:

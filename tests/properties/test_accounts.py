@@ -17,6 +17,7 @@ from gangsched_framework.objects import QUEUE_NAME, EntityKey, Pod, PodGroup, Qu
 from gangsched_framework.state.hierarchy import Forest
 from gangsched_framework.testing import FakeHandle, make_node, make_pod, make_pod_group, make_snapshot
 from gangsched_plugins.default_registry import default_registry
+from tests.budget import seeds
 from tests.properties.fair_story import ARGS, TIERS, _books
 
 TENANTS = ("a", "b", "c")
@@ -140,7 +141,7 @@ def _check_moved(moved: Moved, before: Mapping[str, Any], now: Mapping[str, Any]
 
 
 @pytest.mark.parametrize("tiers", TIERS)
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", seeds(1, 3))
 def test_whenever_they_are_read_the_books_are_those_of_the_present(seed: int, tiers: str) -> None:
     books = Books(f"{tiers}:{seed}", tiers)
     for _ in range(70):

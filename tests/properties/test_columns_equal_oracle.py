@@ -10,6 +10,7 @@ import pytest
 from hypothesis import settings
 from hypothesis.stateful import run_state_machine_as_test
 
+from tests.budget import examples, seeds
 from tests.properties import drive
 from tests.properties.test_engine_machine import CHECKS, LONG, EngineMachine
 
@@ -20,7 +21,7 @@ class OracleMachine(EngineMachine):
 
 TestOracleMachine = OracleMachine.TestCase
 TestOracleMachine.settings = settings(
-    max_examples=15, stateful_step_count=30, deadline=None, suppress_health_check=CHECKS
+    max_examples=examples(15), stateful_step_count=30, deadline=None, suppress_health_check=CHECKS
 )
 
 
@@ -29,12 +30,13 @@ def test_the_machine_runs_for_long() -> None:
     run_state_machine_as_test(OracleMachine, settings=LONG)
 
 
-@pytest.mark.parametrize("seed", range(6))
+@pytest.mark.parametrize("seed", seeds(2, 6))
 def test_seeded_worlds_are_the_same_with_and_without_columns(seed: int) -> None:
     for world in range(6):
         drive.tell_world(2000 + seed, world, range(150), oracle=True)
 
 
+@pytest.mark.slow
 def test_columns_are_used() -> None:
     """Else the comparison would compare the oracle with itself."""
     placed = fallbacks = 0

@@ -4,19 +4,22 @@ from __future__ import annotations
 
 import pytest
 
+from tests.budget import seeds
 from tests.properties.cores import small_limits
-from tests.properties.worlds import THEMES, World, seeds
+from tests.properties.worlds import THEMES, World
 
 STEPS = 25
 FEW = 3
 
 
-@pytest.mark.parametrize("theme, seed", seeds(tuple(THEMES), FEW))
+@pytest.mark.parametrize("theme", THEMES)
+@pytest.mark.parametrize("seed", seeds(1, FEW))
 def test_columns_equal_the_oracle(theme: str, seed: int) -> None:
     World(seed, THEMES[theme]).live(STEPS)
 
 
-@pytest.mark.parametrize("theme, seed", seeds(tuple(THEMES), FEW))
+@pytest.mark.parametrize("theme", THEMES)
+@pytest.mark.parametrize("seed", seeds(1, FEW))
 def test_they_do_when_what_only_big_clusters_meet_happens_in_small_ones(theme: str, seed: int) -> None:
     with small_limits():
         World(1000 + seed, THEMES[theme]).live(STEPS)
@@ -32,6 +35,7 @@ def test_they_do_in_many_worlds(theme: str) -> None:
 
 
 @pytest.mark.parametrize("theme", THEMES)
+@pytest.mark.slow
 def test_the_worlds_are_about_what_they_say(theme: str) -> None:
     """Pods are bound by columns, and where there are priorities somebody is evicted."""
     bound = evicted = 0

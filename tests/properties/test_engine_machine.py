@@ -13,6 +13,7 @@ from hypothesis import HealthCheck, note, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, rule, run_state_machine_as_test
 
+from tests.budget import examples, seeds
 from tests.properties import drive
 from tests.properties.cores import draw_cores, small_limits
 from tests.properties.objects import Variety
@@ -61,7 +62,7 @@ CHECKS = [HealthCheck.too_slow, HealthCheck.data_too_large, HealthCheck.filter_t
 
 TestEngineMachine = EngineMachine.TestCase
 TestEngineMachine.settings = settings(
-    max_examples=20, stateful_step_count=30, deadline=None, suppress_health_check=CHECKS
+    max_examples=examples(20), stateful_step_count=30, deadline=None, suppress_health_check=CHECKS
 )
 
 
@@ -73,7 +74,7 @@ def test_the_machine_runs_for_long() -> None:
     run_state_machine_as_test(EngineMachine, settings=LONG)
 
 
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize("seed", seeds(1, 4))
 def test_seeded_worlds_hold(seed: int) -> None:
     for world in range(6):
         drive.tell_world(1000 + seed, world, range(150), oracle=False)
@@ -85,6 +86,7 @@ def test_the_same_seed_tells_the_same_story() -> None:
     assert one.core.queue_state() == other.core.queue_state()
 
 
+@pytest.mark.slow
 def test_stories_reach_what_they_are_about() -> None:
     """Bindings, evictions, refusals and whole trees occur: a driver that tries nothing would prove nothing."""
     counts: dict[str, int] = {}

@@ -47,6 +47,7 @@ def test_shares_and_orders_stay_in_step_for_long(name: str, world: int) -> None:
     tell_fair_world(3, world, 250, name, oracle=world % 4 == 0)
 
 
+@pytest.mark.slow
 def test_stories_reach_what_they_are_about() -> None:
     counts: dict[str, int] = {}
     for world in range(6):

@@ -20,6 +20,7 @@ from gangsched.replay.decision_log import OutcomeLog
 from gangsched.replay.formats import open_trace
 from gangsched.replay.nodes import nodes_of
 from gangsched.replay.player import Player
+from tests.budget import first
 from tests.scheduler.replay.traces import add, delete, group, node, pod, update, write
 
 EXAMPLE = Path(__file__).parents[2] / "examples" / "philly-10-days.csv.gz"
@@ -152,9 +153,9 @@ def compare(path: Path, seeds: range) -> None:
     assert skipping < 0.8 * carried_out, "nobody slept"
 
 
-@pytest.mark.parametrize("first", range(0, 45, 15))
-def test_idle_retries_are_as_good_as_carried_out(tmp_path: Path, first: int) -> None:
-    compare(tmp_path, range(first, first + 15))
+@pytest.mark.parametrize("start", first(1, range(0, 45, 15)))
+def test_idle_retries_are_as_good_as_carried_out(tmp_path: Path, start: int) -> None:
+    compare(tmp_path, range(start, start + 15))
 
 
 @pytest.mark.slow

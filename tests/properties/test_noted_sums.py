@@ -20,6 +20,7 @@ from gangsched_framework.state import node_rows
 from gangsched_framework.state.node_rows import NodeRows
 from gangsched_framework.testing import make_node, make_pod_group, make_pods
 from gangsched_plugins.default_registry import default_registry
+from tests.budget import seeds
 from tests.properties.objects import one_in, some
 from tests.properties.same import step_alike
 
@@ -134,7 +135,7 @@ class Story:
             core._check()
 
 
-@pytest.mark.parametrize("seed", range(SEEDS))
+@pytest.mark.parametrize("seed", seeds(9, SEEDS))
 def test_whoever_reads_sums_has_them_counted_first(
     seed: int, spoilt: list[int], monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -8,6 +8,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from gangsched_framework.objects import ClusterObject, CompositePodGroup, PodGroup
+from tests.budget import examples
 from tests.cycles.harness import Cluster, inner, leaf, node, pods
 from tests.properties.test_engine_machine import CHECKS
 
@@ -28,7 +29,7 @@ def trees(draw: st.DrawFn) -> list[ClusterObject]:
     return objects
 
 
-@settings(max_examples=20, deadline=None, suppress_health_check=CHECKS)
+@settings(max_examples=examples(20), deadline=None, suppress_health_check=CHECKS)
 @given(objects=trees(), data=st.data())
 def test_any_order_of_creation_leads_to_the_same_places(objects: Sequence[ClusterObject], data: st.DataObject) -> None:
     one, other = Cluster(list(objects)), Cluster(data.draw(st.permutations(objects)))
@@ -39,7 +40,7 @@ def test_any_order_of_creation_leads_to_the_same_places(objects: Sequence[Cluste
             assert len({forest.ready(obj.key) for forest in forests}) == 1
 
 
-@settings(max_examples=12, deadline=None, suppress_health_check=CHECKS)
+@settings(max_examples=examples(12), deadline=None, suppress_health_check=CHECKS)
 @given(objects=trees(), data=st.data())
 def test_any_order_of_creation_leads_to_the_same_bindings(
     objects: Sequence[ClusterObject], data: st.DataObject

@@ -16,6 +16,7 @@ from gangsched.host import Host
 from gangsched_framework.objects import ClusterObject, Pod
 from gangsched_framework.testing import make_node, make_pod, make_pod_group
 from gangsched_plugins.default_registry import default_registry
+from tests.budget import seeds
 from tests.properties.objects import one_in, some
 from tests.properties.same import assert_same_report, assert_same_state
 
@@ -126,7 +127,7 @@ def live(seed: int) -> None:
         core._check()
 
 
-@pytest.mark.parametrize("seed", range(SEEDS))
+@pytest.mark.parametrize("seed", seeds(10, SEEDS))
 def test_planned_gangs_go_where_the_oracle_sends_them(seed: int, early_plans: list[int]) -> None:
     live(seed)
 

@@ -13,6 +13,7 @@ from gangsched.engine.model.decisions import Bind, Evict
 from gangsched.engine.model.report import CycleReport
 from gangsched_framework.objects import ClusterObject, EntityKey, Pod, PodStatus
 from gangsched_framework.testing import make_composite_pod_group, make_node, make_pod, make_pod_group
+from tests.budget import seeds
 from tests.properties.cores import draw_groups
 from tests.properties.objects import draw_budget, one_in, some
 
@@ -91,7 +92,7 @@ def life(seed: int) -> tuple[Restarting, list[CycleReport]]:
     return restarting, reports
 
 
-@pytest.mark.parametrize("seed", range(WORLDS))
+@pytest.mark.parametrize("seed", seeds(20, WORLDS))
 def test_nobody_evicts_again_unless_it_was_bound_or_a_peer_took_its_room(seed: int) -> None:
     restarting, reports = life(seed)
     engine = restarting.engine

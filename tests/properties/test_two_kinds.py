@@ -22,6 +22,7 @@ from gangsched_framework.objects import ClusterObject
 from gangsched_framework.profile import Profile
 from gangsched_framework.testing import PodBuilder, make_node, make_pod, make_pod_group
 from gangsched_plugins.default_registry import default_registry
+from tests.budget import seeds
 from tests.properties.objects import GPU, one_in, some
 from tests.properties.same import assert_same_state, step_alike
 
@@ -154,7 +155,7 @@ def live(seed: int) -> None:
     cores.work_off()
 
 
-@pytest.mark.parametrize("part", range(4))
+@pytest.mark.parametrize("part", seeds(1, 4))
 def test_they_fare_as_by_the_per_node_form(part: int) -> None:
     for seed in range(part, SEEDS, 4):
         live(seed)

@@ -24,6 +24,7 @@ from gangsched_framework.objects import EntityKey, Pod
 from gangsched_framework.queue_state import EntityState, QueueState
 from gangsched_framework.status import SUCCESS, Status, error, unschedulable
 from gangsched_queue.settings import SECOND
+from tests.budget import examples
 from tests.queue_room.cluster import BIND, BINDING, ERROR, Cluster, group, key, pod, rejected
 from tests.queue_room.fakes import CLAIM, FIT, LOUD, NODE_ADD, NODE_CONDITION, NODE_LABEL, NODE_TAINT
 from tests.queue_room.naive import Entity, Naive
@@ -223,7 +224,7 @@ def spelled(state: QueueState) -> QueueState:
 
 
 TestStory = Story.TestCase
-TestStory.settings = settings(max_examples=60, stateful_step_count=40, deadline=None)
+TestStory.settings = settings(max_examples=examples(60), stateful_step_count=40, deadline=None)
 
 
 @pytest.mark.slow

@@ -22,6 +22,7 @@ from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.objects import ClusterObject, Node, Pod
 from gangsched_framework.pod_spec import NodeAffinity, NodeSelectorTerm, Requirement
 from gangsched_framework.testing import make_composite_pod_group, make_node, make_pod, make_pod_group, make_pods
+from tests.budget import examples
 
 SHARED = Path(__file__).parents[3] / "shared" / "conformance" / "node-plugins" / "cases"
 
@@ -422,7 +423,7 @@ def _state(engine: Engine) -> object:
 
 
 @given(worlds(), st.booleans(), st.booleans())
-@settings(deadline=None, max_examples=60)
+@settings(deadline=None, max_examples=examples(60))
 def test_an_engine_that_is_asked_between_cycles_does_the_same_as_one_that_is_not(
     objects: list[ClusterObject], sampling: bool, asynchronous: bool
 ) -> None:

@@ -14,6 +14,7 @@ from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, 
 from gangsched_framework.objects import COMPOSITE_POD_GROUP, POD_GROUP, EntityKey, Group, Pod, PodGroup
 from gangsched_framework.state.hierarchy import Forest, HierarchyError
 from gangsched_framework.testing import make_composite_pod_group, make_pod, make_pod_group
+from tests.budget import examples
 
 
 def leaf(name: str, minimum: int | None = None, parent: str = "", namespace: str = "default") -> PodGroup:
@@ -624,5 +625,5 @@ class ForestMachine(RuleBasedStateMachine):
         return count >= group.required
 
 
-ForestMachine.TestCase.settings = settings(max_examples=150, stateful_step_count=30)
+ForestMachine.TestCase.settings = settings(max_examples=examples(150), stateful_step_count=30)
 TestForestMachine = ForestMachine.TestCase

@@ -16,6 +16,7 @@ from gangsched_framework.state import node_rows
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.state.node_table import NodeTable
 from gangsched_framework.testing import make_node, make_pod
+from tests.budget import examples
 
 GPU = "nvidia.com/gpu"
 GI = 2**30
@@ -132,7 +133,7 @@ changes = st.lists(
 )
 
 
-@settings(deadline=None, max_examples=200)
+@settings(deadline=None, max_examples=examples(200))
 @given(steps=changes, many=st.sampled_from([1, 3, 1000]), large=st.booleans())
 def test_sums_and_log_say_what_came_and_left_however_it_was_counted(
     steps: list[Change], many: int, large: bool

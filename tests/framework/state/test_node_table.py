@@ -17,6 +17,7 @@ from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.state.node_order import by_name, upstream, zone_of
 from gangsched_framework.state.node_table import NodeTable
 from gangsched_framework.testing import make_node, make_pod
+from tests.budget import examples
 
 GPU = "nvidia.com/gpu"
 MI = 2**20
@@ -463,7 +464,7 @@ class NodeTableMachine(RuleBasedStateMachine):
                 assert (self.table.images.size(name, image) > 0) == (name in holders)
 
 
-NodeTableMachine.TestCase.settings = settings(max_examples=150, stateful_step_count=30)
+NodeTableMachine.TestCase.settings = settings(max_examples=examples(150), stateful_step_count=30)
 TestNodeTableMachine = NodeTableMachine.TestCase
 
 

@@ -20,6 +20,7 @@ from gangsched_framework.state.node_rows import Vacancy
 from gangsched_framework.state.node_table import NodeTable
 from gangsched_framework.state.snapshot import ALL_NODES, Snapshot
 from gangsched_framework.testing import make_node, make_pod, make_pod_group, make_snapshot
+from tests.budget import examples
 
 GPU = "nvidia.com/gpu"
 NODES = [make_node(name).capacity(cpu=8, **{GPU: 4}).label("zone", name[1]).obj() for name in ("n1", "n2", "n3")]
@@ -366,5 +367,5 @@ class SnapshotMachine(RuleBasedStateMachine):
             self.snapshot._check()
 
 
-SnapshotMachine.TestCase.settings = settings(max_examples=150, stateful_step_count=25)
+SnapshotMachine.TestCase.settings = settings(max_examples=examples(150), stateful_step_count=25)
 TestSnapshotMachine = SnapshotMachine.TestCase

@@ -21,6 +21,7 @@ from gangsched_plugins.fairshare.entitlement import (
     share_of_deserved,
     total_of,
 )
+from tests.budget import examples
 from tests.plugins.fairshare.values import amounts
 
 
@@ -449,7 +450,7 @@ def test_p9r_inside_a_round_the_order_of_tenants_does_not_matter(world: tuple[Am
         assert sorted(first.met) == sorted(again.met)
 
 
-@settings(max_examples=300)
+@settings(max_examples=examples(300))
 @given(WORLDS)
 def test_p9r_over_all_rounds_it_moves_less_than_epsilon_of_everything_but_pods(
     world: tuple[Amounts, list[Tenant]],
@@ -493,7 +494,7 @@ def as_rows(division: Division) -> list[list[float]]:
     return [[division.deserved[name].get(n) for n in NAMES] for name in sorted(division.deserved)]
 
 
-@settings(max_examples=300)
+@settings(max_examples=examples(300))
 @given(WORLDS)
 def test_columns_compute_the_same_to_the_last_bit(world: tuple[Amounts, list[Tenant]]) -> None:
     total, tenants = world
@@ -501,7 +502,7 @@ def test_columns_compute_the_same_to_the_last_bit(world: tuple[Amounts, list[Ten
     assert DeservedTable(NAMES, total, claims).deserved().tolist() == as_rows(divide(total, claims))
 
 
-@settings(max_examples=200)
+@settings(max_examples=examples(200))
 @given(WORLDS, st.lists(st.tuples(st.integers(0, 5), SOME, st.booleans()), max_size=8))
 def test_changes_one_by_one_give_what_dividing_anew_gives(
     world: tuple[Amounts, list[Tenant]], changes: list[tuple[int, Amounts, bool]]

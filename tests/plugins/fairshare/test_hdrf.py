@@ -14,6 +14,7 @@ from gangsched_plugins.fairshare.amounts import Amounts
 from gangsched_plugins.fairshare.hdrf import HdrfNode, HdrfTree, Mode
 from gangsched_plugins.fairshare.hdrf_order import compare_paths, parse_hierarchy, path_key
 from gangsched_plugins.fairshare.victims import Reclaim, hdrf_victims
+from tests.budget import examples
 from tests.plugins.fairshare.forest import NAMES, SharedTree, TreeJob, vector
 from tests.plugins.fairshare.values import amounts
 
@@ -348,7 +349,7 @@ def home(name: str) -> tuple[tuple[str, ...], tuple[float, ...]]:
     return names, tuple(float(len(level)) + index for index, level in enumerate(names))
 
 
-@settings(max_examples=200)
+@settings(max_examples=examples(200))
 @given(st.lists(STEP, max_size=25), AMOUNT, st.sampled_from(["upstream", "paper"]))
 def test_every_step_gives_what_building_anew_gives(
     steps: list[tuple[int, str, Amounts, Amounts]], more: Amounts, mode: Mode

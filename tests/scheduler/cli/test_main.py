@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from gangsched.cli.main import VERBS, main
+from tests.budget import first
 from tests.scheduler.cli.command import gangsched
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -82,7 +83,7 @@ ERRORS = {
     ),
     "a gate without a value": (("run", "-f", "x", "--feature-gates", "CompositePodGroup"), "CompositePodGroup=true"),
     "a bad moment": (("replay", "x", "--until", "soon"), "found 'soon', allowed seconds or a duration such as 1d12h"),
-    "an unknown format": (("replay", "x", "--format", "swf"), "'swf' is not one of"),
+    "an unknown format": (("replay", "x", "--format", "xml"), "'xml' is not one of"),
 }
 
 
@@ -104,13 +105,20 @@ def test_a_process_leaves_with_the_exit_code() -> None:
     assert "Traceback" not in failed.stderr
 
 
+@pytest.mark.parametrize("args, unused", [("--version", "numpy"), ("run -f examples/walkthrough", "structlog")])
+def test_a_command_does_not_import_what_it_does_not_use(args: str, unused: str) -> None:
+    imports = started(*args.split(), PYTHONPROFILEIMPORTTIME="1").stderr
+    assert "click" in imports
+    assert unused not in imports
+
+
 def test_a_terminal_that_lacks_a_sign_gets_its_escape() -> None:
     told = started("run", "-f", "examples/walkthrough", "--trace", PYTHONIOENCODING="latin-1")
     assert (told.returncode, told.stderr) == (1, "")
     assert "R=2 S=0 M=1 \\u2192 Wait" in told.stdout
 
 
-@pytest.mark.parametrize("args", ["run -f -", "explain pod/a -f -", "top jobs -f -", "replay -"])
+@pytest.mark.parametrize("args", first(2, ["run -f -", "replay -", "explain pod/a -f -", "top jobs -f -"]))
 def test_a_closed_standard_input_is_an_error_in_one_line(args: str) -> None:
     command = f"{sys.executable} -m gangsched {args} <&-"
     answer = subprocess.run(command, shell=True, capture_output=True, text=True, check=False, cwd=ROOT)
@@ -167,7 +175,7 @@ OUTPUTS = {
 }
 
 
-@pytest.mark.parametrize("arguments", OUTPUTS.values(), ids=OUTPUTS)
+@pytest.mark.parametrize("arguments", first(2, OUTPUTS.values()), ids=OUTPUTS)
 def test_a_reader_that_leaves_early_ends_every_verb_alike_without_a_word(arguments: str) -> None:
     command = [sys.executable, "-m", "gangsched", *arguments.split()]
     reading, writing = os.pipe()

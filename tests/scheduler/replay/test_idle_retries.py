@@ -17,6 +17,7 @@ from gangsched.replay.decision_log import OutcomeLog
 from gangsched.replay.formats import open_trace
 from gangsched.replay.nodes import nodes_of
 from gangsched.replay.player import Player
+from tests.budget import examples
 from tests.scheduler.replay.traces import add, composite, delete, group, pod, update, write
 
 
@@ -92,7 +93,7 @@ def crowded_traces(draw: st.DrawFn) -> str:
 
 
 @given(text=crowded_traces(), nodes=st.sampled_from(NODES))
-@settings(max_examples=25, deadline=None)
+@settings(max_examples=examples(25), deadline=None)
 def test_crowded_traces_end_alike(tmp_path_factory: pytest.TempPathFactory, text: str, nodes: str) -> None:
     file = tmp_path_factory.mktemp("crowded") / "trace.csv"
     file.write_text(text)

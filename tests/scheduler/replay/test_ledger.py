@@ -12,6 +12,7 @@ from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, 
 from gangsched.replay.ledger import Ledger, requested
 from gangsched_framework.objects import EntityKey
 from gangsched_framework.testing import make_node, make_pod, make_pod_group
+from tests.budget import examples
 
 NODES = ("n1", "n2")
 GROUPS = ("g1", "g2")
@@ -101,7 +102,7 @@ class LedgerMachine(RuleBasedStateMachine):
                 assert gang.placed is not None or gang.running < gang.group.required
 
 
-LedgerMachine.TestCase.settings = settings(max_examples=60, stateful_step_count=40, deadline=None)
+LedgerMachine.TestCase.settings = settings(max_examples=examples(60), stateful_step_count=40, deadline=None)
 TestLedger = LedgerMachine.TestCase
 
 

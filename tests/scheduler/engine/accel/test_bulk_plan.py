@@ -13,6 +13,7 @@ from numpy.typing import NDArray
 from gangsched.engine.accel.plans.bulk_plan import can_plan, plan
 from gangsched_framework.columns import FilterColumn, Refusals, ScoreColumn
 from gangsched_framework.status import Rows
+from tests.budget import examples
 
 Numbers = NDArray[np.int64]
 Offers = list[list[int]]
@@ -48,7 +49,7 @@ def one_by_one(rows: Offers, fixed: Sequence[int], count: int) -> list[int]:
     return taken
 
 
-@settings(deadline=None, max_examples=300)
+@settings(deadline=None, max_examples=examples(300))
 @given(offers, st.lists(st.integers(0, 3), min_size=6, max_size=6), st.integers(1, 20))
 def test_a_plan_equals_choosing_one_by_one(rows: Offers, fixed: list[int], count: int) -> None:
     refuse, score = columns_of(rows)

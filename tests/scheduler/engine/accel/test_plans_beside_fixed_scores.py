@@ -12,6 +12,7 @@ from gangsched.engine.scheduler import Scheduler
 from gangsched_framework.objects import Node, Pod
 from gangsched_framework.testing import make_node, make_pod
 from gangsched_plugins.default_registry import default_registry
+from tests.budget import examples
 
 PREFERRED = (("disk", "ssd", 3), ("zone", "a", 5))
 
@@ -49,7 +50,7 @@ def _column(known: list[Node], pod: Pod) -> tuple[Scheduler, SignatureColumn]:
     return core, column
 
 
-@settings(deadline=None, max_examples=200)
+@settings(deadline=None, max_examples=examples(200))
 @given(nodes(), st.integers(1, 12), st.integers(0, 6), st.data())
 def test_a_plan_equals_choosing_one_by_one(known: list[Node], count: int, before: int, data: st.DataObject) -> None:
     pods = _pods()

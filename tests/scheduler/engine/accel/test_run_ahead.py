@@ -25,6 +25,7 @@ from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.objects import Namespace, Pod
 from gangsched_framework.testing import make_node, make_pod, make_pod_group
 from gangsched_plugins.default_registry import default_registry
+from tests.budget import examples
 
 
 @pytest.fixture
@@ -253,7 +254,7 @@ def test_pods_with_affinity_terms_make_no_run() -> None:
     assert not any(run.goes_on(evolve(away, name=f"a{at}")) for at in range(3))
 
 
-@settings(deadline=None, max_examples=40)
+@settings(deadline=None, max_examples=examples(40))
 @given(st.integers(0, 2**32), st.integers(1, 4), st.integers(1, 5))
 def test_planned_or_searched_the_bindings_are_the_same(seed: int, start: int, longest: int) -> None:
     before = runs.START, runs.LONGEST

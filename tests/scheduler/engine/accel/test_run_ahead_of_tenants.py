@@ -16,6 +16,7 @@ from gangsched.host import Host
 from gangsched_framework.objects import QUEUE_NAME, Queue
 from gangsched_framework.testing import make_node, make_pod, make_pod_group
 from gangsched_plugins.default_registry import default_registry
+from tests.budget import examples
 from tests.properties.fair_story import fair_configuration
 from tests.scheduler.engine.accel.test_run_ahead import planned
 
@@ -67,7 +68,7 @@ def test_a_gang_that_may_have_all_it_asks_for_is_planned_and_one_beyond_the_limi
     assert clusters[0].planned > 9
 
 
-@settings(deadline=None, max_examples=30)
+@settings(deadline=None, max_examples=examples(30))
 @given(st.integers(0, 2**32), st.sampled_from(("proportion", "proportion first", "capacity")), st.integers(1, 4))
 def test_planned_or_asked_one_by_one_the_cycles_say_the_same(seed: int, tiers: str, start: int) -> None:
     clusters = [Cluster(tiers, oracle=False), Cluster(tiers, oracle=True)]
