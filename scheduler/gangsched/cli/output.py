@@ -13,6 +13,7 @@ import yaml
 from gangsched.api import Engine
 from gangsched.engine.model.report import CycleReport
 from gangsched.report.cycle_text import cycle_text
+from gangsched_framework.errors import on_one_line
 
 _CONTROLS = re.compile("[\x7f-\x9f\u202a-\u202e\u2066-\u2069]")
 """Characters that a terminal obeys and that JSON does not escape by itself."""
@@ -22,9 +23,14 @@ def show_cycles(engine: Engine, *, on_stderr: bool) -> None:
     """Print every cycle the engine will make, step by step; the engine must trace."""
 
     def show(report: CycleReport) -> None:
-        click.echo(cycle_text(report, engine.queue_state()) + "\n", err=on_stderr)
+        print_text(cycle_text(report, engine.queue_state()) + "\n", err=on_stderr)
 
     engine.on_report.append(show)
+
+
+def print_text(text: str, *, err: bool = False) -> None:
+    """Print a report. Names and messages in it come from users, so whatever a terminal would obey is escaped."""
+    click.echo("\n".join(map(on_one_line, text.split("\n"))), err=err)
 
 
 def print_document(document: Any, output: str) -> None:

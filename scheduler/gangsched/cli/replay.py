@@ -20,7 +20,7 @@ from gangsched.cli.options import (
     retry_option,
     verbose_option,
 )
-from gangsched.cli.output import print_document, show_cycles
+from gangsched.cli.output import print_document, print_text, show_cycles
 from gangsched.cli.progress import Progress
 from gangsched.collector import calm_collector
 from gangsched.config import parse_choices
@@ -148,5 +148,5 @@ def replay(
         print_document(document if moments is None else {**document, "explained": moments_document(moments)}, "json")
         return
     if moments:
-        click.echo(moments_text(moments) + "\n")
-    click.echo(replay_text(played.figures))
+        print_text(moments_text(moments) + "\n")
+    print_text(replay_text(played.figures))

@@ -13,7 +13,7 @@ from typing import Any, get_args
 
 from gangsched.api import Engine, plugin_registry
 from gangsched.config import FeatureGates, SchedulerConfig, describe, load_config
-from gangsched.config.plugin_loading import plugin_sources
+from gangsched.config.plugin_loading import PluginSource, plugin_sources
 from gangsched.manifests import Decoder, InputError
 from gangsched.manifests.errors import found, not_one_of
 from gangsched.manifests.sources import manifests_in
@@ -88,7 +88,10 @@ def replay_trace(
     trace: File | Iterable[Any],
     nodes: File | Iterable[Node | Mapping[str, Any]] | None = None,
     *,
+    policy: str | None = None,
+    retry: str | None = None,
     config: Config = None,
+    plugins: Iterable[PluginSource] = (),
     queues: File | Iterable[Queue | Mapping[str, Any]] | None = None,
     format: str | None = None,  # noqa: A002
     columns: str | Mapping[str, str] | None = None,
@@ -118,6 +121,7 @@ def replay_trace(
     complaints = Complaints("<rows>" if path is None else path, lenient, tell=(lambda _: None) if quiet else _tell)
     rows = None if path is not None else () if trace is None else trace
     source = open_trace(complaints, known, pod_per_gpu=pod_per_gpu, columns=columns, rows=rows)
+    engine_options |= {"policy": policy, "retry": retry, "plugins": plugin_sources(plugins)}
     engine = _engine(config, source.header, complaints, engine_options)
     present = _cluster(source, engine, nodes, queues)
     if on_start is not None:
@@ -167,7 +171,7 @@ def _engine(config: Config, header: TraceHeader, complaints: Complaints, options
     try:
         gates = FeatureGates.parse(text, start=FeatureGates(header.feature_gates, start=gates))
         if config is None and header.config is not None:
-            config = load_config(header.config, gates, plugin_registry(options.get("plugins", ())))
+            config = load_config(header.config, gates, plugin_registry(options["plugins"]))
     except ConfigurationError as problem:
         raise complaints.at(1, InputError(str(problem))) from None
     return Engine(config, **{"idle": True, **options, "feature_gates": gates})
@@ -250,7 +254,7 @@ def _publish(folder: RunFolder, replay: Replay, engine: Engine, source: EventSou
 
 def _recorded(engine_options: Mapping[str, Any]) -> dict[str, Any]:
     """The engine's options for run.json, as the command line spells them."""
-    plugins = plugin_sources(engine_options.get("plugins", ()))
+    plugins = engine_options["plugins"]
     return {
         **{name: _as_flag(engine_options.get(name) or "") for name in ("feature_gates", "group_scheduling")},
         **{name: engine_options.get(name) for name in ("policy", "retry")},

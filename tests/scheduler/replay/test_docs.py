@@ -1,4 +1,4 @@
-"""The trace of docs/replay.md plays as printed."""
+"""The examples of docs/replay.md and docs/traces.md run as printed."""
 
 from __future__ import annotations
 
@@ -17,11 +17,21 @@ DOCS = Path(__file__).resolve().parents[3] / "docs" / "replay.md"
 
 
 def test_the_trace_in_the_docs_plays(tmp_path: Path) -> None:
-    text = DOCS.read_text(encoding="utf-8")
+    text = DOCS.with_name("traces.md").read_text(encoding="utf-8")
     (trace,) = re.findall(r"```json\n(.*?)```", text, re.DOTALL)
     path = tmp_path / "t.jsonl"
     path.write_text(trace, encoding="utf-8")
     assert moments(play(str(path))) == {"a": (1.5, None)}  # deleted at 9 s, long before its end
+
+
+def test_the_python_example_runs_and_the_tables_have_the_listed_columns(tmp_path, monkeypatch):
+    text, names = DOCS.read_text(encoding="utf-8"), {}
+    table, code = re.findall(r"```(?:csv|python)\n(.*?)```", text, re.DOTALL)
+    monkeypatch.chdir(tmp_path)
+    Path("jobs.csv").write_text(table, encoding="utf-8")
+    exec(code, names)
+    for rows in (names["run"].jobs, names["run"].pods, names["run"].queues):
+        assert f"| {', '.join(f'`{column}`' for column in rows[0])} |" in text
 
 
 def test_the_shapes_in_the_docs_are_shapes() -> None:
