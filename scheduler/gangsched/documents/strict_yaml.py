@@ -8,9 +8,11 @@ loop, so no input can exhaust the stack, and nothing about places is kept: only 
 
 from __future__ import annotations
 
+import codecs
 import json
 import math
 import re
+from collections.abc import Callable
 from functools import lru_cache
 from pathlib import Path
 from typing import Any
@@ -28,9 +30,13 @@ MAX_BYTES = 2**24
 MAX_ALIASED_NODES = 100_000
 """Values a document may gain by its aliases."""
 
+Repeated = Callable[[str, int], None]
+"""Is told a key that a mapping has twice, and its line."""
+
 EVENT_LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)  # a wheel without libyaml has only the slow one
 _LONE = "half of a character pair stands alone (\\uD800 … \\uDFFF)"
 _STANDARD_TAG = "tag:yaml.org,2002:"
+_SCALAR_TAGS = frozenset(_STANDARD_TAG + name for name in ("bool", "float", "int", "null", "timestamp"))
 
 _WORDS: dict[str, bool | None] = {
     **dict.fromkeys(("true", "True", "TRUE", "yes", "Yes", "YES", "on", "On", "ON"), True),
@@ -58,27 +64,43 @@ def read_text(path: str | Path) -> str:
 
 
 def decode(data: bytes, source: str) -> str:
-    """UTF-8 bytes, with or without a byte order mark, as text. Raises InputError for anything else."""
+    """UTF-8 bytes, or UTF-16 with a byte order mark, as text. Raises InputError for anything else."""
     try:
+        data = as_utf8(data)
         return data.decode("utf-8-sig")
     except UnicodeDecodeError as error:
         line = data.count(b"\n", 0, error.start) + 1
         raise InputError(source, line, "the file is not UTF-8 text") from None
 
 
-def parse(text: str, source: str) -> list[Any]:
+def as_utf8(data: bytes) -> bytes:
+    """Transcode the UTF-16 that ``>`` writes in Windows PowerShell. Raises UnicodeDecodeError if it is broken."""
+    if data.startswith((codecs.BOM_UTF32_LE, codecs.BOM_UTF32_BE)):
+        return data.decode("utf-32").encode()
+    return data.decode("utf-16").encode() if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) else data
+
+
+def whole_or_float(number: float) -> int | float:
+    """kubectl converts to JSON first, where ``1e+06`` and ``2.0`` become integers."""
+    return int(number) if number.is_integer() and abs(number) < 2**63 else number
+
+
+def parse(text: str, source: str, repeated: Repeated | None = None) -> list[Any]:
     """The documents of a YAML or JSON text, as dicts (keys are text as written), lists, str, int, float, bool, None.
 
     An empty document is None. Values that an alias repeats are one shared object: never change what is returned.
     Merge keys (``<<``) bring fields that the mapping itself does not write.
+
+    With ``repeated`` the text is read as kubectl reads manifests: the last value of a key counts, also if a merge key
+    brings it; whole numbers are integers however they are written; the standard tags of scalars are allowed.
     Raises InputError with the line.
     """
-    if text.lstrip()[:1] in ("{", "["):
+    if repeated is None and text.lstrip()[:1] in ("{", "["):
         try:
             return [parse_json(text, source)]
         except InputError:
             pass  # a flow document of YAML, or an error whose line the other reader knows
-    builder = _Builder(source)
+    builder = _Builder(source, repeated)
     try:
         for event in yaml.parse(text, Loader=EVENT_LOADER):
             builder.take(event)
@@ -125,8 +147,9 @@ class _Merge:
 class _Builder:
     """Turns parser events into values; a list of open containers takes the place of recursion."""
 
-    def __init__(self, source: str) -> None:
+    def __init__(self, source: str, repeated: Repeated | None) -> None:
         self.source = source
+        self._repeated = repeated
         self.documents: list[Any] = []
         self._open: list[tuple[Any, str | None, int]] = []
         """Per container around the current one: the container, its anchor, the count of values when it began."""
@@ -137,7 +160,7 @@ class _Builder:
         self._count = 0
         self._aliased = 0
         self._anchors: dict[str, tuple[Any, int]] = {}
-        self._merges: list[tuple[dict[Any, Any], _Merge]] = []
+        self._merges: list[dict[Any, Any]] = []
         """Open mappings with a merge key, which is in them until they are complete."""
 
     def take(self, event: Any) -> None:
@@ -189,20 +212,26 @@ class _Builder:
         self._container, self._anchor, self._start = value, event.anchor, start
 
     def _leave(self) -> None:
-        if self._merges and self._merges[-1][0] is self._container:
-            self._merge(*self._merges.pop())
+        if self._merges and self._merges[-1] is self._container:
+            self._merge(self._merges.pop())
         if self._anchor is not None:
             self._anchors[self._anchor] = (self._container, self._count - self._start)
         self._container, self._anchor, self._start = self._open.pop()
 
-    def _merge(self, mapping: dict[Any, Any], key: _Merge) -> None:
-        """Put in what a merge key brings: of the same field, the mapping's own or else the first one stands."""
-        brought = mapping.pop(key)
-        for source in brought if isinstance(brought, list) else [brought]:
-            if not isinstance(source, dict):
-                raise InputError(self.source, key.line, "map merge requires map or sequence of maps as the value")
-            for name, value in source.items():
-                mapping.setdefault(name, value)
+    def _merge(self, mapping: dict[Any, Any]) -> None:
+        """Replace merge keys by what they bring. In a list of mappings, the first one with a field wins."""
+        written = list(mapping.items())
+        mapping.clear()
+        for key, value in written:
+            if not isinstance(key, _Merge):
+                mapping[key] = value
+                continue
+            brought: dict[str, Any] = {}
+            for source in value if isinstance(value, list) else [value]:
+                if not isinstance(source, dict):
+                    raise InputError(self.source, key.line, "map merge requires map or sequence of maps as the value")
+                brought = {**brought, **source, **brought}
+            mapping.update(brought if self._repeated else {**brought, **mapping})
 
     def _alias(self, event: Any) -> None:
         if self._container.__class__ is dict and self._key is None:
@@ -224,24 +253,31 @@ class _Builder:
         if event.tag is not None and event.tag != _STANDARD_TAG + "str":
             raise self._error(event, _refused_tag(event.tag))
         if event.implicit[0]:
-            if key == "<<" and not (self._merges and self._merges[-1][0] is self._container):
-                merge = _Merge(event.start_mark.line + 1)
-                self._merges.append((self._container, merge))
-                return merge
+            if key == "<<":
+                if not (self._merges and self._merges[-1] is self._container):
+                    self._merges.append(self._container)
+                elif self._repeated is None:
+                    raise self._error(event, 'key "<<" already set in map')
+                return _Merge(event.start_mark.line + 1)
             if _WORDS.get(key, True) is None:
                 raise self._error_in_field(event, "a key must be text, found nothing")
-        if key in self._container or (key == "<<" and event.implicit[0]):
-            raise self._error(event, f'key "{key}" already set in map')
+        if key in self._container:
+            if self._repeated is None:
+                raise self._error(event, f'key "{key}" already set in map')
+            self._repeated(key, event.start_mark.line + 1)
+            del self._container[key]  # its new position decides against a merge key
+        if event.anchor is not None:
+            self._anchors[event.anchor] = (key, 1)
         return key
 
     def _scalar(self, event: Any) -> Any:
         text: str = event.value
-        if event.implicit[0]:
+        if event.implicit[0] or (event.tag in _SCALAR_TAGS and self._repeated):
             if text[:1] in _NOT_TEXT:  # '' too: an empty plain scalar is null
                 value = _plain(text)
                 if value is _REFUSED:
                     raise self._error_in_field(event, f"{text[:40]} is not a finite number")
-                return value
+                return whole_or_float(value) if value.__class__ is float and self._repeated else value
             return text
         if event.tag is None or event.tag in ("!", _STANDARD_TAG + "str"):
             return text

@@ -60,7 +60,9 @@ def read_disruption_budget(context: Context, manifest: Raw, meta: Metadata) -> P
         validate_disruption_budget(manifest)
     status: Raw = manifest.get("status") or {}
     if status.get("disruptionsAllowed") is None:
-        context.warn_once("disruptionsAllowed", "status.disruptionsAllowed: is absent and counts as 0")
+        context.warn_once(
+            budget_subject(meta.namespace, meta.name), "status.disruptionsAllowed: is absent and counts as 0"
+        )
     return PodDisruptionBudget(
         meta.namespace,
         meta.name,
@@ -68,6 +70,11 @@ def read_disruption_budget(context: Context, manifest: Raw, meta: Metadata) -> P
         max(0, status.get("disruptionsAllowed") or 0),
         frozenset(status.get("disruptedPods") or ()),
     )
+
+
+def budget_subject(namespace: str, name: str) -> str:
+    """The subject of the warning about a budget without status."""
+    return f"budget {namespace}/{name}"
 
 
 def read_namespace(_context: Context, _manifest: Raw, meta: Metadata) -> Namespace:

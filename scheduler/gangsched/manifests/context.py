@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from typing import Literal
 
 from attrs import Factory, define, frozen
 
-from gangsched.manifests.errors import describe, found, not_one_of
+from gangsched.manifests.errors import closest, describe, found, is_near_miss, not_one_of, printable, unknown_field
 from gangsched.manifests.fields import Raw
+from gangsched.manifests.shapes import Shape, shape
 from gangsched.manifests.times import epoch_nanoseconds
 from gangsched_framework.objects import PriorityClass
 
@@ -19,6 +21,11 @@ BUILT_IN_CLASSES = (
 
 GROUPS = "GenericWorkload"
 """The feature gate of groups."""
+
+OperatorGangs = Literal["auto", "always", "never"]
+"""Whether operators are taken to create gangs; ``auto`` = if the job names a gang scheduler or a scheduling policy."""
+
+_MOST_NAMED = 10
 
 
 @frozen
@@ -47,6 +54,16 @@ class RuntimeClass:
     tolerations: tuple[Raw, ...]
 
 
+@frozen
+class SkippedWorkload:
+    """An object that would create pods in a cluster and created none here."""
+
+    kind: str
+    namespace: str
+    name: str
+    reason: str
+
+
 @define
 class Context:
     """The mutable side of one decoder; its owner is the :class:`~gangsched.manifests.decoder.Decoder`."""
@@ -60,6 +77,18 @@ class Context:
     priority_classes: dict[str, PriorityClass] = Factory(lambda: {known.name: known for known in BUILT_IN_CLASSES})
     global_default: PriorityClass | None = None
     runtime_classes: dict[str, RuntimeClass] = Factory(dict)
+    training_runtimes: dict[str, Raw] = Factory(dict)
+    operator_gangs: OperatorGangs = "auto"
+    skipped_workloads: dict[str, SkippedWorkload] = Factory(dict)
+    has_cluster_pods: bool = False
+    """Whether the input holds pods that a cluster has created, so that its workloads need no expanding."""
+    from_server: bool = False
+    """Whether an API server has accepted the current object."""
+    may_be_newer: bool = False
+    """Whether the current object may have fields that we do not know: it is another project's kind, or has a uid."""
+    _warned_of_object: dict[str, None] = Factory(dict)
+    _not_heeded: dict[str, tuple[str, ...]] = Factory(dict)
+    _implied_classes: dict[str, PriorityClass] = Factory(dict)
     _warned: dict[str, tuple[str, int]] = Factory(dict)
     _group_apis: dict[str, str] = Factory(dict)
     _created: dict[str, int] = Factory(dict)
@@ -74,6 +103,51 @@ class Context:
         known = self._warned.get(subject)
         text, count = known or (": ".join(part for part in (self.where, self.label, message) if part), 0)
         self._warned[subject] = (text, count + 1)
+
+    def begin(self, from_server: bool) -> None:
+        """Start on the next object."""
+        self.label, self.from_server, self.may_be_newer = "", from_server, from_server
+        self._warned_of_object.clear()
+
+    def warn_per_object(self, subject: str, message: str) -> None:
+        """As ``warn_once``, but the current object counts once however often it gives cause."""
+        if subject not in self._warned_of_object:
+            self._warned_of_object[subject] = None
+            self.warn_once(subject, message)
+
+    def warn_not_heeded(self, missing: str, mark: str) -> None:
+        """Add ``mark`` to the one warning that says what is ``missing``."""
+        marks = self._not_heeded.get(missing, ())
+        if mark in marks or len(marks) >= _MOST_NAMED:
+            return
+        self._not_heeded[missing] = (*marks, mark)
+        if marks:
+            self._warned[missing] = (f"{self._warned[missing][0]}, {mark}", 1)
+        else:
+            self.warn_once(missing, f"{missing}; not heeded: {mark}")
+
+    def skip_workload(self, manifest: Raw, reason: str) -> None:
+        """Record that the pods of ``manifest`` are missing from the result. The first ones each get a warning."""
+        meta = manifest.get("metadata")
+        meta = meta if isinstance(meta, Mapping) else {}
+        name = str(meta.get("name") or meta.get("generateName") or "")
+        skipped = SkippedWorkload(manifest["kind"], str(meta.get("namespace") or "default"), name, reason)
+        self.skipped_workloads[f"{skipped.kind}/{skipped.namespace}/{name}"] = skipped
+        self.label = f"{printable(skipped.kind)}/{printable(name)}"
+        self.warn_once(f"skipped {min(len(self.skipped_workloads), _MOST_NAMED)}", f"its pods are skipped: {reason}")
+
+    def check(self, type_name: str, value: object) -> None:
+        """Raise InputError unless ``value`` has the shape of that type."""
+        shape(type_name).check(value, self.unknown_field)
+
+    def unknown_field(self, name: object, owner: Shape) -> None:
+        """Warn about a field that a newer version may have added. Raise InputError for one that must be a mistake."""
+        if not self.from_server:
+            if not self.may_be_newer or is_near_miss(str(name), closest(str(name), owner.fields)):
+                raise unknown_field(name, owner.name, owner.fields) from None
+        self.warn_per_object(
+            f"field {owner.name} {name}", f"{printable(name)}: is no field of {owner.name} that we know, and is ignored"
+        )
 
     def tell(self, warning: str) -> None:
         """A warning that names its places itself."""
@@ -113,17 +187,30 @@ class Context:
     def class_of(self, name: str, priority: int | None) -> PriorityClass | None:
         """The class of an object: the one it names, else the global default when it has no priority either.
 
+        A dump seldom holds the classes, but its pods carry the value beside the name, and that defines the class.
         Strict: raises InputError, below ``spec``, for an unknown class and for a priority the class does not have.
         """
         if not name:
             return self.global_default if priority is None else None
         known = self.priority_classes.get(name)
-        if self.strict:
-            if known is None:
-                raise not_one_of(name, self.priority_classes, "priorityClassName")
-            if priority is not None and priority != known.value:
-                raise found(describe(priority), f"{known.value}, the value of class {name}, or nothing", "priority")
+        if not self.strict:
+            return known
+        if known is None and priority is not None:
+            if name not in self._implied_classes:
+                self._implied_classes[name] = PriorityClass(name, priority)
+            return None
+        known = known or self._implied_classes.get(name)
+        if known is None:
+            if not self.from_server:
+                raise not_one_of(name, {**self.priority_classes, **self._implied_classes}, "priorityClassName")
+            self.warn_once(f"class {name}", f"PriorityClass {name} is not in the input, so the priority counts as 0")
+        elif priority is not None and priority != known.value and not self.from_server:
+            raise found(describe(priority), f"{known.value}, the value of class {name}, or nothing", "priority")
         return known
+
+    def withdraw(self, subject: str) -> None:
+        """Drop a warning whose cause the rest of the input has removed."""
+        self._warned.pop(subject, None)
 
     def learn_pod_group(self, api: str, key: str) -> None:
         """Raise InputError when ``key`` is a PodGroup of another API already; the scheduler could not tell them apart.
@@ -154,5 +241,6 @@ class Context:
     def forget_priority_class(self, name: str) -> None:
         """The class was deleted."""
         self.priority_classes.pop(name, None)
+        self._implied_classes.pop(name, None)
         if self.global_default is not None and self.global_default.name == name:
             self.global_default = None

@@ -6,18 +6,19 @@ from collections.abc import Mapping
 from typing import Any
 
 from gangsched.manifests.context import BUILT_IN_CLASSES, Context, Defaults, RuntimeClass
-from gangsched.manifests.errors import InputError, describe, found, missing, printable
+from gangsched.manifests.errors import InputError, describe, found, printable
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.kinds import CLASS_KINDS, Kind, kind_of
+from gangsched.manifests.lists import is_list, list_items, warn_of_partial_page
+from gangsched.manifests.marks import warn_of_marks
 from gangsched.manifests.metadata import Metadata, read_metadata
 from gangsched.manifests.own_annotations import warn_of_unread
 from gangsched.manifests.pods import PodReader
-from gangsched.manifests.shapes import shape
+from gangsched.manifests.server import is_from_server, trimmed_pod
 from gangsched.manifests.templates import Templates
 from gangsched.manifests.workloads.workload import Workload
-from gangsched_framework.objects import ClusterObject, CompositePodGroup, PodGroup
-
-_LIST_FIELDS = ("apiVersion", "kind", "metadata", "items")
+from gangsched_framework.errors import path_text
+from gangsched_framework.objects import ClusterObject, CompositePodGroup, Pod, PodGroup
 
 
 class Decoder:
@@ -103,25 +104,55 @@ class Decoder:
     def _decode(self, manifest: Raw, now: int, current: ClusterObject | None) -> list[ClusterObject]:
         if not isinstance(manifest, Mapping):
             raise found(describe(manifest), "an object with apiVersion and kind")
-        name = manifest.get("kind")
-        self._context.label = ""
+        context = self._context
+        context.begin(is_from_server(manifest))
         try:
-            if isinstance(name, str) and name.endswith("List") and ("items" in manifest or name == "List"):
-                return self._items(manifest, name, now)
-            kind = kind_of(self._context, manifest)
-            return [] if kind is None else self._object(kind, manifest, now, current)
+            if is_list(manifest):
+                return self._items(manifest, now)
+            kind = kind_of(context, manifest)
+            if kind is None:
+                return []
+            meta = manifest.get("metadata")
+            if not context.from_server:
+                context.may_be_newer = (isinstance(meta, dict) and "uid" in meta) or not kind.built_in
+            return self._object(kind, manifest, now, current)
         except InputError as error:
             error.label = error.label or label_of(manifest)
             raise
 
+    def _pod(self, kind: Kind, manifest: Raw, now: int, current: ClusterObject | None) -> Pod:
+        context = self._context
+        if context.from_server:
+            manifest = trimmed_pod(manifest)
+        meta = read_metadata(context, kind.scope, manifest, now, current)
+        context.label = f"Pod/{meta.name}"
+        if meta.annotations:
+            warn_of_unread(context, "Pod", meta.annotations)
+        try:
+            pod = self._pods.read(manifest, meta, now, current)
+        except InputError as error:
+            if not (context.from_server and context.strict):
+                raise
+            # Validation differs between versions, and one odd pod must not make a whole dump unreadable.
+            context.strict = False
+            try:
+                pod = self._pods.read(manifest, meta, now, current)
+            finally:
+                context.strict = True
+            field = path_text(error.path)
+            context.warn_once(
+                f"invalid {field}", f"{field}: {error.message} (read as it is, since a server accepted it)"
+            )
+        if not pod.node_name:
+            warn_of_marks(context, "Pod", meta.labels, meta.annotations)
+        return pod
+
     def _object(self, kind: Kind, manifest: Raw, now: int, current: ClusterObject | None) -> list[ClusterObject]:
         if kind.read is None and kind.expand is None:
-            meta = read_metadata(self._context, kind.scope, manifest, now, current)
-            self._context.label = f"Pod/{meta.name}"
-            if meta.annotations:
-                warn_of_unread(self._context, "Pod", meta.annotations)
-            return [self._pods.read(manifest, meta, now, current)]
-        shape(kind.shape).check(manifest)
+            return [self._pod(kind, manifest, now, current)]
+        if self._context.may_be_newer:
+            self._context.label = label_of(manifest)
+        self._context.check(kind.shape, manifest)
         meta = read_metadata(self._context, kind.scope, manifest, now, current)
         self._context.label = f"{kind.scope.kind}/{meta.name}"
         if meta.annotations:
@@ -131,23 +162,28 @@ class Decoder:
             read = kind.read(self._context, manifest, meta)
             if isinstance(read, RuntimeClass):
                 self._templates.forget()
-            elif self._context.groups or not isinstance(read, PodGroup | CompositePodGroup):
+            elif read is not None and (self._context.groups or not isinstance(read, PodGroup | CompositePodGroup)):
                 objects.append(read)
         if kind.expand is not None and self._expands(kind, manifest, meta):
+            warn_of_marks(self._context, kind.scope.kind, meta.labels, meta.annotations)
             objects += kind.expand(Workload(self._context, self._pods, manifest, meta, now))
         return objects
 
     def _expands(self, kind: Kind, manifest: Raw, meta: Metadata) -> bool:
         """Whether the object's pods are to be made: not when a controller has made them already."""
-        if manifest["metadata"].get("uid") or meta.owner:
-            about = f"{kind.scope.kind} of a cluster"
-            self._context.warn_once(about, "was read from a cluster, so its pods are expected as objects of their own")
+        context = self._context
+        if manifest["metadata"].get("uid") or meta.owner or (context.from_server and context.has_cluster_pods):
+            if not context.has_cluster_pods:
+                context.skip_workload(
+                    manifest, "it was read from a cluster; add the pods, or remove its uid and owner to expand it"
+                )
             return False
         return self._context.strict or kind.read is None or "template" in (manifest.get("spec") or {})
 
-    def _items(self, manifest: Raw, name: str, now: int) -> list[ClusterObject]:
+    def _items(self, manifest: Raw, now: int) -> list[ClusterObject]:
+        warn_of_partial_page(self._context, manifest)
         objects: list[ClusterObject] = []
-        for index, item in enumerate(_checked_items(manifest, name)):
+        for index, item in enumerate(list_items(manifest)):
             try:
                 objects += self._decode(item, now, None)
             except InputError as error:
@@ -163,32 +199,6 @@ def label_of(manifest: object) -> str:
     name = (meta.get("name") or meta.get("generateName")) if isinstance(meta, Mapping) else None
     parts = [printable(part) for part in (kind, name) if isinstance(part, str) and part]
     return "/".join(parts)
-
-
-def _checked_items(manifest: Raw, name: str) -> list[Any]:
-    """The items of a list; those of a typed one (``PodList``) need not repeat apiVersion and kind."""
-    for field in manifest:
-        if field not in _LIST_FIELDS:
-            raise InputError(f"found an unknown field, allowed {', '.join(_LIST_FIELDS)}", printable(field))
-    if name == "List" and manifest.get("apiVersion") != "v1":
-        given = manifest.get("apiVersion")
-        raise found("nothing" if given is None else describe(given), "v1", "apiVersion")
-    if "items" not in manifest:
-        raise missing("items", "a list")
-    items = manifest["items"]
-    if items is None:
-        return []
-    if not isinstance(items, list | tuple):
-        raise found(describe(items), "a list", "items")
-    api, kind = manifest.get("apiVersion"), name.removesuffix("List")
-    checked: list[Any] = []
-    for index, item in enumerate(items):
-        if not isinstance(item, Mapping):
-            raise found(describe(item), "an object with apiVersion and kind", "items", index)
-        if "items" in item and str(item.get("kind")).endswith("List"):
-            raise found("a list of objects", "an object", "items", index)
-        checked.append({"apiVersion": api, "kind": kind, **item} if kind and "kind" not in item else item)
-    return checked
 
 
 def _with_classes(manifest: object) -> list[tuple[tuple[str | int, ...], Raw]]:

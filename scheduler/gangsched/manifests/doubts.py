@@ -9,6 +9,7 @@ from attrs import define, field, frozen
 from gangsched_framework.objects import DEFAULT_QUEUE, ClusterObject, Node, Pod, Queue, SelectorOwner
 
 _ROOT = "root"
+_MOST_NODES = 3
 _MOST_LINES = 10
 """Finding a line means reading the text once more."""
 
@@ -41,7 +42,7 @@ class Doubts:
         if before == 1:
             self._again[identity] = place() if len(self._again) < _MOST_LINES else where
         if isinstance(obj, Pod):
-            if obj.node_name:
+            if obj.node_name and obj.node_name not in self._nodes and not obj.terminal:
                 known = self._named_nodes.get(obj.node_name, _Naming(f"Pod/{obj.name}", where, 0))
                 self._named_nodes[obj.node_name] = _Naming(known.label, known.where, known.count + 1)
         elif isinstance(obj, Node):
@@ -54,11 +55,13 @@ class Doubts:
         for identity, where in self._again.items():
             name = "/".join(filter(None, identity))
             yield f"{where}: {name}: is given {self._given[identity]} times, the last one counts"
-        for node, naming in self._named_nodes.items():
-            if node not in self._nodes:
-                more = f" ({naming.count - 1} more)" if naming.count > 1 else ""
-                text = f"node {node} is not there, so the pod takes no room"
-                yield f"{naming.where}: {naming.label}: spec.nodeName: {text}{more}"
+        absent = [(node, naming) for node, naming in self._named_nodes.items() if node not in self._nodes]
+        for node, naming in absent[:_MOST_NODES]:
+            more = f" ({naming.count - 1} more)" if naming.count > 1 else ""
+            text = f"node {node} is not there, so the pod takes no room"
+            yield f"{naming.where}: {naming.label}: spec.nodeName: {text}{more}"
+        if len(absent) > _MOST_NODES:
+            yield f"pods name {len(absent) - _MOST_NODES} more nodes that are not there; add kubectl get nodes -o yaml"
         for queue, (parent, where) in self._queues.items():
             if parent and (wrong := self._wrong_parent(queue, parent)):
                 yield f"{where}: Queue/{queue}: spec.parent: {wrong}"

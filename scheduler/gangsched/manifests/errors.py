@@ -88,6 +88,14 @@ def closest(word: str, words: Iterable[str]) -> str:
     return by_lower[near[0]] if near else ""
 
 
+def is_near_miss(word: str, meant: str) -> bool:
+    """Whether ``word`` looks like a typing slip for ``meant``, rather than like another field with a similar name."""
+    word, meant = word.lower()[:_LONGEST_FOUND], meant.lower()
+    edits = difflib.SequenceMatcher(None, word, meant).get_opcodes()
+    distance = sum(max(end - start, stop - begin) for tag, start, end, begin, stop in edits if tag != "equal")
+    return bool(meant) and distance <= 2
+
+
 def printable(value: object) -> str:
     """``value`` on one line, short, and free of characters a terminal would obey."""
     text = str(value)

@@ -5,17 +5,26 @@ from __future__ import annotations
 import gc
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from typing import IO, Any, TypeVar
+from typing import IO, Any, NamedTuple
 
 from attrs import frozen
 
 from gangsched.manifests.decoder import Decoder, label_of
 from gangsched.manifests.doubts import Doubts
-from gangsched.manifests.errors import InputError, describe, found
-from gangsched.manifests.sources import Source, open_sources, shown
-from gangsched_framework.objects import ClusterObject
+from gangsched.manifests.errors import InputError, Step, describe, found, printable
+from gangsched.manifests.fields import Raw
+from gangsched.manifests.kinds import CLASS_KINDS
+from gangsched.manifests.links import Links
+from gangsched.manifests.lists import is_list, list_item, list_items, warn_of_partial_page
+from gangsched.manifests.server import is_from_server
+from gangsched.manifests.sources import Source, open_sources, shown, unread_folders
+from gangsched_framework.objects import ClusterObject, Pod
 
-T = TypeVar("T")
+Progress = Callable[[str, int, float], None]
+"""Is told a source's name, the objects read so far, and the part of the source's text that is parsed."""
+
+_PROGRESS_STEP = 1024
+_EVENTS = ("ADDED", "MODIFIED", "DELETED", "BOOKMARK", "ERROR")
 
 
 @frozen
@@ -25,17 +34,26 @@ class Loaded:
     objects: tuple[ClusterObject, ...]
     warnings: tuple[str, ...]
     skipped: Mapping[str, int]
+    is_dump: bool = False
+    """Whether any object came from an API server."""
 
 
-@frozen
-class _Document:
+class _Place(NamedTuple):
+    """Where an object stands: ``steps`` lead to it from the top of its document."""
+
     source: Source
-    index: int
-    content: Mapping[str, Any]
+    document: int
+    steps: tuple[Step, ...] = ()
 
-    def place(self) -> str:
+    def line(self) -> str:
         """``FILE:LINE`` of its beginning."""
-        return self.source.place(self.index, ())
+        return self.source.place(self.document, self.steps)
+
+    def of(self, error: InputError, manifest: object) -> InputError:
+        """The error with its line, which is found by reading the text once more."""
+        error.label = error.label or label_of(manifest)
+        error.where = self.source.place(self.document, error.under(*self.steps).path)
+        return error
 
 
 def read_files(
@@ -45,9 +63,11 @@ def read_files(
     stdin: IO[bytes] | IO[str] | None = None,
     now: int = 0,
     beside: Iterable[ClusterObject] = (),
+    progress: Progress | None = None,
 ) -> Loaded:
     """Read manifests from ``paths``: files, directories (their *.yaml, *.yml, *.json in name order), ``-``; also .gz.
 
+    A source may hold objects, lists, watch events or the output of ``kubectl cluster-info dump``.
     Priority and runtime classes are known to all objects, wherever they stand. ``now``: engine time in nanoseconds.
     Objects given twice, nodes and parents of queues that are named and not there are warned about; ``beside`` are
     objects that will be there, too. Raises InputError with file and line, for an unknown class that a strict
@@ -55,49 +75,136 @@ def read_files(
     """
     decoder = decoder or Decoder()
     warned, skipped = len(decoder.warnings), dict(decoder.skipped)
+    reading = _Reading(decoder, now, progress)
     with _collector_paused():
-        documents = [document for source in open_sources(paths, stdin) for document in _documents(source)]
-        if not documents:
+        for source in open_sources(paths, stdin):
+            reading.scan(source)
+        if not reading.has_documents:
             raise found("no object", "manifests", where=", ".join(map(shown, paths)))
-        for document in documents:
-            _placed(document, lambda content, name: decoder.learn(content, where=name))
-        objects: list[ClusterObject] = []
-        doubts = Doubts()
-        for obj in beside:
-            doubts.add(obj, "", str)
-        documents.reverse()
-        while documents:  # each document is let go once its objects are there
-            document = documents.pop()
-            for obj in _placed(document, lambda content, name: decoder.decode(content, where=name, now=now)):
-                doubts.add(obj, document.source.name, document.place)
-                objects.append(obj)
-    for warning in doubts.warnings():
-        decoder.tell(warning)
+        objects = reading.objects(beside)
+    if unread := unread_folders(paths):
+        more = f" ({len(unread) - 1} more)" if len(unread) > 1 else ""
+        decoder.tell(f"{shown(unread[0])}: subfolders are not read; name them with -f{more}")
     news = {
         kind: count - skipped.get(kind, 0) for kind, count in decoder.skipped.items() if count > skipped.get(kind, 0)
     }
-    return Loaded(tuple(objects), tuple(decoder.warnings[warned:]), news)
+    return Loaded(tuple(objects), tuple(decoder.warnings[warned:]), news, reading.is_dump)
 
 
-def _documents(source: Source) -> Iterator[_Document]:
-    for index, content in enumerate(source.documents()):
-        if content is None:
-            continue  # an empty document between two separators
+class _Reading:
+    """Two passes: ``scan`` collects the last state of every object, and ``objects`` decodes them, classes first."""
+
+    def __init__(self, decoder: Decoder, now: int, progress: Progress | None) -> None:
+        self._decoder, self._context, self._now, self._progress = decoder, decoder.context, now, progress
+        self._entries: list[tuple[_Place, Raw | Pod] | None] = []
+        self._latest: dict[str, tuple[int, object]] = {}
+        """Kind, namespace and name -> the index in ``_entries`` and the uid."""
+        self.has_documents = False
+        self.is_dump = False
+
+    def scan(self, source: Source) -> None:
+        def repeated(key: str, line: int) -> None:
+            self._warn(
+                f"{source.name}:{line}",
+                f"repeated {key}",
+                f'key "{printable(key)}" is repeated; as in kubectl, the last value counts',
+            )
+
+        for piece in source.pieces(repeated):
+            if piece.content is None and piece.item is None:
+                continue  # an empty document between two separators
+            self.has_documents = True
+            place = _Place(source, piece.document)
+            try:
+                if piece.item is None:
+                    members = self._members(source, piece.content)
+                else:
+                    members = [(("items", piece.item), list_item(piece.header, piece.item, piece.content), "")]
+            except InputError as error:
+                raise place.of(error, piece.header or piece.content) from None
+            for steps, manifest, event in members:
+                self._add(_Place(source, piece.document, steps), manifest, event)
+                if self._progress and not len(self._entries) % _PROGRESS_STEP:
+                    self._progress(source.name, len(self._entries), piece.end / len(source.text))
+
+    def _members(
+        self, source: Source, content: Any, steps: tuple[Step, ...] = (), event: str = ""
+    ) -> list[tuple[tuple[Step, ...], Raw, str]]:
+        """The objects of a document, each with its path and the type of its watch event."""
         if not isinstance(content, dict):
-            error = found(describe(content), "an object with apiVersion and kind")
-            error.where = source.place(index, ())
-            raise error
-        yield _Document(source, index, content)
+            raise found(describe(content), "an object with apiVersion and kind", *steps)
+        if not event and content.get("kind") in (None, "WatchEvent") and content.get("type") in _EVENTS:
+            if content["type"] == "ERROR":
+                self._warn(
+                    source.name, "watch error", "the watch ended with an ERROR event, so later changes are missing"
+                )
+            if content["type"] in ("BOOKMARK", "ERROR"):
+                return []
+            return self._members(source, content.get("object"), ("object",), content["type"])
+        if not is_list(content):
+            return [(steps, content, event)]
+        self._context.where, self._context.label = source.name, ""
+        warn_of_partial_page(self._context, content)
+        return [((*steps, "items", index), item, event) for index, item in enumerate(list_items(content))]
 
+    def _add(self, place: _Place, manifest: Raw, event: str) -> None:
+        meta, kind, from_server = manifest.get("metadata"), manifest.get("kind"), is_from_server(manifest)
+        self.is_dump |= from_server
+        entry: Raw | Pod = manifest
+        if isinstance(meta, dict):
+            key = f"{manifest.get('apiVersion')} {kind} {meta.get('namespace') or 'default'} {meta.get('name')}"
+            uid, earlier = meta.get("uid"), self._latest.get(key)
+            if earlier and (event or (from_server and earlier[1] == uid)):  # a later state of the same object
+                self._entries[earlier[0]] = None
+            self._latest[key] = (len(self._entries), uid)
+            if kind == "Pod" and (uid or from_server or meta.get("ownerReferences")):
+                self._context.has_cluster_pods = True
+        if from_server and kind == "Pod" and event != "DELETED":
+            # An admitted pod needs no class, so it is decoded now and its manifest is freed.
+            spec = manifest.get("spec")
+            if manifest.get("apiVersion") == "v1" and isinstance(spec, dict) and spec.get("priority") is not None:
+                (pod,) = self._decode(place, manifest)
+                assert isinstance(pod, Pod)
+                entry = pod
+        self._entries.append(None if event == "DELETED" else (place, entry))
 
-def _placed(document: _Document, use: Callable[[Mapping[str, Any], str], T]) -> T:
-    """``use`` of the document's content; an error gets its line by reading the text once more."""
-    try:
-        return use(document.content, document.source.name)
-    except InputError as error:
-        error.label = error.label or label_of(document.content)
-        error.where = document.source.place(document.index, error.path)
-        raise
+    def objects(self, beside: Iterable[ClusterObject]) -> list[ClusterObject]:
+        entries = self._entries
+        classes = {
+            index: self._decode(entry[0], entry[1])
+            for index, entry in enumerate(entries)
+            if entry and not isinstance(entry[1], Pod) and str(entry[1].get("kind")) in CLASS_KINDS
+        }
+        objects: list[ClusterObject] = []
+        doubts, links = Doubts(), Links(self._context)
+        for obj in beside:
+            doubts.add(obj, "", str)
+        for index, entry in enumerate(entries):
+            if entry is None:
+                continue
+            entries[index] = None  # each manifest is freed once its objects are there
+            place, content = entry
+            if isinstance(content, Pod):
+                decoded: list[ClusterObject] = [content]
+            else:
+                decoded = classes[index] if index in classes else self._decode(place, content)
+                links.add(content, decoded)
+            for obj in decoded:
+                doubts.add(obj, place.source.name, place.line)
+            objects += decoded
+        for warning in doubts.warnings():
+            self._decoder.tell(warning)
+        return links.resolved(objects)
+
+    def _decode(self, place: _Place, manifest: Raw) -> list[ClusterObject]:
+        try:
+            return self._decoder.decode(manifest, where=place.source.name, now=self._now)
+        except InputError as error:
+            raise place.of(error, manifest) from None
+
+    def _warn(self, where: str, subject: str, message: str) -> None:
+        self._context.where, self._context.label = where, ""
+        self._context.warn_once(subject, message)
 
 
 @contextmanager

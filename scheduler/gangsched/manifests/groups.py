@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from typing import Any, Literal
 
+from attrs import evolve
+
 from gangsched.manifests.context import GROUPS, Context
-from gangsched.manifests.errors import InputError
-from gangsched.manifests.fields import Raw, each
+from gangsched.manifests.errors import InputError, describe, found
+from gangsched.manifests.fields import Raw, each, one_of, part
 from gangsched.manifests.metadata import Metadata
 from gangsched.manifests.pod_status import read_condition
 from gangsched.manifests.validation.groups import validate_group
@@ -26,6 +28,26 @@ def read_pod_group(context: Context, manifest: Raw, meta: Metadata) -> PodGroup:
     context.warn_off(GROUPS)
     context.learn_pod_group(manifest.get("apiVersion") or "", f"{meta.namespace}/{meta.name}")
     return PodGroup(**_fields(context, manifest, meta, "minCount"))
+
+
+def read_pod_group_v1alpha2(context: Context, manifest: Raw, meta: Metadata) -> PodGroup:
+    """The PodGroup of Kubernetes 1.36, whose ``disruptionMode`` is a word."""
+    part(manifest, "spec", lambda raw: one_of(raw, "disruptionMode", ("Pod", "PodGroup")))
+    spec: Raw = manifest.get("spec") or {}
+    mode = "all" if spec.get("disruptionMode") == "PodGroup" else "single"
+    return read_pod_group(context, {**manifest, "spec": {**spec, "disruptionMode": {mode: {}}}}, meta)
+
+
+def read_coscheduling_pod_group(context: Context, manifest: Raw, meta: Metadata) -> PodGroup:
+    """The PodGroup of scheduler-plugins: a gang of ``minMember``, which pods join by a label."""
+    spec: Raw = manifest.get("spec") or {}
+    minimum = spec.get("minMember") or 0
+    if minimum < 0:
+        raise found(describe(minimum), "at least 0", "spec", "minMember")
+    if spec.get("minResources"):
+        context.warn_once("coscheduling minResources", "spec.minResources: is not modelled and decides nothing here")
+    group = {"apiVersion": manifest["apiVersion"], "spec": {"schedulingPolicy": gang_policy(minimum)}}
+    return evolve(read_pod_group(context, group, meta), api_group=COSCHEDULING_API)
 
 
 def read_composite_pod_group(context: Context, manifest: Raw, meta: Metadata) -> CompositePodGroup:

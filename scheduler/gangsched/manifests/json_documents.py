@@ -1,12 +1,15 @@
-"""JSON to plain values: the standard library's fast decoder, made strict about keys and numbers."""
+"""JSON to plain values: the standard library's fast decoder, applied to one item of a list at a time."""
 
 from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Generator, Iterator, Sequence
+from typing import Any, NamedTuple
 
+from gangsched.documents.strict_yaml import Repeated, whole_or_float
 from gangsched.manifests.errors import InputError, Step, found, printable
+from gangsched.manifests.server import is_from_server
 
 _SPACE = re.compile(r"[ \t\n\r]*")
 _SURROGATE = re.compile(r"\\u[dD][89a-fA-F]")
@@ -17,10 +20,14 @@ class _Fault(ValueError):
     """Something the grammar allows and we do not; the text is the error's message."""
 
 
+class _RepeatedKey(ValueError):
+    """An object has a key twice."""
+
+
 def _unique(pairs: list[tuple[str, object]]) -> dict[str, object]:
     decoded = dict(pairs)
     if len(decoded) != len(pairs):
-        raise _Fault("found this key twice")
+        raise _RepeatedKey
     return decoded
 
 
@@ -28,30 +35,115 @@ def _constant(name: str) -> object:
     raise _Fault(found(name, "finite numbers").message)
 
 
-_STRICT = json.JSONDecoder(object_pairs_hook=_unique, parse_constant=_constant)
+def _number(text: str) -> int | float:
+    return whole_or_float(float(text))
+
+
+_STRICT = json.JSONDecoder(object_pairs_hook=_unique, parse_float=_number, parse_constant=_constant)
+_FAST = json.JSONDecoder(parse_float=_number, parse_constant=_constant)
 _LENIENT = json.JSONDecoder()
+_LIST_START = re.compile(
+    r"""\{\s*(?:"(?:apiVersion|kind|metadata)"\s*:\s*(?:"[^"\\]*"|\{[^{}]*\})\s*,\s*){0,3}"items"\s*:\s*\["""
+)
+"""A list up to its first item, as kubectl and the API server write it."""
 
 
-def json_documents(text: str, name: str) -> Iterator[object]:
-    """The documents of ``text``, which may follow each other. Raises InputError with ``where``, ``NAME:LINE``."""
-    start = _skip(text, 0)
-    while start < len(text):
+class Piece(NamedTuple):
+    """A document, or item number ``item`` of the list that begins with ``header``. ``end``: characters read so far."""
+
+    document: int
+    content: Any
+    end: int
+    item: int | None = None
+    header: Any = None
+
+
+class JsonReader:
+    """Reads documents that follow each other. Raises InputError with ``where``, ``NAME:LINE``.
+
+    A parsed dump takes many times the memory of its text. So a list yields its items one by one, and then
+    itself without them.
+    """
+
+    def __init__(self, text: str, name: str, repeated: Repeated) -> None:
+        self._text, self._name, self._repeated = text, name, repeated
+        self._trusted = False
+        """Whether the last value came from a server, which repeats no key. Looking for them doubles the parse time."""
+        self._told = False
+
+    def pieces(self) -> Iterator[Piece]:
+        text, index = self._text, 0
+        start = _skip(text, 0)
+        while start < len(text):
+            end = yield from self._list(index, start)
+            if end is None:
+                document, end = self._value(start)
+                yield Piece(index, document, end)
+            start, index = _skip(text, end), index + 1
+
+    def _list(self, index: int, start: int) -> Generator[Piece, None, int | None]:
+        """The pieces of the list at ``start``, and its end; None if the document must be read as a whole."""
+        text = self._text
+        match = _LIST_START.match(text, start)
+        if match is None or not _decodes(match[0] + "]}", 0, _FAST):
+            return None
+        header = json.loads(match[0] + "]}")
+        if not str(header.get("kind", "List")).endswith("List"):
+            return None
+        position, number = _skip(text, match.end()), 0
+        while number or not text.startswith("]", position):
+            item, end = self._value(position, "items", number)
+            if not number and not (isinstance(item, dict) and {"kind", "apiVersion"} <= {*header, *item}):
+                return None  # the kind follows the items
+            yield Piece(index, item, end, number, header)
+            position, number = _skip(text, end), number + 1
+            if not text.startswith(",", position):
+                break
+            position = _skip(text, position + 1)
+        if text.startswith("]", position):
+            try:
+                rest, end = _STRICT.raw_decode(match[0] + text[position : position + 2**16])
+            except (ValueError, RecursionError):
+                pass
+            else:
+                end += position - len(match[0])
+                yield Piece(index, rest, end)
+                return end
+        whole, end = self._value(start)  # names the fault, if there is one
+        yield Piece(index, {**whole, "items": []}, end)
+        return end
+
+    def _value(self, start: int, *steps: Step) -> tuple[Any, int]:
+        text, name = self._text, self._name
         try:
-            document, end = _STRICT.raw_decode(text, start)
+            value, end = self._decode(start)
         except json.JSONDecodeError as error:
             message = f"found broken JSON: {error.msg[:1].lower()}{error.msg[1:]}"
             raise _at(name, text, error.pos, InputError(message)) from None
         except _Fault as fault:
-            path, position = _place_of_fault(text, start)
-            raise _at(name, text, position, InputError(str(fault), *path)) from None
+            path, position = _place_of_fault(text, start, _FAST)
+            raise _at(name, text, position, InputError(str(fault), *steps, *path)) from None
         except RecursionError:
             raise _at(name, text, start, InputError(_TOO_DEEP)) from None
         except ValueError as error:  # a number of more digits than Python converts
             raise _at(name, text, start, InputError(f"found a number that is too long ({printable(error)})")) from None
         if _SURROGATE.search(text, start, end):
-            _refuse_half_characters(name, text, start, document)
-        yield document
-        start = _skip(text, end)
+            _refuse_half_characters(name, text, start, value)
+        return value, end
+
+    def _decode(self, start: int) -> tuple[Any, int]:
+        text, unchecked = self._text, self._trusted or self._told
+        try:
+            value, end = (_FAST if unchecked else _STRICT).raw_decode(text, start)
+        except _RepeatedKey:
+            value, end = _FAST.raw_decode(text, start)
+            path, position = _place_of_fault(text, start, _STRICT)
+            self._repeated(str(path[-1]), _line(text, position))
+            self._told = True
+        self._trusted = isinstance(value, dict) and is_from_server(value)
+        if unchecked and not (self._trusted or self._told):
+            return self._decode(start)
+        return value, end
 
 
 def json_line(text: str, index: int, path: Sequence[Step]) -> int:
@@ -95,26 +187,26 @@ def _members(text: str, position: int) -> Iterator[tuple[Step, int, int]]:
         index += 1
 
 
-def _place_of_fault(text: str, position: int) -> tuple[tuple[Step, ...], int]:
+def _place_of_fault(text: str, position: int, decoder: json.JSONDecoder) -> tuple[tuple[Step, ...], int]:
     """Path and position of a duplicate key or forbidden constant: the innermost value that does not decode."""
     path: list[Step] = []
     while True:
         seen: dict[Step, None] = {}
         for key, key_at, value_at in _members(text, position):
-            if not _decodes(text, value_at):
+            if not _decodes(text, value_at, decoder):
                 path.append(key)
                 position = value_at
                 break
-            if key in seen:
+            if key in seen and decoder is _STRICT:
                 return (*path, printable(key)), key_at
             seen[key] = None
         else:
             return tuple(path), position
 
 
-def _decodes(text: str, position: int) -> bool:
+def _decodes(text: str, position: int, decoder: json.JSONDecoder) -> bool:
     try:
-        _STRICT.raw_decode(text, position)
+        decoder.raw_decode(text, position)
     except ValueError:
         return False
     return True

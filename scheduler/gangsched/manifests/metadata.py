@@ -18,7 +18,6 @@ from gangsched.manifests.names import (
     validate_annotations,
     validate_labels,
 )
-from gangsched.manifests.shapes import shape
 from gangsched.manifests.times import SECOND
 
 DEFAULT_NAMESPACE = "default"
@@ -57,7 +56,7 @@ def read_metadata(context: Context, scope: Scope, manifest: Raw, now: int, curre
     try:
         if raw is None:
             raise missing("name", "a name")
-        shape("ObjectMeta").check(raw)
+        context.check("ObjectMeta", raw)
         return _decoded(context, scope, raw, now, current)
     except InputError as error:
         raise error.under("metadata") from None
@@ -71,7 +70,7 @@ def _decoded(context: Context, scope: Scope, raw: Raw, now: int, current: object
         if not prefix:
             raise found(describe(raw.get("name")) if "name" in raw else "nothing", "a name", "name")
         name = context.numbered(scope.kind, namespace, prefix)
-    if context.strict:
+    if context.strict and not context.from_server:
         _validate(scope, raw, namespace, name)
     uid = raw.get("uid") or getattr(current, "uid", "")
     created, deleted = raw.get("creationTimestamp"), raw.get("deletionTimestamp")
@@ -101,11 +100,8 @@ def _controller(owners: list[Raw]) -> tuple[str, str] | None:
 
 def _validate(scope: Scope, raw: Raw, namespace: str, name: str) -> None:
     scope.name_syntax.require(name, "name" if raw.get("name") else "generateName")
-    if scope.namespaced:
-        if namespace != DEFAULT_NAMESPACE:
-            DNS_LABEL.require(namespace, "namespace")
-    elif raw.get("namespace"):
-        raise found(describe(raw["namespace"]), f"nothing: a {scope.kind} has no namespace", "namespace")
+    if scope.namespaced and namespace != DEFAULT_NAMESPACE:  # the API server drops that of a cluster-wide object
+        DNS_LABEL.require(namespace, "namespace")
     labels, annotations = raw.get("labels"), raw.get("annotations")
     if labels:
         validate_labels(labels, "labels")

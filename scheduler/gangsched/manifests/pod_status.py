@@ -8,7 +8,6 @@ from gangsched.manifests.amounts import amounts_of
 from gangsched.manifests.context import Context
 from gangsched.manifests.errors import InputError
 from gangsched.manifests.fields import Raw, each, one_of, part
-from gangsched.manifests.shapes import shape
 from gangsched_framework.objects import Condition, PodStatus
 from gangsched_framework.resources import StatusAmounts
 from gangsched_framework.words import CONDITION_STATUSES, PHASES
@@ -27,7 +26,7 @@ def read_status(
     """
     raw = {} if raw is None else raw
     try:
-        shape("PodStatus").check(raw)
+        context.check("PodStatus", raw)
         one_of(raw, "phase", PHASES)
         start = raw.get("startTime")
         started = context.engine_time(start) if start else None

@@ -12,7 +12,7 @@ from typing import Any
 from attrs import define
 
 from gangsched.manifests.context import GROUPS, Context
-from gangsched.manifests.errors import InputError, describe, found, missing, unknown_field
+from gangsched.manifests.errors import InputError, describe, found, missing
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.metadata import Metadata
 from gangsched.manifests.names import DNS_SUBDOMAIN
@@ -28,6 +28,8 @@ _PENDING = PodStatus()
 _GROUP_NAME = "scheduling.k8s.io/group-name"
 """Annotation by which pods name a PodGroup of Volcano."""
 _GROUP_FIELD = f'metadata.annotations["{_GROUP_NAME}"]'
+_GROUP_LABEL, _OLD_GROUP_LABEL = "scheduling.x-k8s.io/pod-group", "pod-group.scheduling.sigs.k8s.io"
+"""Labels by which pods name a PodGroup of coscheduling."""
 _PER_POD = ("nodeName", "schedulingGroup", "hostname", "subdomain")
 """Fields of a spec that pods of one template do not share."""
 
@@ -45,7 +47,7 @@ class PodReader:
         """The pod of ``manifest``, expanded from ``workload``. Raises InputError with paths from the manifest down."""
         for name in manifest:
             if name not in _FIELDS:
-                raise unknown_field(name, "Pod", _FIELDS)
+                self.context.unknown_field(name, shape("Pod"))
         raw = manifest.get("spec")
         if raw is None:
             raise missing("spec", "a pod spec")
@@ -58,9 +60,15 @@ class PodReader:
                 raise found(describe(node_name), "nothing as long as there are schedulingGates", "nodeName")
         except InputError as error:
             raise error.under("spec") from None
-        for name in template.unsupported:
-            self.context.warn_once(name, consequence(name))
-        group_name = group_name or meta.annotations.get(_GROUP_NAME, "")
+        if not (node_name and self.context.from_server):  # the real scheduler has already dealt with these fields
+            for name in template.unsupported:
+                self.context.warn_once(name, consequence(name))
+        group_name = (
+            group_name
+            or meta.annotations.get(_GROUP_NAME)
+            or meta.labels.get(_GROUP_LABEL)
+            or meta.labels.get(_OLD_GROUP_LABEL, "")
+        )
         if group_name and not self.context.groups:
             self.context.warn_off(GROUPS, "spec.schedulingGroup" if raw.get("schedulingGroup") else _GROUP_FIELD)
             group_name = ""
@@ -106,7 +114,7 @@ class PodReader:
         own = {name: bare.pop(name) for name in _PER_POD if name in bare}
         if not own:
             return bare, "", ""
-        shape("PodSpec").check(own)
+        self.context.check("PodSpec", own)
         node_name, group = own.get("nodeName") or "", own.get("schedulingGroup")
         group_name = "" if group is None else group.get("podGroupName") or ""
         if self.context.strict:

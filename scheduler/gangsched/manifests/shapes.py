@@ -1,7 +1,7 @@
 """The shape of the API: which fields an object has and of which type (architecture.md §7).
 
-``kubernetes_fields.txt`` lists the fields of every type. A shape checks a decoded document: unknown fields and wrong
-types are errors; ``null`` stands for an absent field, as in Kubernetes. Nothing here knows what a field means.
+``kubernetes_fields.txt`` lists the fields of every type. A shape checks a decoded document: wrong types are errors,
+the caller judges unknown fields, and ``null`` stands for an absent field, as in Kubernetes.
 """
 
 from __future__ import annotations
@@ -13,10 +13,13 @@ from importlib.resources import files
 from typing import Any
 
 from gangsched.manifests.amounts import amount_of
-from gangsched.manifests.errors import InputError, describe, found, printable, unknown_field
+from gangsched.manifests.errors import InputError, describe, found, printable
 from gangsched.manifests.times import epoch_nanoseconds
 
-Check = Callable[[Any], None]
+Unknown = Callable[[object, "Shape"], None]
+"""Is given a field that a shape does not have; raises InputError or lets it pass."""
+
+Check = Callable[[Any, Unknown], None]
 """Raises InputError, with a path from the value down, when the value is not of the type."""
 
 _TABLES = ("kubernetes_fields.txt", "workload_fields.txt")
@@ -29,7 +32,7 @@ class Shape:
         self.name = name
         self.fields: dict[str, Check] = {}
 
-    def check(self, value: Any) -> None:
+    def check(self, value: Any, unknown: Unknown) -> None:
         """Raise InputError unless ``value`` is an object with known fields of the right types, all the way down."""
         if value.__class__ is not dict and not isinstance(value, Mapping):  # the first test spares most the second
             raise found(describe(value), "an object")
@@ -38,10 +41,11 @@ class Shape:
             try:
                 check = fields[key]
             except (KeyError, TypeError):
-                raise unknown_field(key, self.name, fields) from None
+                unknown(key, self)
+                continue
             if item is not None and not (check is _text and item.__class__ is str):  # texts are most of what there is
                 try:
-                    check(item)
+                    check(item, unknown)
                 except InputError as error:
                     raise error.under(key) from None
 
@@ -78,12 +82,12 @@ def _check_of(kind: str, shapes: Mapping[str, Shape]) -> Check:
 
 
 def _list_of(check: Check) -> Check:
-    def check_list(value: object) -> None:
+    def check_list(value: object, unknown: Unknown) -> None:
         if not isinstance(value, list | tuple):
             raise found(describe(value), "a list")
         for index, item in enumerate(value):
             try:
-                check(item)
+                check(item, unknown)
             except InputError as error:
                 raise error.under(index) from None
 
@@ -91,7 +95,7 @@ def _list_of(check: Check) -> Check:
 
 
 def _map_of(check: Check) -> Check:
-    def check_map(value: Any) -> None:
+    def check_map(value: Any, unknown: Unknown) -> None:
         if value.__class__ is not dict and not isinstance(value, Mapping):
             raise found(describe(value), "an object")
         for key, item in value.items():
@@ -102,20 +106,20 @@ def _map_of(check: Check) -> Check:
             if check is _text and item.__class__ is str:
                 continue
             try:
-                check(item)
+                check(item, unknown)
             except InputError as error:
                 raise error.under(key) from None
 
     return check_map
 
 
-def _text(value: object) -> None:
+def _text(value: object, _unknown: Unknown) -> None:
     if not isinstance(value, str):
         hint = f'"{str(value).lower()}" in quotes' if isinstance(value, bool | int | float) else ""
         raise found(describe(value), "text", hint=hint)
 
 
-def _boolean(value: object) -> None:
+def _boolean(value: object, _unknown: Unknown) -> None:
     if not isinstance(value, bool):
         raise found(describe(value), "true or false")
 
@@ -123,34 +127,34 @@ def _boolean(value: object) -> None:
 def _integer(bits: int) -> Check:
     low, high = -(2 ** (bits - 1)), 2 ** (bits - 1) - 1
 
-    def check_integer(value: object) -> None:
+    def check_integer(value: object, _unknown: Unknown) -> None:
         if not isinstance(value, int) or isinstance(value, bool) or not low <= value <= high:
             raise found(describe(value), f"a whole number of {bits} bits")
 
     return check_integer
 
 
-def _number(value: object) -> None:
+def _number(value: object, _unknown: Unknown) -> None:
     if isinstance(value, bool) or not isinstance(value, int | float) or not math.isfinite(value):
         raise found(describe(value), "a number")
 
 
-def _quantity(value: object) -> None:
+def _quantity(value: object, _unknown: Unknown) -> None:
     amount_of(value)
 
 
-def _time(value: object) -> None:
+def _time(value: object, _unknown: Unknown) -> None:
     if not isinstance(value, str):
         raise found(describe(value), "a time such as 2026-01-01T00:00:00Z")
     epoch_nanoseconds(value)
 
 
-def _number_or_text(value: object) -> None:
+def _number_or_text(value: object, _unknown: Unknown) -> None:
     if isinstance(value, bool) or not isinstance(value, int | str):
         raise found(describe(value), "a whole number or text")
 
 
-def _anything(value: object) -> None:
+def _anything(value: object, _unknown: Unknown) -> None:
     """A field the scheduler never looks into."""
 
 

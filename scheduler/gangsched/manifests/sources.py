@@ -5,7 +5,10 @@ A document is read by the fast parser; only when something is wrong the text is 
 
 from __future__ import annotations
 
+import gzip
+import io
 import os
+import re
 import sys
 import zlib
 from collections.abc import Iterator, Sequence
@@ -15,7 +18,7 @@ from attrs import frozen
 
 from gangsched.documents import strict_yaml, yaml_lines
 from gangsched.manifests.errors import InputError, Step, found
-from gangsched.manifests.json_documents import json_documents, json_line
+from gangsched.manifests.json_documents import JsonReader, Piece, json_line
 from gangsched_framework import errors
 
 STDIN = "-"
@@ -24,7 +27,10 @@ MAX_BYTES = 2**30
 
 _ENDINGS = (".yaml", ".yml", ".json")
 _GZIP = b"\x1f\x8b"
-_WIDE_MARKS = {b"\xff\xfe": "UTF-16", b"\xfe\xff": "UTF-16", b"\x00\x00\xfe\xff": "UTF-32"}
+_CHUNK = 2**24
+_LOG_START, _LOG_END = b"==== START logs for ", b"==== END logs for "
+_JSON_START = re.compile(r"\s*[{[]")
+_FLOW_START = re.compile(r"\s*(\[|\{\s*[A-Za-z#'])")
 _BYTE_ORDER_MARK = "\ufeff"
 
 
@@ -36,17 +42,18 @@ class Source:
     text: str
     is_json: bool
 
-    def documents(self) -> Iterator[object]:
+    def pieces(self, repeated: strict_yaml.Repeated) -> Iterator[Piece]:
         """Its documents in order, plain values. Raises InputError with ``where``."""
         if self.is_json:
-            yield from json_documents(self.text, self.name)
+            yield from JsonReader(self.text, self.name, repeated).pieces()
             return
         try:
-            documents = strict_yaml.parse(self.text, self.name)
+            documents = strict_yaml.parse(self.text, self.name, repeated)
         except errors.InputError as error:
             place = self.name if error.line is None else f"{self.name}:{error.line}"
             raise InputError(error.message, where=place) from None
-        yield from documents
+        for index, content in enumerate(documents):
+            yield Piece(index, content, len(self.text))
 
     def place(self, index: int, path: Sequence[Step]) -> str:
         """``FILE:LINE`` of the value at ``path`` in document ``index``."""
@@ -84,28 +91,77 @@ def shown(path: str) -> str:
 
 
 def source_of(name: str, raw: bytes | str) -> Source:
-    """A source of what was read; ``name`` decides between JSON and YAML, else the first character does."""
-    text = raw if isinstance(raw, str) else _decoded(name, _unpacked(name, raw))
+    """A source of what was read. As in kubectl, the content decides between JSON and YAML."""
+    text = _decoded(name, raw.encode(errors="surrogatepass") if isinstance(raw, str) else _unpacked(name, raw))
     text = text.removeprefix(_BYTE_ORDER_MARK)
-    plain = name.removesuffix(".gz")
-    is_json = plain.endswith(".json") or (not plain.endswith(_ENDINGS) and text.lstrip()[:1] in ("{", "["))
-    return Source(name, text, is_json)
+    return Source(name, text, _is_json(name.removesuffix(".gz"), text))
+
+
+def _is_json(name: str, text: str) -> bool:
+    if not _JSON_START.match(text):
+        return False
+    if name.endswith(".json"):
+        return True
+    if _FLOW_START.match(text) or "\n---" in text:
+        return False
+    if name.endswith(_ENDINGS):  # flow style may look like JSON for a long way
+        try:
+            for _ in JsonReader(text, name, lambda _key, _line: None).pieces():
+                pass
+        except InputError:
+            return False
+    return True
 
 
 def manifests_in(path: str) -> list[str]:
-    """The files of a folder that are read, in name order. Raises InputError when there is none."""
+    """The files of a folder that are read, in name order. Raises InputError when there is none.
+
+    Of its subfolders only the namespaces of ``kubectl cluster-info dump --output-directory`` are read.
+    """
+    files = _files_in(path)
+    if not files:
+        raise InputError("found no manifest, allowed *.yaml, *.yml, *.json, each also with .gz", where=shown(path))
+    if _has(files, "nodes"):
+        for inner in _files_below(path):
+            if _has(inner, "pods") and not _has(inner, "nodes"):
+                files += inner
+    return files
+
+
+def unread_folders(paths: Sequence[str]) -> list[str]:
+    """Subfolders of ``paths`` that hold manifests and are not read."""
+    folders = [path for path in paths if os.path.isdir(path)]
+    read = {os.path.normpath(file) for file in (*paths, *(file for path in folders for file in manifests_in(path)))}
+    below = (inner for path in folders for inner in _files_below(path))
+    return [os.path.dirname(inner[0]) for inner in below if inner and read.isdisjoint(map(os.path.normpath, inner))]
+
+
+def _entries(path: str) -> list[str]:
     try:
-        names = sorted(name for name in os.listdir(path) if name.removesuffix(".gz").endswith(_ENDINGS))
+        return [os.path.join(path, name) for name in sorted(os.listdir(path))]
     except OSError as error:
         raise _unreadable(path, error) from None
-    if not names:
-        raise InputError("found no manifest, allowed *.yaml, *.yml, *.json, each also with .gz", where=shown(path))
-    return [os.path.join(path, name) for name in names]
+
+
+def _files_in(path: str) -> list[str]:
+    return [entry for entry in _entries(path) if entry.removesuffix(".gz").endswith(_ENDINGS)]
+
+
+def _files_below(path: str) -> Iterator[list[str]]:
+    for entry in _entries(path):
+        if os.path.isdir(entry) and os.access(entry, os.R_OK) and not os.path.basename(entry).startswith("."):
+            yield _files_in(entry)
+
+
+def _has(files: list[str], stem: str) -> bool:
+    return any(os.path.basename(file).partition(".")[0] == stem for file in files)
 
 
 def _open(path: str) -> Source:
     try:
         with open(path, "rb") as stream:
+            if os.fstat(stream.fileno()).st_size > MAX_BYTES:
+                raise _too_large(path)
             return source_of(path, _read(stream, path))
     except (OSError, ValueError) as error:  # ValueError: a path with a null character
         raise _unreadable(path, error) from None
@@ -126,23 +182,37 @@ def _unpacked(name: str, raw: bytes) -> bytes:
         return raw
     if not raw:
         raise _cut(name)
-    unpack = zlib.decompressobj(wbits=zlib.MAX_WBITS | 16)
-    parts: list[bytes] = []
-    room = MAX_BYTES + 1
-    while raw:
-        try:
-            part = unpack.decompress(raw, room)
-        except zlib.error as error:
-            raise InputError(f"found broken gzip ({error})", where=name) from None
-        parts.append(part)
-        room -= len(part)
-        if room <= 0:
+    size = 0
+    for part in _inflated(name, raw):  # measured first, so that a text over the limit never takes the memory
+        size += len(part)
+        if size > MAX_BYTES:
             raise _too_large(name)
-        if not unpack.eof:
-            raise _cut(name)
-        raw = unpack.unused_data.lstrip(b"\x00")  # a gzip file may have several members, and padding
-        unpack = zlib.decompressobj(wbits=zlib.MAX_WBITS | 16)
-    return b"".join(parts)
+    return b"".join(_inflated(name, raw))
+
+
+def _inflated(name: str, raw: bytes) -> Iterator[bytes]:
+    try:
+        with gzip.open(io.BytesIO(raw)) as stream:
+            while part := stream.read(_CHUNK):
+                yield part
+    except EOFError:
+        raise _cut(name) from None
+    except (OSError, zlib.error) as error:
+        raise InputError(f"found broken gzip ({error})", where=name) from None
+
+
+def _without_logs(raw: bytes) -> bytes:
+    """``kubectl cluster-info dump`` prints container logs between its lists. Empty lines keep the line numbers."""
+    parts, position = [], 0
+    while (start := raw.find(b"\n" + _LOG_START, position)) >= 0:
+        # A log need not end with a line break, so the end mark may stand in the middle of a line.
+        subject = raw[start + 1 + len(_LOG_START) : start + 1024].partition(b"\n")[0].rstrip()
+        end = raw.find(_LOG_END + subject, start)
+        if end < 0:
+            break  # the dump was cut; the parser stops at this line
+        parts += [raw[position:start], b"\n" * raw.count(b"\n", start, end)]
+        position = end + len(_LOG_END + subject)
+    return b"".join([*parts, raw[position:]])
 
 
 def _cut(name: str) -> InputError:
@@ -150,14 +220,14 @@ def _cut(name: str) -> InputError:
 
 
 def _decoded(name: str, raw: bytes) -> str:
-    for mark, encoding in _WIDE_MARKS.items():
-        if raw.startswith(mark):
-            raise found(encoding, "UTF-8", where=f"{name}:1")
     try:
+        raw = _without_logs(strict_yaml.as_utf8(raw))
         return raw.decode("utf-8")
     except UnicodeDecodeError as error:
         line = raw.count(b"\n", 0, error.start) + 1
-        raise found(f"byte 0x{raw[error.start]:02x}", "UTF-8 text", where=f"{name}:{line}") from None
+        raise found(
+            f"byte 0x{raw[error.start]:02x}", f"{error.encoding.upper()} text", where=f"{name}:{line}"
+        ) from None
 
 
 def _unreadable(path: str, error: Exception) -> InputError:
@@ -165,4 +235,6 @@ def _unreadable(path: str, error: Exception) -> InputError:
 
 
 def _too_large(name: str) -> InputError:
-    return found("more", f"{MAX_BYTES // 2**20} MiB of text", where=name)
+    return found(
+        "more", f"{MAX_BYTES // 2**20} MiB of text in one file; split it, or compact JSON with jq -c", where=name
+    )

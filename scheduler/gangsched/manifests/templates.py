@@ -13,8 +13,14 @@ from gangsched.manifests.containers import containers, with_pod_level
 from gangsched.manifests.context import Context, RuntimeClass
 from gangsched.manifests.errors import InputError
 from gangsched.manifests.fields import Raw, each, part, texts
-from gangsched.manifests.selectors import label_selector, node_affinity, pod_affinity, with_label_keys
-from gangsched.manifests.shapes import shape
+from gangsched.manifests.selectors import (
+    PREFERRED,
+    REQUIRED,
+    label_selector,
+    node_affinity,
+    pod_affinity,
+    with_label_keys,
+)
 from gangsched.manifests.unsupported import unsupported_fields
 from gangsched.manifests.validation.pods import validate_pod_level, validate_pod_spec
 from gangsched_framework.objects import DEFAULT_SCHEDULER
@@ -51,8 +57,10 @@ class Templates:
 
     def template(self, raw: dict[str, Any]) -> Template:
         """The template of pod spec ``raw``, which lacks the fields that differ from pod to pod. Raises InputError."""
+        context = self.context
         try:
-            key = marshal.dumps(raw, _MARSHAL_VERSION)
+            # The origin is part of the key: it decides how strictly a spec is read.
+            key = marshal.dumps((raw, context.from_server, context.may_be_newer, context.strict), _MARSHAL_VERSION)
         except ValueError:  # not plain dicts and lists, or nested too deeply: decoding will tell
             return self._read(raw)
         known = self._known.get(key)
@@ -78,7 +86,7 @@ class Templates:
 
     def _read(self, raw: Raw) -> Template:
         context = self.context
-        shape("PodSpec").check(raw)
+        context.check("PodSpec", raw)
         if context.strict:
             validate_pod_spec(raw)
         merge = context.defaults.merge_match_label_keys
@@ -168,7 +176,7 @@ def _label_keys(raw: Raw) -> tuple[str, ...]:
     affinity = raw.get("affinity") or {}
     holders: list[Raw] = list(raw.get("topologySpreadConstraints") or ())
     for kind in ("podAffinity", "podAntiAffinity"):
-        for terms in (affinity.get(kind) or {}).values():
+        for terms in map((affinity.get(kind) or {}).get, (REQUIRED, PREFERRED)):
             holders += [term.get("podAffinityTerm") or term for term in terms or ()]
     keys = (
         key for holder in holders for name in ("matchLabelKeys", "mismatchLabelKeys") for key in holder.get(name) or ()
@@ -179,7 +187,7 @@ def _label_keys(raw: Raw) -> tuple[str, ...]:
 def _with_runtime_class(context: Context, spec: PodSpec, raw: Raw) -> PodSpec:
     """What admission adds for a RuntimeClass; one that is not given is named in a warning (architecture.md §11)."""
     name = raw.get("runtimeClassName")
-    if not name:
+    if not name or context.from_server:
         return spec
     known: RuntimeClass | None = context.runtime_classes.get(name)
     if known is None:

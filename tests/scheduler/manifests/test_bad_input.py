@@ -116,8 +116,7 @@ TEXTS = [
     Case("an empty JSON file", "", "in.json: found no object, allowed manifests", "in.json"),
     Case("only comments and separators", "# a\n---\n---\n", "in.yaml: found no object, allowed manifests"),
     Case("an empty gzip file", b"", "in.yaml.gz: found a cut gzip file", "in.yaml.gz"),
-    Case("UTF-16", POD.encode("utf-16"), "in.yaml:1: found UTF-16, allowed UTF-8"),
-    Case("UTF-16 JSON", '{"a": 1}'.encode("utf-16"), "in.json:1: found UTF-16, allowed UTF-8", "in.json"),
+    Case("cut UTF-16", "a: b".encode("utf-16")[:-1], "in.yaml:1: found byte 0x62, allowed UTF-16-LE text"),
     Case("Latin-1", b"a: 1\nb: caf\xe9\n", "in.yaml:2: found byte 0xe9, allowed UTF-8 text"),
     Case("a null character", b"a: \x00\n", "in.yaml:1: "),
     Case("a tab as indentation", "a:\n\tb: 1\n", "in.yaml:2: found character that cannot start any token"),
@@ -127,17 +126,6 @@ TEXTS = [
         "in.yaml:1: tag !!python/object/apply:os.system is not allowed",
     ),
     Case("a tag of its own", "a: !secret x\n", "in.yaml:1: tag !secret is not allowed"),
-    Case(
-        "a duplicate key",
-        changed(POD, "  name: web-0\n", "  name: a\n  name: b\n"),
-        'in.yaml:5: key "name" already set in map',
-    ),
-    Case(
-        "a duplicate key in JSON",
-        '{"kind": "Pod",\n "metadata": {"name": "a",\n "name": "b"}}',
-        "in.json:3: metadata.name: found this key twice",
-        "in.json",
-    ),
     Case("NaN in JSON", '{"a": [1,\n NaN]}', "in.json:2: a[1]: found NaN, allowed finite numbers", "in.json"),
     Case(
         "a JSON number without end",
@@ -233,11 +221,6 @@ OBJECTS = [
         "a bad namespace",
         changed(POD, "name: web-0", "name: web-0\n  namespace: a.b"),
         'in.yaml:5: Pod/web-0: metadata.namespace: found text "a.b", allowed at most 63 lower case letters',
-    ),
-    Case(
-        "a namespace for a node",
-        changed(NODE, "name: node-1", "name: node-1\n  namespace: default"),
-        "in.yaml:5: Node/node-1: metadata.namespace: found text \"default\", allowed nothing: a Node has no namespace",
     ),
     Case(
         "a bad label value",

@@ -194,6 +194,7 @@ def test_the_pods_of_a_job_set_say_where_they_belong() -> None:
         "job-index": "0",
         "group-name": "default",
         "restart-attempt": "0",
+        "priority": "0",
         "global-replicas": "3",
         "job-global-index": "2",
     }
@@ -238,7 +239,9 @@ def test_what_was_read_from_a_cluster_is_not_expanded(mark: Mapping[str, Any]) -
     one = job()
     one["metadata"].update(mark)
     assert decoder.decode(one) == []
-    assert decoder.warnings == ["Job/sum: was read from a cluster, so its pods are expected as objects of their own"]
+    assert decoder.warnings == [
+        "Job/sum: its pods are skipped: it was read from a cluster; add the pods, or remove its uid and owner to expand it"
+    ]
 
 
 @pytest.mark.parametrize(
@@ -248,7 +251,7 @@ def test_what_was_read_from_a_cluster_is_not_expanded(mark: Mapping[str, Any]) -
         pytest.param(job(template=template()), 'spec.template.spec.restartPolicy: found text "Always"', id="a job that restarts for ever"),
         pytest.param(job(parallelism=-1), "Job/sum: spec.parallelism: found number -1, allowed at least 0", id="negative parallelism"),
         pytest.param(job(parallelism=2**31 - 1), f"Job/sum: spec.parallelism: found {2**31 - 1} pods, allowed at most {MAX_PODS}", id="more pods than fit"),
-        pytest.param(job(completionMode="Indexed"), "Job/sum: spec.completions: found nothing", id="indexed without completions"),
+        pytest.param(job(completionMode="Indexed", parallelism=2), "Job/sum: spec.completions: found nothing", id="indexed without completions"),
         pytest.param(job(scheduling={"schedulingPolicy": {"gang": {"minCount": 0}}}), "Job/sum: spec.scheduling.schedulingPolicy.gang.minCount: found number 0", id="a gang of nobody"),
         pytest.param(deployment(selector={"matchLabels": {"app": "db"}}), 'Deployment/web: spec.template.metadata.labels.app: found text "web", allowed db', id="labels that do not match"),
         pytest.param(deployment(selector=None), "Deployment/web: spec.selector: found nothing", id="no selector"),

@@ -11,6 +11,7 @@ import json
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.selectors import label_selector
 from gangsched.manifests.validation.cluster import validate_selector
+from gangsched.manifests.workloads.gangs import with_min_member
 from gangsched.manifests.workloads.workload import Member, Owner, Workload, require_matching_labels
 from gangsched_framework.objects import ClusterObject, SelectorOwner
 from gangsched_framework.pod_spec import LabelSelector
@@ -27,6 +28,8 @@ def expand_deployment(workload: Workload) -> list[ClusterObject]:
     if workload.context.strict:
         validate_selector(spec)
         require_matching_labels(spec)
+    if spec.get("paused"):
+        workload.unmodelled("spec.paused")
     template = spec.get("template") or {}
     digest = _hash(template)
     name = f"{meta.name}-{digest}"
@@ -36,7 +39,10 @@ def expand_deployment(workload: Workload) -> list[ClusterObject]:
     selector = label_selector(spec.get("selector") or {})
     labels = tuple(sorted((*selector.match_labels, (HASH_LABEL, digest))))
     chosen = LabelSelector(labels, selector.match_expressions)
-    return [SelectorOwner("ReplicaSet", meta.namespace, name, chosen), *pods]
+    return [
+        SelectorOwner("ReplicaSet", meta.namespace, name, chosen),
+        *with_min_member(workload, pods, meta.name, meta.annotations),
+    ]
 
 
 def _hash(template: Raw) -> str:

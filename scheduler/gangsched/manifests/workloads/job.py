@@ -5,17 +5,18 @@ The PodGroup bears the name of the job; a real controller appends a hash.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
+from attrs import evolve
+
 from gangsched.manifests.context import GROUPS
-from gangsched.manifests.errors import InputError, Step, missing, not_one_of
+from gangsched.manifests.errors import Step, describe, found, missing, not_one_of
 from gangsched.manifests.fields import Raw
-from gangsched.manifests.groups import read_pod_group
-from gangsched.manifests.metadata import Metadata
+from gangsched.manifests.workloads.gangs import with_min_member
 from gangsched.manifests.workloads.workload import Member, Owner, Workload
 from gangsched_framework.errors import path_text
-from gangsched_framework.objects import ClusterObject, PodGroup
+from gangsched_framework.objects import ClusterObject, Pod
 
 API_VERSION = "batch/v1"
 INDEX = "batch.kubernetes.io/job-completion-index"
@@ -24,10 +25,12 @@ _RESTART_POLICIES = ("OnFailure", "Never")
 
 def expand_job(workload: Workload) -> list[ClusterObject]:
     """The pods of a Job and its PodGroup, if it wants one."""
-    return expand_job_spec(workload, workload.spec, workload.meta.name, ("spec",))
+    spec, meta = workload.spec, workload.meta
+    pods = job_pods(workload, spec, meta.name, ("spec",))
+    return with_job_group(workload, pods, spec, meta.name, meta.annotations, ("spec",))
 
 
-def expand_job_spec(
+def job_pods(
     workload: Workload,
     spec: Raw,
     name: str,
@@ -36,7 +39,7 @@ def expand_job_spec(
     labels: Mapping[str, str] | None = None,
     annotations: Mapping[str, str] | None = None,
     defaults: Mapping[str, Any] | None = None,
-) -> list[ClusterObject]:
+) -> list[Pod]:
     """The pods of the job ``name`` with ``spec``, which stands at ``path`` of the workload.
 
     ``labels`` and ``annotations`` are added to its pods; ``defaults`` are those of the pod spec.
@@ -46,21 +49,14 @@ def expand_job_spec(
     template = spec.get("template") or {}
     if workload.context.strict and template:
         _validate_restart_policy(template, defaults or {}, path)
-    if spec.get("suspend"):
-        workload.suspended()
+        _validate_fields(workload, spec, path)
+    if spec.get("managedBy") not in (None, "kubernetes.io/job-controller"):
+        workload.unmodelled("spec.managedBy")
+    if workload.suspended(spec, *path):
         pods = 0
-    group = _group(workload, spec, name, pods, path)
     members = _members(spec, name, pods, {**_labels(workload, name), **(labels or {})}, annotations or {})
     owner = Owner(API_VERSION, "Job", name)
-    made = workload.pods(
-        spec.get("template"),
-        (*path, "template"),
-        members,
-        owner,
-        group=group.name if group else "",
-        defaults=defaults,
-    )
-    return [*([group] if group else []), *made]
+    return workload.pods(spec.get("template"), (*path, "template"), members, owner, defaults=defaults)
 
 
 def _pod_count(workload: Workload, spec: Raw, path: tuple[Step, ...]) -> int:
@@ -70,7 +66,9 @@ def _pod_count(workload: Workload, spec: Raw, path: tuple[Step, ...]) -> int:
     mode = spec.get("completionMode") or "NonIndexed"
     if mode not in ("NonIndexed", "Indexed"):
         raise not_one_of(mode, ("NonIndexed", "Indexed"), *path, "completionMode")
-    if mode == "Indexed" and spec.get("completions") is None and workload.context.strict:
+    # SetDefaults_Job sets completions only if parallelism is unset, too.
+    unbounded = spec.get("completions") is None and spec.get("parallelism") is not None
+    if mode == "Indexed" and unbounded and workload.context.strict:
         raise missing("completions", "a number, as the job is Indexed").under(*path)
     return min(parallelism, completions)
 
@@ -97,41 +95,67 @@ def _labels(workload: Workload, name: str) -> dict[str, str]:
     }
 
 
-def _group(workload: Workload, spec: Raw, name: str, pods: int, path: tuple[Step, ...]) -> PodGroup | None:
-    """The group that ``spec.scheduling`` asks for; without it the pods are scheduled one by one."""
+def with_job_group(
+    workload: Workload,
+    pods: Sequence[Pod],
+    spec: Raw,
+    name: str,
+    annotations: Mapping[str, str],
+    path: tuple[Step, ...],
+) -> list[ClusterObject]:
+    """The pods of a job, after the group that ``spec.scheduling`` or Volcano's annotation asks for."""
     scheduling = spec.get("scheduling")
     if scheduling is None:
-        return None
-    if not workload.context.groups:
-        workload.context.warn_off(GROUPS, path_text((*path, "scheduling")))
-        return None
+        return with_min_member(workload, pods, name, annotations)
+    # The minimum defaults to the parallelism even if completions allows fewer pods (defaultMinCountForJob).
+    parallelism = workload.count(spec, "parallelism", 1, *path)
     policy = scheduling.get("schedulingPolicy") or {"basic": {}}
-    if policy.get("gang") is not None and policy["gang"].get("minCount") is None:
-        policy = {**policy, "gang": {"minCount": max(1, pods)}}  # the default is the parallelism
+    minimum = (policy.get("gang") or {}).get("minCount") or 0
+    if minimum > parallelism and workload.context.strict:
+        where = (*path, "scheduling", "schedulingPolicy", "gang", "minCount")
+        raise found(describe(minimum), f"at most {parallelism}, the parallelism", *where)
+    group = {**scheduling, "schedulingPolicy": policy}
     template = (spec.get("template") or {}).get("spec") or {}
-    group = {
-        **{key: value for key, value in scheduling.items() if value is not None},
+    return with_pod_group(workload, pods, name, group, parallelism, template, (*path, "scheduling"))
+
+
+def with_pod_group(
+    workload: Workload,
+    pods: Sequence[Pod],
+    name: str,
+    scheduling: Raw,
+    size: int,
+    pod_spec: Raw,
+    path: tuple[Step, ...],
+) -> list[ClusterObject]:
+    """A Kubernetes PodGroup with the priority of ``pod_spec``, then its pods. A gang without minimum needs ``size``."""
+    if not workload.context.groups:
+        workload.context.warn_off(GROUPS, path_text(path))
+        return [*pods]
+    policy = scheduling.get("schedulingPolicy") or {"gang": {}}
+    if policy.get("gang") is not None and policy["gang"].get("minCount") is None:
+        policy = {**policy, "gang": {"minCount": max(1, size)}}
+    spec = {
+        **{key: scheduling.get(key) for key in ("schedulingConstraints", "disruptionMode", "resourceClaims")},
+        **{key: pod_spec.get(key) for key in ("priorityClassName", "priority")},
         "schedulingPolicy": policy,
-        "priorityClassName": template.get("priorityClassName"),
-        "priority": template.get("priority"),
     }
-    meta = workload.meta
-    identity = Metadata(
-        meta.namespace,
-        name,
-        workload.context.new_uid("PodGroup", f"{meta.namespace}/{name}"),
-        meta.labels,
-        meta.annotations,
-        meta.creation_timestamp,
-        None,
-        1,
-        ("Job", name),
-    )
-    try:
-        return read_pod_group(workload.context, {"spec": group}, identity)
-    except InputError as error:
-        error.path = (*path, "scheduling", *error.path[1:])
-        raise
+    return [workload.group(name, spec, *path), *(evolve(pod, group_name=pod.group_name or name) for pod in pods)]
+
+
+def _validate_fields(workload: Workload, spec: Raw, path: tuple[Step, ...]) -> None:
+    """What validateJobSpec refuses in the fields that do not decide placement."""
+    for name in (
+        "activeDeadlineSeconds",
+        "backoffLimit",
+        "backoffLimitPerIndex",
+        "maxFailedIndexes",
+        "ttlSecondsAfterFinished",
+    ):
+        workload.count(spec, name, 0, *path)
+    for name in ("backoffLimitPerIndex", "maxFailedIndexes", "successPolicy"):
+        if spec.get(name) is not None and spec.get("completionMode") != "Indexed":
+            raise found(describe(spec[name]), "only with completionMode: Indexed", *path, name)
 
 
 def _validate_restart_policy(template: Raw, defaults: Mapping[str, Any], path: tuple[Step, ...]) -> None:

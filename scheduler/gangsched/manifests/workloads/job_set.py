@@ -5,50 +5,122 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Mapping
 
-from gangsched.manifests.errors import InputError, found
-from gangsched.manifests.fields import Raw, each, need, unique
+from attrs import evolve, frozen
+
+from gangsched.manifests.errors import InputError, Step, found, not_one_of
+from gangsched.manifests.fields import Raw, each, need, texts, unique
+from gangsched.manifests.marks import warn_of_marks
 from gangsched.manifests.names import DNS_LABEL
-from gangsched.manifests.workloads.job import expand_job_spec
-from gangsched.manifests.workloads.workload import MAX_PODS, Workload
-from gangsched_framework.objects import ClusterObject
+from gangsched.manifests.workloads.exclusive import exclusive
+from gangsched.manifests.workloads.job import INDEX, job_pods, with_job_group, with_pod_group
+from gangsched.manifests.workloads.workload import MAX_PODS, Workload, with_spec
+from gangsched_framework.objects import ClusterObject, Pod
+from gangsched_framework.pod_spec import Requirement
 
 _PREFIX = "jobset.sigs.k8s.io/"
+_ALPHA = f"alpha.{_PREFIX}"
+_EXCLUSIVE = f"{_ALPHA}exclusive-topology"
+_PRIORITY = f"{_PREFIX}priority"
 _RESTART_POLICY = {"restartPolicy": "OnFailure"}
 """What the webhook of JobSet gives to pod templates without one."""
 
 
+@frozen
+class _Job:
+    """One replica of the replicated job ``role``."""
+
+    role: str
+    name: str
+    spec: Raw
+    annotations: Mapping[str, str]
+    path: tuple[Step, ...]
+    pods: list[Pod]
+
+
 def expand_job_set(workload: Workload) -> list[ClusterObject]:
-    """The pods of all replicas of all replicated jobs, in the order they are listed."""
-    spec = workload.spec
+    """The pods of all replicas of all replicated jobs, in the order they are listed, and their groups."""
+    return expand_job_set_spec(workload, workload.spec, workload.meta.annotations)
+
+
+def expand_job_set_spec(workload: Workload, spec: Raw, annotations: Mapping[str, str]) -> list[ClusterObject]:
+    """The same for a JobSet with this spec and these annotations, named like the workload."""
     if workload.context.strict:
         _validate(workload, spec)
-    for name in ("scheduling", "startupPolicy"):
-        if spec.get(name) is not None:
-            workload.unmodelled(f"spec.{name}")
-    if spec.get("suspend"):
-        workload.suspended()
+    if workload.suspended(spec, "spec"):
         return []
     replicated: list[Raw] = list(spec.get("replicatedJobs") or ())
+    in_order = (spec.get("startupPolicy") or {}).get("startupPolicyOrder") == "InOrder"
+    depends = any(job.get("dependsOn") for job in replicated)
+    unmodelled = {
+        "startupPolicy": in_order,
+        "replicatedJobs[].dependsOn": depends,
+        "volumeClaimPolicies": spec.get("volumeClaimPolicies"),
+    }
+    for name in filter(unmodelled.get, unmodelled):
+        workload.unmodelled(f"spec.{name}")
     total = sum(workload.count(job, "replicas", 1) for job in replicated)
     if total > MAX_PODS:  # jobs without pods, too, take time
         raise found(f"{total} jobs", f"at most {MAX_PODS}", "spec", "replicatedJobs")
-    objects: list[ClusterObject] = []
-    first = 0
+    jobs: list[_Job] = []
     for index, job in enumerate(replicated):
-        if job.get("dependsOn"):
-            workload.unmodelled("spec.replicatedJobs[].dependsOn")
-        replicas = workload.count(job, "replicas", 1, "spec", "replicatedJobs", index)
-        for replica in range(replicas):
-            objects += _job(
-                workload, job, index, replica, {"global-replicas": total, "job-global-index": first + replica}
-            )
-        first += replicas
+        for replica in range(workload.count(job, "replicas", 1, "spec", "replicatedJobs", index)):
+            numbers = {"global-replicas": total, "job-global-index": len(jobs)}
+            jobs.append(_job(workload, job, index, replica, numbers, annotations))
+    scheduling = spec.get("scheduling")
+    if scheduling is None:
+        return [
+            obj
+            for job in jobs
+            for obj in with_job_group(workload, job.pods, job.spec, job.name, job.annotations, job.path)
+        ]
+    if scheduling.get("replicatedJobs"):
+        return _groups_by_role(workload, jobs, scheduling, [job.get("name") or "" for job in replicated])
+    if in_order or depends:
+        raise found("one group for jobs that start in sequence", "groups under replicatedJobs", "spec", "scheduling")
+    return _group(workload, jobs, workload.meta.name, scheduling, ("spec", "scheduling"))
+
+
+def _groups_by_role(workload: Workload, jobs: list[_Job], scheduling: Raw, roles: list[str]) -> list[ClusterObject]:
+    """One PodGroup for each entry of ``scheduling.replicatedJobs``, or with ``job`` one for each of its jobs."""
+    for name in ("schedulingPolicy", "schedulingConstraints", "disruptionMode"):
+        if scheduling.get(name) is not None:
+            raise found(f"{name} and replicatedJobs", "one of them", "spec", "scheduling")
+    objects: list[ClusterObject] = []
+    for index, entry in enumerate(scheduling["replicatedJobs"]):
+        path = ("spec", "scheduling", "replicatedJobs", index)
+        targets = entry.get("targetReplicatedJobs") or [""]
+        for target in targets:
+            if target not in roles:
+                raise not_one_of(target, roles, *path, "targetReplicatedJobs")
+            roles.remove(target)
+        chosen = [job for job in jobs if job.role in targets]
+        if entry.get("job") is None:
+            objects += _group(workload, chosen, f"{workload.meta.name}-{targets[0]}", entry, path)
+        else:
+            for job in chosen:
+                objects += _group(workload, [job], job.name, entry["job"], (*path, "job"))
+    if roles:
+        raise found(f"no entry for {roles[0]}", "one for each replicated job", "spec", "scheduling", "replicatedJobs")
     return objects
 
 
-def _job(
-    workload: Workload, replicated: Raw, index: int, replica: int, numbers: Mapping[str, int]
+def _group(
+    workload: Workload, jobs: list[_Job], name: str, scheduling: Raw, path: tuple[Step, ...]
 ) -> list[ClusterObject]:
+    pods = [pod for job in jobs for pod in job.pods]
+    if not pods:
+        return []
+    return with_pod_group(workload, pods, name, scheduling, len(pods), jobs[0].spec["template"].get("spec") or {}, path)
+
+
+def _job(
+    workload: Workload,
+    replicated: Raw,
+    index: int,
+    replica: int,
+    numbers: Mapping[str, int],
+    inherited: Mapping[str, str],
+) -> _Job:
     meta = workload.meta
     name = f"{meta.name}-{replicated.get('name') or ''}-{replica}"
     own = {
@@ -62,12 +134,44 @@ def _job(
         **numbers,
     }
     marks = {f"{_PREFIX}{key}": str(value) for key, value in own.items()}
-    spec = dict((replicated.get("template") or {}).get("spec") or {})
+    template = replicated.get("template") or {}
+    annotations = texts(template.get("metadata") or {}, "annotations")
+    warn_of_marks(workload.context, "Job", annotations)
+    spec = {**(template.get("spec") or {}), "suspend": False}  # constructJob overwrites it with the set's own value
     if not spec.get("completionMode"):
         spec["completionMode"] = "Indexed"
-        spec["completions"] = spec.get("completions") or spec.get("parallelism") or 1
+        if spec.get("completions") is None and spec.get("parallelism") is not None:
+            spec["completions"] = spec["parallelism"]
+            text = "a job lacks completions: taken from parallelism, but an API server refuses such an Indexed Job"
+            workload.context.warn_per_object("JobSet completions", text)
+    placement = annotations if _EXCLUSIVE in annotations else inherited
+    topology_key = placement.get(_EXCLUSIVE)
+    if topology_key and f"{_ALPHA}node-selector" in placement and spec.get("template"):
+        spec["template"], topology_key = _on_labelled_nodes(spec["template"], f"{meta.namespace}_{name}"), None
     path = ("spec", "replicatedJobs", index, "template", "spec")
-    return expand_job_spec(workload, spec, name, path, labels=marks, annotations=marks, defaults=_RESTART_POLICY)
+    pods = job_pods(workload, spec, name, path, labels=marks, annotations=marks, defaults=_RESTART_POLICY)
+    pods = [evolve(pod, labels={**pod.labels, _PRIORITY: _priority_label(pod)}) for pod in pods]
+    if topology_key and pods:
+        # Jobs exclude each other only at equal priority, so that preemption can take a domain.
+        rivals = (Requirement(_PRIORITY, "In", (_priority_label(pods[0]),)),)
+        leader = {INDEX: "0"} if INDEX in pods[0].labels else None
+        pods = exclusive(pods, topology_key, f"{_PREFIX}job-key", leader=leader, rivals=rivals, all_namespaces=True)
+    return _Job(replicated.get("name") or "", name, spec, annotations, path, pods)
+
+
+def _priority_label(pod: Pod) -> str:
+    return str(pod.priority).replace("-", "minus")  # a label value cannot begin with a sign
+
+
+def _on_labelled_nodes(template: Raw, job: str) -> Raw:
+    """The node-selector strategy of exclusive topology: the user has labelled and tainted nodes for each job."""
+    spec = template.get("spec") or {}
+    toleration = {"key": f"{_ALPHA}no-schedule", "operator": "Exists", "effect": "NoSchedule"}
+    return with_spec(
+        template,
+        nodeSelector={**texts(spec, "nodeSelector"), f"{_ALPHA}namespaced-job": job},
+        tolerations=[*(spec.get("tolerations") or ()), toleration],
+    )
 
 
 def _validate(workload: Workload, spec: Raw) -> None:

@@ -7,9 +7,12 @@ import hashlib
 from attrs import evolve
 
 from gangsched.manifests.errors import Step, describe, found, missing
+from gangsched.manifests.fields import Raw
+from gangsched.manifests.workloads.exclusive import exclusive
+from gangsched.manifests.workloads.gangs import Gang, assume_gang, total_requests
 from gangsched.manifests.workloads.stateful_set import stateful_member
 from gangsched.manifests.workloads.workload import Member, Owner, Workload
-from gangsched_framework.objects import ClusterObject
+from gangsched_framework.objects import QUEUE_NAME, ClusterObject, Pod
 
 _PREFIX = "leaderworkerset.sigs.k8s.io/"
 _PATH: tuple[Step, ...] = ("spec", "leaderWorkerTemplate")
@@ -26,9 +29,12 @@ def expand_leader_worker_set(workload: Workload) -> list[ClusterObject]:
     if size < 1:
         raise found(describe(size), "at least 1, the leader", *_PATH, "size")
     workload.reserve(replicas * size, "spec", "replicas")
-    for field in ("subGroupPolicy", "volumeClaimTemplates"):
-        if templates.get(field):
-            workload.unmodelled(f"spec.leaderWorkerTemplate.{field}")
+    if templates.get("volumeClaimTemplates"):
+        workload.unmodelled("spec.leaderWorkerTemplate.volumeClaimTemplates")
+    leader_first = spec.get("startupPolicy") == "LeaderReady"
+    if leader_first:
+        workload.unmodelled("spec.startupPolicy")
+    queue = workload.meta.annotations.get(QUEUE_NAME, "")
     leader_field = "leaderTemplate" if templates.get("leaderTemplate") else "workerTemplate"
     objects: list[ClusterObject] = []
     if templates.get("workerTemplate") is None:
@@ -36,15 +42,42 @@ def expand_leader_worker_set(workload: Workload) -> list[ClusterObject]:
     for group in range(replicas):
         leader = f"{name}-{group}"
         workers = [_member(leader, number, name, group, size, number) for number in range(1, size)]
-        objects += workload.pods(
+        pods = workload.pods(
             templates[leader_field],
             (*_PATH, leader_field),
             [_member(name, group, name, group, size, 0)],
             Owner("apps/v1", "StatefulSet", name),
         )
         owner = Owner("apps/v1", "StatefulSet", leader)
-        objects += workload.pods(templates["workerTemplate"], (*_PATH, "workerTemplate"), workers, owner)
+        pods += workload.pods(templates["workerTemplate"], (*_PATH, "workerTemplate"), workers, owner)
+        pods = _with_topology(workload, pods, templates.get("subGroupPolicy") or {})
+        evidence = f"the annotation {QUEUE_NAME}" if queue else ""
+        # With LeaderReady the workers are created later, so CreatePodGroupIfNotExists asks for the leader only.
+        gang = Gang(leader, 1 if leader_first else size, evidence, queue=queue, min_resources=total_requests(pods))
+        objects += assume_gang(workload, pods, gang)
     return objects
+
+
+def _with_topology(workload: Workload, pods: list[Pod], policy: Raw) -> list[Pod]:
+    """The pods of one group, with the subgroup labels and the affinities that the pod webhook adds."""
+    size = workload.count(policy, "subGroupSize", 0, *_PATH, "subGroupPolicy")
+    if size:
+        if len(pods) % size > 1:
+            raise found(describe(size), "a divisor of size or of size - 1", *_PATH, "subGroupPolicy", "subGroupSize")
+        extra = len(pods) % size  # the leader joins the first subgroup on top of its size
+        for worker in range(policy.get("subGroupPolicyType") == "LeaderExcluded", len(pods)):
+            index = max(0, worker - extra) // size
+            key = hashlib.sha256(f"{pods[0].name}/{index}".encode()).hexdigest()[:40]
+            labels = {f"{_PREFIX}subgroup-index": str(index), f"{_PREFIX}subgroup-key": key}
+            pods[worker] = evolve(pods[worker], labels={**pods[worker].labels, **labels})
+    group_key = workload.meta.annotations.get(f"{_PREFIX}exclusive-topology")
+    subgroup_key = workload.meta.annotations.get(f"{_PREFIX}subgroup-exclusive-topology")
+    if group_key and subgroup_key and size:
+        # A pod's required affinities must all match the same pod, so the first of a subgroup cannot follow the leader.
+        workload.unmodelled("subgroup-exclusive-topology beside exclusive-topology")
+    if group_key:
+        return exclusive(pods, group_key, f"{_PREFIX}group-key", leader={f"{_PREFIX}worker-index": "0"})
+    return exclusive(pods, subgroup_key, f"{_PREFIX}subgroup-key") if subgroup_key else pods
 
 
 def _member(stateful_set: str, ordinal: int, name: str, group: int, size: int, worker: int) -> Member:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from gangsched.manifests.workloads.gangs import with_min_member
 from gangsched.manifests.workloads.workload import Member, Workload, require_matching_labels
 from gangsched_framework.objects import ClusterObject
 
@@ -16,4 +17,5 @@ def expand_replica_set(workload: Workload) -> list[ClusterObject]:
     if workload.context.strict:
         require_matching_labels(spec)
     member = Member(generate_name=f"{workload.meta.name}-")
-    return [*workload.pods(spec.get("template"), _PATH, (member for _ in range(replicas)), workload.owner)]
+    pods = workload.pods(spec.get("template"), _PATH, (member for _ in range(replicas)), workload.owner)
+    return with_min_member(workload, pods, workload.meta.name, workload.meta.annotations)

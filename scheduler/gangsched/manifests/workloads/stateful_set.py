@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from gangsched.manifests.workloads.gangs import with_min_member
 from gangsched.manifests.workloads.workload import Member, Workload, require_matching_labels
 from gangsched_framework.objects import ClusterObject
 
@@ -19,7 +20,8 @@ def expand_stateful_set(workload: Workload) -> list[ClusterObject]:
     if spec.get("volumeClaimTemplates"):
         workload.unmodelled("spec.volumeClaimTemplates")
     members = (stateful_member(name, ordinal) for ordinal in range(first, first + replicas))
-    return [*workload.pods(spec.get("template"), _PATH, members, workload.owner)]
+    pods = workload.pods(spec.get("template"), _PATH, members, workload.owner)
+    return with_min_member(workload, pods, workload.meta.name, workload.meta.annotations)
 
 
 def stateful_member(name: str, ordinal: int, labels: dict[str, str] | None = None) -> Member:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
 from attrs import define, field, frozen
@@ -11,9 +11,11 @@ from gangsched.manifests.context import Context
 from gangsched.manifests.errors import InputError, Step, describe, found, missing
 from gangsched.manifests.fields import Raw, texts
 from gangsched.manifests.groups import read_pod_group
+from gangsched.manifests.marks import KUEUE_QUEUE, warn_of_marks
 from gangsched.manifests.metadata import Metadata, Scope, read_metadata
 from gangsched.manifests.own_annotations import warn_of_unread
 from gangsched.manifests.pods import PodReader
+from gangsched_framework.errors import path_text
 from gangsched_framework.objects import Pod, PodGroup
 
 MAX_PODS = 100_000
@@ -96,6 +98,7 @@ class Workload:
         labels, annotations = texts(meta, "labels"), texts(meta, "annotations")
         if annotations:
             warn_of_unread(self.context, "Pod", annotations, *path)
+        warn_of_marks(self.context, "Pod", labels, annotations)
         reference = {"apiVersion": owner.api_version, "kind": owner.kind, "name": owner.name, "uid": self.meta.uid}
         shared = {"namespace": self.meta.namespace, "ownerReferences": [{**reference, "controller": True}]}
         try:
@@ -114,6 +117,13 @@ class Workload:
             ]
         except InputError as error:
             raise error.under(*path) from None
+
+    def replicas(
+        self, template: Raw | None, path: tuple[Step, ...], count: int, member: Callable[[int], Member]
+    ) -> list[Pod]:
+        """``count`` pods of one role of an operator's job; ``path`` leads to its ``replicas`` and ``template``."""
+        self.reserve(count, *path, "replicas")
+        return self.pods(template, (*path, "template"), map(member, range(count)), self.owner)
 
     def _pod(self, spec: Raw, metadata: Raw) -> Pod:
         manifest = {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}
@@ -151,9 +161,21 @@ class Workload:
             f"{self.manifest['kind']} {field_path}", f"{field_path}: is not modelled and decides nothing here"
         )
 
-    def suspended(self) -> None:
-        """Say that the object asks for no pods now."""
-        self.context.warn_once(f"suspended {self.context.label}", "spec.suspend: is true, so no pods are created")
+    def suspended(self, raw: Raw, *path: Step) -> bool:
+        """Whether ``raw["suspend"]`` keeps the pods from being created; a warning says so.
+
+        A job in a Kueue queue is suspended only until Kueue admits it, and is read as admitted.
+        """
+        if not raw.get("suspend") or KUEUE_QUEUE in self.meta.labels:
+            return False
+        field_path = path_text((*path, "suspend"))
+        self.context.warn_once(f"suspended {self.context.label}", f"{field_path}: is true, so no pods are created")
+        return True
+
+
+def with_spec(template: Raw, **fields: Any) -> Raw:
+    """The pod template with these fields of its spec replaced."""
+    return {**template, "spec": {**(template.get("spec") or {}), **fields}}
 
 
 def require_matching_labels(spec: Raw) -> None:

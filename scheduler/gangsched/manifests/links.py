@@ -1,0 +1,111 @@
+"""What follows from several objects together: a pod's workload, a budget's status, a coscheduling group's priority."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+
+from attrs import define, evolve, field
+
+from gangsched.manifests.cluster import budget_subject
+from gangsched.manifests.context import Context
+from gangsched.manifests.fields import Raw
+from gangsched.manifests.groups import COSCHEDULING_API
+from gangsched_framework.objects import ClusterObject, CompositePodGroup, Pod, PodDisruptionBudget, PodGroup
+from gangsched_framework.pod_spec import LabelSelector
+
+_MOST_OWNERS = 8
+"""Steps up a chain of owners; it ends a circle."""
+
+
+@define
+class Links:
+    """Collects the manifests of one read, then completes its objects."""
+
+    _context: Context
+    _owners: dict[tuple[str, ...], tuple[str, str]] = field(factory=dict)
+    """(namespace, kind, name) -> (kind, name) of the controller."""
+    _budgets: dict[tuple[str, str], Raw] = field(factory=dict)
+    """The specs of the budgets without status."""
+
+    def add(self, manifest: Raw, decoded: Sequence[ClusterObject]) -> None:
+        """The next manifest and its objects. That of a skipped kind is unchecked and may have any shape."""
+        meta = manifest.get("metadata")
+        if isinstance(meta, dict) and isinstance(meta.get("ownerReferences"), list):
+            for owner in meta["ownerReferences"]:
+                if isinstance(owner, dict) and owner.get("controller"):
+                    key = (str(meta.get("namespace") or "default"), manifest["kind"], str(meta.get("name")))
+                    self._owners[key] = (str(owner.get("kind")), str(owner.get("name")))
+        if decoded and isinstance(decoded[0], PodDisruptionBudget):
+            status = manifest.get("status") or {}
+            # kubectl create --dry-run prints a status of zeros that no controller has written.
+            unobserved = status.get("expectedPods") == 0 and not any(status.values())
+            if status.get("disruptionsAllowed") is None or unobserved:
+                self._budgets[decoded[0].namespace, decoded[0].name] = manifest.get("spec") or {}
+
+    def resolved(self, objects: list[ClusterObject]) -> list[ClusterObject]:
+        """Complete ``objects`` in place."""
+        pods: defaultdict[str, dict[str, Pod]] = defaultdict(dict)
+        priorities: dict[object, int] = {}
+        for obj in objects:
+            if isinstance(obj, Pod):
+                pods[obj.namespace][obj.name] = obj
+                if obj.group_name:
+                    priorities[obj.group_key] = max(obj.priority, priorities.get(obj.group_key, obj.priority))
+        for index, obj in enumerate(objects):
+            if isinstance(obj, (Pod, PodGroup, CompositePodGroup)) and obj.workload:
+                top = self._top_owner(obj.namespace, obj.workload, pods[obj.namespace])
+                if top != obj.workload:
+                    objects[index] = obj = evolve(obj, workload=top)
+            if isinstance(obj, PodGroup) and obj.api_group == COSCHEDULING_API and not obj.priority_class_name:
+                objects[index] = evolve(obj, priority=priorities.get(obj.key, obj.priority))
+            elif isinstance(obj, PodDisruptionBudget) and (obj.namespace, obj.name) in self._budgets:
+                selected = [pod for pod in pods[obj.namespace].values() if _selects(obj.selector, pod.labels)]
+                if any(pod.node_name for pod in selected):
+                    allowed = _disruptions_allowed(self._budgets[obj.namespace, obj.name], selected)
+                    objects[index] = evolve(obj, disruptions_allowed=allowed)
+                    self._context.withdraw(budget_subject(obj.namespace, obj.name))
+        return objects
+
+    def _top_owner(self, namespace: str, owner: tuple[str, str], pods: Mapping[str, Pod]) -> tuple[str, str]:
+        for _ in range(_MOST_OWNERS):
+            kind, name = owner
+            # The leader pod of a LeaderWorkerSet owns the StatefulSet of its workers.
+            above = pods[name].owner if kind == "Pod" and name in pods else self._owners.get((namespace, kind, name))
+            if above is None:
+                break
+            owner = above
+        return owner
+
+
+def _disruptions_allowed(spec: Raw, pods: Sequence[Pod]) -> int:
+    """As the disruption controller computes it. The pods with a controller stand for that controller's scale."""
+    minimum, maximum = spec.get("minAvailable"), spec.get("maxUnavailable")
+    if isinstance(minimum, int):
+        desired = minimum
+    else:
+        expected = sum(pod.owner is not None and not pod.terminal and not pod.deleting for pod in pods)
+        bound = maximum if minimum is None else minimum
+        if not expected or bound is None:
+            return 0
+        count = bound if isinstance(bound, int) else -(-int(bound.removesuffix("%")) * expected // 100)
+        desired = max(0, expected - count) if minimum is None else count
+    return max(0, sum(map(_is_healthy, pods)) - desired)
+
+
+def _is_healthy(pod: Pod) -> bool:
+    """Ready. A hand-written pod seldom has conditions, and then counts as ready once it has a node."""
+    if not pod.node_name or pod.deleting or pod.terminal:
+        return False
+    ready = pod.condition("Ready")
+    return ready.status == "True" if ready else not pod.status.conditions
+
+
+def _selects(selector: LabelSelector | None, labels: Mapping[str, str]) -> bool:
+    if selector is None or any(labels.get(key) != value for key, value in selector.match_labels):
+        return False
+    for line in selector.match_expressions:
+        hit = labels.get(line.key) in line.values if line.operator in ("In", "NotIn") else line.key in labels
+        if hit != (line.operator in ("In", "Exists")):
+            return False
+    return True

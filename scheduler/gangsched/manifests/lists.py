@@ -1,0 +1,58 @@
+"""``List`` and the typed lists of the API, such as ``PodList``."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from gangsched.manifests.context import Context
+from gangsched.manifests.errors import InputError, describe, found, missing, printable
+from gangsched.manifests.fields import Raw
+
+_LIST_FIELDS = ("apiVersion", "kind", "metadata", "items")
+
+
+def is_list(manifest: Raw) -> bool:
+    """Whether the manifest is a list of objects."""
+    name = manifest.get("kind")
+    return isinstance(name, str) and name.endswith("List") and ("items" in manifest or name == "List")
+
+
+def list_items(manifest: Raw) -> list[Raw]:
+    """The items of a list; those of a typed one (``PodList``) need not repeat apiVersion and kind."""
+    for field in manifest:
+        if field not in _LIST_FIELDS:
+            raise InputError(f"found an unknown field, allowed {', '.join(_LIST_FIELDS)}", printable(field))
+    if manifest["kind"] == "List" and manifest.get("apiVersion") != "v1":
+        given = manifest.get("apiVersion")
+        raise found("nothing" if given is None else describe(given), "v1", "apiVersion")
+    if "items" not in manifest:
+        raise missing("items", "a list")
+    items = manifest["items"]
+    if items is None:
+        return []
+    if not isinstance(items, list | tuple):
+        raise found(describe(items), "a list", "items")
+    return [list_item(manifest, index, item) for index, item in enumerate(items)]
+
+
+def list_item(header: Raw, index: int, item: object) -> Raw:
+    """One item of the list whose apiVersion and kind stand in ``header``."""
+    if not isinstance(item, dict | Mapping):
+        raise found(describe(item), "an object with apiVersion and kind", "items", index)
+    if "items" in item and is_list(item):
+        raise found("a list of objects", "an object", "items", index)
+    if "kind" not in item and (kind := str(header.get("kind")).removesuffix("List")):
+        return {"apiVersion": header.get("apiVersion"), "kind": kind, **item}
+    return item
+
+
+def warn_of_partial_page(context: Context, manifest: Raw) -> None:
+    """Warn if the server had more items than this list holds."""
+    meta = manifest.get("metadata")
+    if isinstance(meta, Mapping) and (meta.get("continue") or meta.get("remainingItemCount")):
+        count = meta.get("remainingItemCount")
+        rest = f"remainingItemCount is {printable(count)}" if count else "metadata.continue is set"
+        kind = printable(manifest["kind"])
+        context.warn_once(
+            f"partial {kind}", f"{kind} is a partial page ({rest}): the result is incomplete without the other pages"
+        )

@@ -1,0 +1,57 @@
+"""Objects of kinds that are not read: counted, and named if they would have changed the result."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from gangsched.manifests.context import Context
+from gangsched.manifests.errors import printable
+from gangsched.manifests.fields import Raw
+from gangsched.manifests.marks import warn_of_project
+
+_DECIDING = frozenset(
+    {
+        *("ElasticQuota", "HyperNode", "Kustomization", "LimitRange", "PersistentVolumeClaim", "PodGroup", "Queue"),
+        *("ResourceClaim", "ResourceClaimTemplate", "ResourceQuota", "Table", "Workload"),
+    }
+)
+"""Kinds that would change decisions in a real cluster."""
+_STILL_DECIDING = frozenset({"ElasticQuota", "HyperNode", "PodGroup", "Queue", "Table"})
+"""Those of them whose effect the pods of a dump do not show."""
+
+_CREATE_PODS = frozenset(
+    {
+        *("CronJob", "DaemonSet", "Job", "JobSet", "LeaderWorkerSet", "TrainJob", "JobFlow", "SparkApplication"),
+        *("Workflow", "CronWorkflow", "PipelineRun", "TaskRun", "InferenceService", "FlinkDeployment"),
+    }
+)
+"""Kinds that create pods even if no pod template shows in them."""
+
+
+def skip(context: Context, manifest: Raw) -> None:
+    """Count the object, and warn if it matters."""
+    name, api = printable(manifest["kind"]), printable(manifest["apiVersion"])
+    context.skipped[name] = context.skipped.get(name, 0) + 1
+    if context.from_server and context.has_cluster_pods and name not in _STILL_DECIDING:
+        return
+    if name in _CREATE_PODS or _holds_pod_template(manifest):
+        context.skip_workload(manifest, f"{name} of {api} is not read")
+    elif not warn_of_project(context, api, name) and name in _DECIDING:
+        context.warn_once(f"kind {api} {name}", f"{name} of {api} is not read, its objects are skipped")
+
+
+def _holds_pod_template(manifest: Raw) -> bool:
+    waiting: list[object] = [manifest]
+    seen: set[int] = set()  # a caller's dict may contain itself
+    while waiting:
+        value = waiting.pop()
+        if id(value) in seen:
+            continue
+        seen.add(id(value))
+        if isinstance(value, Mapping):
+            if isinstance(value.get("containers"), list | tuple) and value is not manifest:
+                return True
+            waiting += value.values()
+        elif isinstance(value, list | tuple):
+            waiting += value
+    return False

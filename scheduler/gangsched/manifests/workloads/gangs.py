@@ -1,0 +1,130 @@
+"""Gangs that an operator or Volcano's podgroup controller creates around pods that are already expanded."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping, Sequence
+
+from attrs import evolve, frozen
+
+from gangsched.manifests.context import GROUPS
+from gangsched.manifests.errors import InputError, Step, printable
+from gangsched.manifests.groups import COSCHEDULING_API, VOLCANO_API, gang_policy
+from gangsched.manifests.workloads.workload import Workload
+from gangsched_framework.objects import DEFAULT_SCHEDULER, QUEUE_NAME, ClusterObject, Pod
+from gangsched_framework.pod_requests import amounts_of_pod
+
+VOLCANO = "volcano"
+MIN_MEMBER = "scheduling.volcano.sh/group-min-member"
+_GANG_SCHEDULERS = (VOLCANO, "scheduler-plugins", "coscheduling", "kai-scheduler", "koord-scheduler", "yunikorn")
+"""Parts of a ``schedulerName`` that show a gang scheduler."""
+
+
+@frozen
+class Gang:
+    """The PodGroup that an operator creates if it runs with gang scheduling."""
+
+    name: str
+    minimum: int | None = None
+    """None = all pods."""
+    evidence: str = ""
+    """The field or label by which the job asks for a gang, if any."""
+    scheduler: str = ""
+    """The scheduler that the job names outside its pod templates."""
+    queue: str = ""
+    priority_class: str = ""
+    priority_path: tuple[Step, ...] = ()
+    """Where the user wrote ``priority_class``."""
+    min_resources: Mapping[str, int] | None = None
+    """None = the requests of the first ``minimum`` pods."""
+    min_task_member: Mapping[str, int] = {}
+
+
+def assume_gang(workload: Workload, pods: Sequence[Pod], gang: Gang) -> list[ClusterObject]:
+    """The pods, in ``gang`` if the operator is taken to create it. A warning states the assumption."""
+    context, kind = workload.context, workload.manifest["kind"]
+    if not pods or context.operator_gangs == "never" or any(pod.group_name for pod in pods):
+        return [*pods]
+    if context.operator_gangs == "auto":
+        scheduler = _gang_scheduler(pods)
+        evidence = f"schedulerName {scheduler}" if scheduler else gang.evidence
+        if not evidence:
+            if len(pods) > 1:
+                text = "assumed no gang, as it names no gang scheduler or policy; override with --operator-gangs always"
+                context.warn_per_object(f"no gang {kind}", text)
+            return [*pods]
+        text = f"assumed that its operator creates a gang, as it has {evidence}; override with --operator-gangs never"
+        context.warn_per_object(f"gang {kind}", text)
+    return as_gang(workload, pods, gang)
+
+
+def as_gang(workload: Workload, pods: Sequence[Pod], gang: Gang) -> list[ClusterObject]:
+    """The PodGroup, then its pods. As the operators do, it hands pods that name no scheduler to the gang scheduler."""
+    if not workload.context.groups:
+        workload.context.warn_off(GROUPS, "its gang")
+        return [*pods]
+    scheduler = _gang_scheduler(pods) or gang.scheduler or (VOLCANO if gang.queue else DEFAULT_SCHEDULER)
+    minimum = len(pods) if gang.minimum is None else gang.minimum
+    try:
+        group = workload.group(
+            gang.name, {"schedulingPolicy": gang_policy(minimum), "priorityClassName": gang.priority_class}
+        )
+    except InputError as error:
+        error.path = gang.priority_path
+        raise
+    if VOLCANO in scheduler:
+        group = evolve(
+            group,
+            api_group=VOLCANO_API,
+            annotations={**group.annotations, **({QUEUE_NAME: gang.queue} if gang.queue else {})},
+            min_resources=total_requests(pods[:minimum]) if gang.min_resources is None else gang.min_resources,
+        )
+    else:  # coscheduling's PodGroup has no priority of its own
+        priority = group.priority if gang.priority_class else max((pod.priority for pod in pods), default=0)
+        group = evolve(group, api_group=COSCHEDULING_API, priority=priority)
+    members = [
+        evolve(
+            pod,
+            group_name=gang.name,
+            scheduler_name=scheduler if pod.scheduler_name == DEFAULT_SCHEDULER else pod.scheduler_name,
+        )
+        for pod in pods
+    ]
+    return [evolve(group, min_task_member=gang.min_task_member), *members]
+
+
+def with_min_member(
+    workload: Workload, pods: Sequence[Pod], name: str, annotations: Mapping[str, str]
+) -> list[ClusterObject]:
+    """The pods of a built-in controller, in a gang if its annotations ask Volcano for one (buildPodGroupFromPod)."""
+    text = annotations.get(MIN_MEMBER)
+    if text is None or not pods or pods[0].group_name:
+        return [*pods]
+    first, warn = pods[0], workload.context.warn_per_object
+    if VOLCANO not in first.scheduler_name:
+        warn(MIN_MEMBER, f"{MIN_MEMBER}: creates no gang, as the pods lack schedulerName: volcano")
+        return [*pods]
+    if not (text.isascii() and text.isdigit() and len(text) < 10):
+        warn(f"{MIN_MEMBER} value", f'{MIN_MEMBER}: "{printable(text)}" is no count of pods, so Volcano takes 1')
+        text = "1"
+    gang = Gang(
+        name,
+        int(text),
+        queue=first.annotations.get(QUEUE_NAME, ""),
+        priority_class=first.priority_class_name,
+        min_resources={resource: amount * int(text) for resource, amount in total_requests([first]).items()},
+    )
+    return as_gang(workload, pods, gang)
+
+
+def total_requests(pods: Sequence[Pod]) -> dict[str, int]:
+    """What the pods request together, in nano-units."""
+    total: Counter[str] = Counter()
+    for pod in pods:
+        total.update(amounts_of_pod(pod))
+    return dict(total)
+
+
+def _gang_scheduler(pods: Sequence[Pod]) -> str:
+    names = dict.fromkeys(pod.scheduler_name for pod in pods)
+    return next((name for name in names if any(part in name for part in _GANG_SCHEDULERS)), "")

@@ -1,0 +1,87 @@
+"""Kubeflow's v1 jobs and mpi-operator's MPIJob: pods ``JOB-ROLE-INDEX`` for each entry of a map of replica specs."""
+
+from __future__ import annotations
+
+from gangsched.manifests.amounts import amounts_of
+from gangsched.manifests.errors import missing, not_one_of
+from gangsched.manifests.fields import Raw, part
+from gangsched.manifests.workloads.gangs import Gang, assume_gang
+from gangsched.manifests.workloads.workload import Member, Workload
+from gangsched_framework.objects import QUEUE_NAME, ClusterObject, Pod
+from gangsched_framework.policies import TASK_NAME
+
+JOBS = {
+    "JAXJob": ("jaxReplicaSpecs", ("Worker",)),
+    "MPIJob": ("mpiReplicaSpecs", ("Launcher", "Worker")),
+    "MXJob": ("mxReplicaSpecs", ("Scheduler", "Server", "Worker", "TunerTracker", "TunerServer", "Tuner")),
+    "PaddleJob": ("paddleReplicaSpecs", ("Master", "Worker")),
+    "PyTorchJob": ("pytorchReplicaSpecs", ("Master", "Worker")),
+    "TFJob": ("tfReplicaSpecs", ("Chief", "Master", "PS", "Worker", "Evaluator")),
+    "XGBoostJob": ("xgbReplicaSpecs", ("Master", "Worker")),
+}
+"""Kind -> the field of its replica specs, and its roles."""
+
+_PREFIX = "training.kubeflow.org/"
+_POLICY = ("spec", "runPolicy", "schedulingPolicy")
+
+
+def expand_kubeflow_job(workload: Workload) -> list[ClusterObject]:
+    """The pods role by role. The gang needs all of them, or ``schedulingPolicy.minAvailable``."""
+    spec, kind = workload.spec, workload.manifest["kind"]
+    field, roles = JOBS[kind]
+    if not spec.get(field):
+        raise missing(field, f"replica specs of {', '.join(roles)}").under("spec")
+    run_policy = spec.get("runPolicy") or {}
+    if workload.suspended(run_policy, "spec", "runPolicy"):
+        return []
+    pods: list[Pod] = []
+    for role, replica in spec[field].items():
+        if role.lower() not in map(str.lower, roles):  # the operator corrects the letter case
+            raise not_one_of(role, roles, "spec", field, role)
+        pods += _role(workload, role, replica or {}, ("spec", field, role))
+    if (spec.get("elasticPolicy") or {}).get("metrics"):
+        workload.unmodelled("spec.elasticPolicy.metrics")
+    if spec.get("launcherCreationPolicy") == "WaitForWorkersReady":
+        workload.unmodelled("spec.launcherCreationPolicy")
+    return assume_gang(workload, pods, _gang(workload, run_policy.get("schedulingPolicy"), pods))
+
+
+def _role(workload: Workload, role: str, replica: Raw, path: tuple[str, ...]) -> list[Pod]:
+    (kind, job), role = workload.identity, role.lower()
+    mpi = kind == "MPIJob"
+    count = workload.count(replica, "replicas", 0 if mpi and role == "worker" else 1, *path)
+    labels = {
+        f"{_PREFIX}job-name": job,
+        f"{_PREFIX}operator-name": "mpi-operator" if _is_mpi_operator(workload) else f"{kind.lower()}-controller",
+        f"{_PREFIX}replica-type": role,
+    }
+    if mpi or role in ("chief", "master"):
+        labels[f"{_PREFIX}job-role"] = role if mpi else "master"
+
+    def member(index: int) -> Member:
+        name = f"{job}-{role}" if role == "launcher" and count == 1 else f"{job}-{role}-{index}"
+        return Member(name, "", {**labels, f"{_PREFIX}replica-index": str(index)}, {TASK_NAME: role})
+
+    return workload.replicas(replica.get("template"), path, count, member)
+
+
+def _gang(workload: Workload, written: Raw | None, pods: list[Pod]) -> Gang:
+    policy = written or {}
+    queue, priority_class = policy.get("queue") or "", policy.get("priorityClass") or ""
+    if _is_mpi_operator(workload):  # newPodGroup falls back to the job's annotation and to the class of its pods
+        queue = queue or workload.meta.annotations.get(QUEUE_NAME, "")
+        launcher_first = sorted(pods, key=lambda pod: pod.annotations[TASK_NAME])
+        priority_class = priority_class or next(filter(None, (pod.priority_class_name for pod in launcher_first)), "")
+    return Gang(
+        workload.meta.name,
+        workload.count(policy, "minAvailable", len(pods), *_POLICY),
+        evidence="" if written is None else ".".join(_POLICY),
+        queue=queue,
+        priority_class=priority_class,
+        priority_path=(*_POLICY, "priorityClass"),
+        min_resources=part(policy, "minResources", lambda raw: amounts_of(raw, round_up=True)),
+    )
+
+
+def _is_mpi_operator(workload: Workload) -> bool:
+    return bool(workload.manifest["apiVersion"] == "kubeflow.org/v2beta1")

@@ -1,0 +1,122 @@
+"""Kubeflow Trainer's TrainJob: the JobSet of its runtime, with the job's node count, resources and patches."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from copy import deepcopy
+from typing import Any
+
+from gangsched.manifests.context import Context
+from gangsched.manifests.errors import InputError, printable
+from gangsched.manifests.fields import Raw, texts
+from gangsched.manifests.metadata import Metadata
+from gangsched.manifests.workloads.gangs import VOLCANO, Gang, as_gang, assume_gang
+from gangsched.manifests.workloads.job_set import expand_job_set_spec
+from gangsched.manifests.workloads.workload import Workload
+from gangsched_framework.errors import path_text
+from gangsched_framework.objects import QUEUE_NAME, ClusterObject, Pod
+
+_STEP = "trainer.kubeflow.org/trainjob-ancestor-step"
+_NODE = "node"
+"""Name of the trainer's container, and of the replicated job of MPI workers."""
+_MERGED_BY_NAME = ("replicatedJobs", "containers", "initContainers", "volumes", "schedulingGates")
+
+
+def read_training_runtime(context: Context, manifest: Raw, meta: Metadata) -> None:
+    """Make a TrainingRuntime or ClusterTrainingRuntime known to TrainJobs."""
+    context.training_runtimes[f"{meta.namespace}/{meta.name}"] = deepcopy(manifest.get("spec") or {})
+
+
+def expand_train_job(workload: Workload) -> list[ClusterObject]:
+    """The pods of the runtime's JobSet; one gang of all if the runtime has a ``podGroupPolicy``."""
+    spec, meta = workload.spec, workload.meta
+    reference = spec.get("runtimeRef") or {}
+    kind, name = reference.get("kind") or "ClusterTrainingRuntime", reference.get("name")
+    if not name:
+        raise InputError("found nothing, allowed the name of a runtime", "spec", "runtimeRef", "name")
+    runtime = workload.context.training_runtimes.get(f"{meta.namespace if kind == 'TrainingRuntime' else ''}/{name}")
+    if runtime is None:
+        reason = f"{printable(kind)} {printable(name)} is not in the input; add it with -f"
+        workload.context.skip_workload(workload.manifest, reason)
+        return []
+    if workload.suspended(spec, "spec"):
+        return []
+    workload.count(spec.get("trainer") or {}, "numNodes", 1, "spec", "trainer")
+    template = runtime.get("template") or {}
+    for patch in spec.get("runtimePatches") or ():
+        template = _patched(template, (patch.get("trainingRuntimeSpec") or {}).get("template") or {})
+    job_set = dict(template.get("spec") or {})
+    job_set["replicatedJobs"] = [
+        _job(job, spec, runtime.get("mlPolicy") or {}) for job in job_set.get("replicatedJobs") or ()
+    ]
+    annotations = {**texts(template.get("metadata") or {}, "annotations"), **texts(spec, "annotations")}
+    try:
+        objects = expand_job_set_spec(workload, job_set, annotations)
+    except InputError as error:
+        raise InputError(
+            f"in the JobSet built from {kind} {name}: {path_text(error.path)}: {error.message}", "spec"
+        ) from None
+    pods = [obj for obj in objects if isinstance(obj, Pod)]
+    if len(pods) < len(objects):  # the JobSet has groups of its own
+        return objects
+    policy = runtime.get("podGroupPolicy") or {}
+    if (policy.get(VOLCANO) or {}).get("networkTopology"):
+        workload.unmodelled("podGroupPolicy.volcano.networkTopology")
+    gang = Gang(
+        meta.name,
+        scheduler=VOLCANO if policy.get(VOLCANO) is not None else "",
+        queue=annotations.get(QUEUE_NAME, ""),
+        priority_class=next((pod.priority_class_name for pod in reversed(pods) if pod.priority_class_name), ""),
+    )
+    return (as_gang if any(value is not None for value in policy.values()) else assume_gang)(workload, pods, gang)
+
+
+def _job(job: Raw, spec: Raw, ml_policy: Raw) -> Raw:
+    """One replicated job with what the TrainJob sets (newRuntimeInfo and the EnforceMLPolicy plugins)."""
+    trainer, mpi = spec.get("trainer") or {}, ml_policy.get("mpi")
+    is_trainer = texts((job.get("template") or {}).get("metadata") or {}, "labels").get(_STEP) == "trainer"
+    is_mpi_worker = mpi is not None and job.get("name") == _NODE
+    launcher_is_node = bool(mpi and mpi.get("runLauncherAsNode"))
+    nodes = trainer.get("numNodes")
+    job_spec = (job.get("template") or {}).get("spec") or {}
+    count = ml_policy.get("numNodes") if is_trainer and ml_policy else job_spec.get("parallelism")
+    if nodes is not None and (is_mpi_worker or (is_trainer and mpi is None)):
+        count = max(nodes - 1, 1) if launcher_is_node else nodes
+    count = 1 if count is None else count
+    pod = job_spec.get("template") or {}
+    for override in spec.get("podTemplateOverrides") or ():  # Trainer 2.1
+        if _targets(override, job):
+            pod = _patched(pod, {"metadata": override.get("metadata"), "spec": override.get("spec")})
+    for override in spec.get("podSpecOverrides") or ():  # Trainer 2.0
+        if _targets(override, job):
+            pod = _patched(pod, {"spec": {**override, "targetJobs": None}})
+    names = [container.get("name") for container in (pod.get("spec") or {}).get("containers") or ()]
+    if _NODE in names and (is_trainer or (is_mpi_worker and launcher_is_node)):
+        container = {"name": _NODE, "image": trainer.get("image"), "resources": trainer.get("resourcesPerNode")}
+        pod = _patched(pod, {"spec": {"containers": [container]}})
+    job_spec = {**job_spec, "parallelism": count, "completions": count, "template": pod}
+    return {
+        **job,
+        **({"replicas": 1} if is_trainer else {}),
+        "template": {**(job.get("template") or {}), "spec": job_spec},
+    }
+
+
+def _targets(override: Raw, job: Raw) -> bool:
+    return any(target.get("name") == job.get("name") for target in override.get("targetJobs") or ())
+
+
+def _patched(base: Raw, patch: Raw) -> dict[str, Any]:
+    """A strategic merge: objects merge, some lists merge by name, other values replace, and null changes nothing."""
+    merged = dict(base)
+    for key, value in patch.items():
+        old = merged.get(key)
+        if isinstance(value, Mapping):
+            merged[key] = _patched(old if isinstance(old, Mapping) else {}, value)
+        elif key in _MERGED_BY_NAME and isinstance(old, list) and isinstance(value, list):
+            items = {item.get("name"): item for item in old}
+            items.update({item.get("name"): _patched(items.get(item.get("name"), {}), item) for item in value})
+            merged[key] = list(items.values())
+        elif value is not None:
+            merged[key] = value
+    return merged
