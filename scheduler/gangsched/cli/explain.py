@@ -6,9 +6,18 @@ import click
 
 from gangsched.api import Engine
 from gangsched.cli.inputs import apply_files
-from gangsched.cli.options import Words, config_option, gates_option, groups_option, nodes_option, plugin_option
+from gangsched.cli.options import (
+    Words,
+    config_option,
+    gangs_option,
+    gates_option,
+    groups_option,
+    nodes_option,
+    plugin_option,
+)
 from gangsched.cli.output import print_document
 from gangsched.config import FeatureGates, parse_choices
+from gangsched.manifests.context import OperatorGangs
 from gangsched.report.explain_text import explain_document, explain_text
 from gangsched.report.tree_text import view_tree
 from gangsched_framework.entity_key import COMPOSITE_POD_GROUP, POD, POD_GROUP, EntityKey
@@ -29,6 +38,7 @@ _KINDS = {
 @click.option("-n", "--namespace", default="default", show_default=True, help="Namespace of the pod or group.")
 @click.option("--no-run", is_flag=True, help="Explain the state the files describe, before any cycle.")
 @nodes_option
+@gangs_option
 @config_option
 @plugin_option
 @gates_option
@@ -41,6 +51,7 @@ def explain(
     namespace: str,
     no_run: bool,
     nodes: str | None,
+    gangs: OperatorGangs,
     config: str | None,
     plugins: tuple[str, ...],
     gates: str,
@@ -62,7 +73,7 @@ def explain(
     engine = Engine(
         config, plugins=plugins, feature_gates=FeatureGates.parse(gates), group_scheduling=parse_choices(groups)
     )
-    apply_files(engine, (*files, *more), nodes)
+    apply_files(engine, (*files, *more), nodes, gangs)
     reports = [] if no_run else engine.run()
     if subject.kind != POD:
         tree = view_tree(engine, reports, subject)

@@ -7,18 +7,29 @@ from collections.abc import Iterable, Mapping, Sequence
 import click
 
 from gangsched.api import Engine
+from gangsched.cli.progress import Progress
 from gangsched.manifests import read_files
+from gangsched.manifests.context import OperatorGangs
 from gangsched.replay.nodes import named_nodes
+from gangsched.report.input_notes import dump_summary, unheeded_queues
 from gangsched_framework.errors import on_one_line
 
 
-def apply_files(engine: Engine, paths: Sequence[str], nodes: str | None) -> None:
+def apply_files(engine: Engine, paths: Sequence[str], nodes: str | None, gangs: OperatorGangs = "auto") -> None:
     """Read all manifests, then add ``nodes``, then their objects in file order; what is to be told goes to stderr."""
     decoder = engine.decoder
+    decoder.context.operator_gangs = gangs
     made = [] if nodes is None else named_nodes(nodes, decoder)
-    loaded = read_files(paths, decoder=decoder, now=engine.now, beside=made)
-    warn((*engine.config.warnings, *decoder.warnings))
-    tell_skipped(decoder.skipped)
+    progress = Progress()
+    try:
+        loaded = read_files(paths, decoder=decoder, now=engine.now, beside=made, progress=progress.reading)
+    finally:
+        progress.end()
+    warn((*engine.config.warnings, *decoder.warnings, *unheeded_queues(engine, loaded.objects)))
+    if loaded.is_dump:
+        click.echo(dump_summary(loaded), err=True)
+    else:
+        tell_skipped(decoder.skipped)
     engine.apply(*made, *loaded.objects)
 
 

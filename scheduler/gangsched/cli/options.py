@@ -51,6 +51,13 @@ def nodes_option(command: Command) -> Command:
     return click.option("--nodes", metavar="FILE|COUNTxSHAPE", help=text)(command)
 
 
+def gangs_option(command: Command) -> Command:
+    """``--operator-gangs auto|always|never``."""
+    text = "Whether the operators of Kubeflow, Ray and LeaderWorkerSet create gangs; auto: if the job asks for one."
+    words = Words(("auto", "always", "never"))
+    return click.option("--operator-gangs", "gangs", type=words, default="auto", help=text)(command)
+
+
 def verbose_option(command: Command) -> Command:
     """``-v``."""
     text = "Log every stage of every cycle on stderr."

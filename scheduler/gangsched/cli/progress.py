@@ -1,12 +1,16 @@
-"""Progress of a replay on stderr, for replays that take longer than a second."""
+"""Progress on stderr, for replays and reads that take longer than a second."""
 
 from __future__ import annotations
 
 import sys
 import time
+from typing import TYPE_CHECKING
 
-from gangsched.replay.player import Player
 from gangsched.report.columns import duration, grouped
+from gangsched_framework.errors import on_one_line
+
+if TYPE_CHECKING:
+    from gangsched.replay.player import Player
 
 _PERIOD = 1.0
 _LOOKS = 64
@@ -26,8 +30,16 @@ class Progress:
         self._instants += 1
         if self._instants % _LOOKS or time.monotonic() < self._due:
             return
-        self._due = time.monotonic() + self._period
         text = f"{duration(player.ledger.now)}: {grouped(player.events)} events, {grouped(player.tries)} cycles"
+        self._update(text)
+
+    def reading(self, source: str, objects: int, part: float) -> None:
+        """The ``progress`` of ``read_files``."""
+        if time.monotonic() >= self._due:
+            self._update(f"reading {on_one_line(source)}: {part:.0%}, {grouped(objects)} objects")
+
+    def _update(self, text: str) -> None:
+        self._due = time.monotonic() + self._period
         self._show(f"\r\x1b[K{text}" if self._terminal else f"{text}\n")
 
     def end(self) -> None:

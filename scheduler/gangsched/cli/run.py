@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import click
+from attrs import asdict
 
 from gangsched.api import Engine
 from gangsched.cli.inputs import apply_files
@@ -10,6 +11,7 @@ from gangsched.cli.logs import configure_logging
 from gangsched.cli.options import (
     Words,
     config_option,
+    gangs_option,
     gates_option,
     groups_option,
     nodes_option,
@@ -19,6 +21,7 @@ from gangsched.cli.options import (
 from gangsched.cli.output import print_document, show_cycles
 from gangsched.config import FeatureGates, parse_choices
 from gangsched.engine.model.report import CycleReport
+from gangsched.manifests.context import OperatorGangs
 from gangsched.report.run_text import run_text
 from gangsched.report.run_view import view_run
 
@@ -30,6 +33,7 @@ _OUTPUTS = ("table", "wide", "json", "yaml")
 @click.argument("more", nargs=-1, metavar="[FILE]…")
 @click.option("--once", is_flag=True, help="One scheduling cycle only.")
 @nodes_option
+@gangs_option
 @config_option
 @plugin_option
 @gates_option
@@ -44,6 +48,7 @@ def run(
     more: tuple[str, ...],
     once: bool,
     nodes: str | None,
+    gangs: OperatorGangs,
     config: str | None,
     plugins: tuple[str, ...],
     gates: str,
@@ -55,7 +60,7 @@ def run(
     """Schedule nodes, pods and groups from manifests (YAML or JSON) on a virtual clock.
 
     Runs until a whole round of attempts changes nothing. Exit code 0 when every pod has a node, 1 when one has none or
-    was evicted, 2 for bad input.
+    was evicted or all workloads were skipped, 2 for bad input.
     """
     if not files and not more:
         raise click.UsageError("nothing to run: name manifests with -f FILE")
@@ -68,17 +73,18 @@ def run(
         tracing=trace,
         logging=verbose,
     )
-    apply_files(engine, (*files, *more), nodes)
+    apply_files(engine, (*files, *more), nodes, gangs)
     machine = output in ("json", "yaml")
     if trace:
         show_cycles(engine, on_stderr=machine)
     reports = _one_cycle(engine) if once else engine.run()
     view = view_run(engine, reports)
+    skipped = [asdict(workload) for workload in engine.decoder.context.skipped_workloads.values()]
     if machine:
-        print_document(view.document(), output)
+        print_document({**view.document(), **({"skipped": skipped} if skipped else {})}, output)
     else:
         click.echo(run_text(view, wide=output == "wide"))
-    context.exit(0 if view.all_placed else 1)
+    context.exit(0 if view.all_placed and (view.bindings or not skipped) else 1)
 
 
 def _one_cycle(engine: Engine) -> list[CycleReport]:

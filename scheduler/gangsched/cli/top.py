@@ -6,9 +6,10 @@ import click
 
 from gangsched.api import Engine
 from gangsched.cli.inputs import apply_files
-from gangsched.cli.options import Words, config_option, gates_option, nodes_option, plugin_option
+from gangsched.cli.options import Words, config_option, gangs_option, gates_option, nodes_option, plugin_option
 from gangsched.cli.output import print_document
 from gangsched.config import FeatureGates
+from gangsched.manifests.context import OperatorGangs
 from gangsched.report.share_metrics import metrics_text
 from gangsched.report.shares_text import jobs_text, queues_text, shares_document
 
@@ -21,6 +22,7 @@ _OUTPUTS = ("table", "wide", "json", "yaml", "metrics")
 @click.argument("more", nargs=-1, metavar="[FILE]…")
 @click.option("--no-run", is_flag=True, help="Show the state the files describe, before any cycle.")
 @nodes_option
+@gangs_option
 @config_option
 @plugin_option
 @gates_option
@@ -31,6 +33,7 @@ def top(
     more: tuple[str, ...],
     no_run: bool,
     nodes: str | None,
+    gangs: OperatorGangs,
     config: str | None,
     plugins: tuple[str, ...],
     gates: str,
@@ -48,7 +51,7 @@ def top(
     if not files and not more:
         raise click.UsageError("nothing to show: name manifests with -f FILE")
     engine = Engine(config, plugins=plugins, feature_gates=FeatureGates.parse(gates))
-    apply_files(engine, (*files, *more), nodes)
+    apply_files(engine, (*files, *more), nodes, gangs)
     if not no_run:
         engine.run()
     if output == "metrics":

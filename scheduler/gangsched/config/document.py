@@ -28,6 +28,7 @@ _PROFILE = Fields(
     {
         "schedulerName": Text(),
         "percentageOfNodesToScore": Int(32),
+        "percentageOfPlacementsToScore": Int(32),
         "plugins": Fields(dict.fromkeys(("multiPoint", *POINTS), _PLUGIN_SET)),
         "pluginConfig": ListOf(Fields({"name": Text(), "args": FreeMap()})),
     }
@@ -106,6 +107,7 @@ class WrittenProfile:
     percentage_of_nodes_to_score: int | None = None
     plugins: Mapping[str, PluginSet] = {}
     plugin_config: tuple[PluginArgs, ...] = ()
+    percentage_of_placements_to_score: int | None = None
 
 
 @frozen
@@ -180,7 +182,8 @@ def _profile(values: Mapping[str, Any], path: ValuePath, source: Source) -> Writ
         _plugin_args(item, (*path, "pluginConfig", index), source)
         for index, item in enumerate(values.get("pluginConfig", ()))
     )
-    return WrittenProfile(path, values.get("schedulerName"), values.get("percentageOfNodesToScore"), plugins, config)
+    nodes, placements = values.get("percentageOfNodesToScore"), values.get("percentageOfPlacementsToScore")
+    return WrittenProfile(path, values.get("schedulerName"), nodes, plugins, config, placements)
 
 
 def _entries(items: Sequence[Mapping[str, Any]], path: ValuePath) -> tuple[Entry, ...]:

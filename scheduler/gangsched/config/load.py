@@ -164,7 +164,10 @@ class _Builder:
         )
         refs = {point: tuple(_reference(entry, point) for entry in entries) for point, entries in points.items()}
         nodes = settings["percentageOfNodesToScore"] if own is None else own
-        return Profile(name, refs, args, nodes, settings["percentageOfPlacementsToScore"])
+        placements = written.percentage_of_placements_to_score
+        if placements is None:
+            placements = settings["percentageOfPlacementsToScore"]
+        return Profile(name, refs, args, nodes, placements)
 
     def _arguments(self, written: WrittenProfile, name: str, needed: set[str]) -> dict[str, Mapping[str, Any]]:
         """Effective arguments of the plugins that have any, in name order; checks those checked when built (§2.7)."""

@@ -64,6 +64,9 @@ def _profile_problems(profile: WrittenProfile, count: int) -> Iterator[Problem]:
     if profile.scheduler_name == "" or (profile.scheduler_name is None and count > 1):
         yield required((*profile.path, "schedulerName"))
     yield from _percentage_problems((*profile.path, "percentageOfNodesToScore"), profile.percentage_of_nodes_to_score)
+    yield from _percentage_problems(
+        (*profile.path, "percentageOfPlacementsToScore"), profile.percentage_of_placements_to_score
+    )
     for point, plugins in profile.plugins.items():
         if point != "multiPoint":
             yield from (_removed(entry) for entry in plugins.enabled if entry.name in REMOVED_PLUGINS)

@@ -113,7 +113,7 @@ class Decoder:
             if kind is None:
                 return []
             meta = manifest.get("metadata")
-            if not context.from_server:
+            if context.strict and not context.from_server:
                 context.may_be_newer = (isinstance(meta, dict) and "uid" in meta) or not kind.built_in
             return self._object(kind, manifest, now, current)
         except InputError as error:

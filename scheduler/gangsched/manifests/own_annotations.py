@@ -6,17 +6,16 @@ from collections.abc import Mapping
 
 from gangsched.manifests.context import Context
 from gangsched.manifests.errors import Step, closest, printable
+from gangsched_framework.durations import DURATION as DURATION
+from gangsched_framework.durations import TIME_LIMIT
 from gangsched_framework.errors import path_text
 
 PREFIX = "gangsched.dev/"
 
-DURATION = f"{PREFIX}duration"
-"""Annotation of a pod: it succeeds that long after it is bound. Without it a pod runs for ever."""
-
 DELETE_WHEN_FINISHED = f"{PREFIX}delete-when-finished"
 """Annotation ``"true"`` of a PodGroup: when all its pods have succeeded, the group and its pods are deleted."""
 
-_READ_ON = {DURATION: ("Pod",), DELETE_WHEN_FINISHED: ("PodGroup", "Job", "JobSet")}
+_READ_ON = {DURATION: ("Pod",), TIME_LIMIT: ("Pod",), DELETE_WHEN_FINISHED: ("PodGroup", "Job", "JobSet")}
 """The kinds; jobs hand theirs on to the group they make."""
 
 

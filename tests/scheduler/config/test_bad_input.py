@@ -19,7 +19,7 @@ BOMB = "\n".join(
 FILES: dict[str, tuple[str | bytes, str]] = {
     "broken YAML": ("apiVersion: [", ":1: did not find expected node content"),
     "broken JSON": ('{"kind": "KubeSchedulerConfiguration",', ":1: did not find expected node content"),
-    "not UTF-8": (TOP.encode("utf-16"), ":1: the file is not UTF-8 text"),
+    "not UTF-8": (f"# café\n{TOP}".encode("latin-1"), ":1: the file is not UTF-8 text"),
     "compressed": (b"\x1f\x8b\x08\x00\x00", ":1: the file is not UTF-8 text"),
     "a tab as indentation": (TOP + "profiles:\n\t- {}", ":4: found character that cannot start any token"),
     "a duplicate key": (TOP + "parallelism: 4\nparallelism: 5", ':4: key "parallelism" already set in map'),

@@ -185,7 +185,8 @@ def test_files(tmp_path: Path) -> None:
     with pytest.raises(InputError, match=r"bad\.yaml: found more than 16777216 bytes"):
         read_text(bad)
     with pytest.raises(InputError, match="x:1: the file is not UTF-8 text"):
-        decode("a: 1".encode("utf-16"), "x")
+        decode("a: ä".encode("latin-1"), "x")
+    assert decode("a: ä".encode("utf-16"), "x") == "a: ä"
 
 
 PLACES = """# a configuration

@@ -1,0 +1,56 @@
+"""What a user is told about the input as a whole."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from gangsched.api import Engine
+from gangsched.manifests import Loaded
+from gangsched_framework.objects import DEFAULT_QUEUE, QUEUE_NAME, ClusterObject, Node, Pod, PodGroup, Queue
+
+_READ_BY = {
+    "capability": ("Proportion", "Capacity"),
+    "guarantee": ("Proportion", "Capacity"),
+    "deserved": ("Capacity",),
+}
+"""Field of a Queue -> the plugins of a kube profile that enforce it."""
+
+
+def dump_summary(loaded: Loaded) -> str:
+    """One line on what a cluster dump held."""
+    pods = [obj for obj in loaded.objects if isinstance(obj, Pod)]
+    nodes = sum(isinstance(obj, Node) for obj in loaded.objects)
+    finished = sum(pod.terminal for pod in pods)
+    pending = sum(not pod.node_name and not pod.terminal for pod in pods)
+    skipped = ", ".join(f"{kind} ({count:,})" for kind, count in sorted(loaded.skipped.items()))
+    text = f"read nodes: {nodes:,}, pods: {len(pods):,} ({pending:,} pending, {finished:,} finished)"
+    return f"{text}; skipped {skipped}" if skipped else text
+
+
+def unheeded_queues(engine: Engine, objects: Sequence[ClusterObject]) -> Iterator[str]:
+    """Warnings about Queues whose waiting pods go to a kube profile that does not enforce them."""
+    queues = {obj.name: obj for obj in objects if isinstance(obj, Queue)}
+    if not queues:
+        return
+    groups = {obj.key: obj for obj in objects if isinstance(obj, PodGroup)}
+    frameworks = engine.core.frameworks
+    used: dict[str, dict[str, Queue]] = {}
+    for pod in objects:
+        if isinstance(pod, Pod) and not pod.node_name and pod.scheduler_name in frameworks:
+            job = groups.get(pod.group_key, pod) if pod.group_key else pod
+            # An ordinary pod of the default scheduler is not meant for Volcano's default queue.
+            name = job.annotations.get(QUEUE_NAME) or (DEFAULT_QUEUE if pod.scheduler_name == "volcano" else "")
+            if name in queues:
+                used.setdefault(pod.scheduler_name, {})[name] = queues[name]
+    for profile, own in used.items():
+        order = frameworks[profile].fair_order
+        if order is None:
+            more = f" ({len(own) - 1} more)" if len(own) > 1 else ""
+            cause = f"profile {profile} has no fair sharing; enable Proportion at queueSort"
+            yield f"Queue/{next(iter(own))}: is not heeded, as {cause}{more}"
+            continue
+        enabled = {plugin.name for plugin in order.plugins}
+        for field, plugins in _READ_BY.items():
+            first = next((name for name, queue in own.items() if getattr(queue, field)), None)
+            if first and enabled.isdisjoint(plugins):
+                yield f"Queue/{first}: spec.{field}: is not heeded, as profile {profile} lacks {' or '.join(plugins)}"
