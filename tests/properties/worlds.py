@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from random import Random
 
 from attrs import evolve, frozen
@@ -309,7 +308,3 @@ THEMES: dict[str, Theme] = {
     "spread in racks": Theme(spread=2, affinity=3, racks=1, trees=3, nodes=(4, 16)),
     "preemption among rules": Theme(spread=3, affinity=3, priorities=1, racks=4, trees=4, budgets=2, nominations=10),
 }
-
-
-def seeds(themes: Sequence[str], count: int) -> list[tuple[str, int]]:
-    return [(theme, seed) for theme in themes for seed in range(count)]
