@@ -21,14 +21,16 @@ class Case:
     sizes: Sizes
     build: Callable[[Sizes], Workload] = field(repr=False)
     patient: bool = False
+    alias: str = ""
+    """The scheduler_perf name by which the case was asked for."""
 
     @property
     def name(self) -> str:
         """``Family/5000Nodes_10000Pods``."""
-        return f"{self.family}/{self.sizes}"
+        return self.alias or f"{self.family}/{self.sizes}"
 
     def sized(self, sizes: Sizes) -> Case:
-        return evolve(self, sizes=sizes)
+        return evolve(self, sizes=sizes, alias="")
 
     def on(self, nodes: int) -> Case:
         """The same pods on another number of nodes."""

@@ -5,11 +5,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 from fnmatch import fnmatchcase
 
+from attrs import evolve
+
 from gangsched.bench import tenants, workloads
 from gangsched.bench.case import Case
 from gangsched.bench.queue_case import QueueCase
 from gangsched.bench.queue_operations import OPERATIONS
-from gangsched.bench.sizes import Sizes
+from gangsched.bench.sizes import MAX_PODS, Sizes
+from gangsched.replay.nodes import MOST_NODES
 from gangsched_framework.errors import GangschedError, did_you_mean
 
 AnyCase = Case | QueueCase
@@ -84,6 +87,9 @@ SCHEDULING: tuple[Case, ...] = (
     ),
 )
 
+UPSTREAM_FAMILIES = {"CPGGangScheduling": "CPGGang", "CPGTopologyAwareScheduling": "CPGTopologyAware"}
+"""scheduler_perf's name of a family -> ours, where they differ."""
+
 QUEUE_SIZES = (1000, 10_000, 100_000)
 QUEUE: tuple[QueueCase, ...] = tuple(
     QueueCase(operation, n) for operation in (*OPERATIONS, *tenants.OPERATIONS) for n in QUEUE_SIZES
@@ -102,17 +108,27 @@ def find(patterns: Sequence[str], nodes: int | None = None) -> list[AnyCase]:
         for case in _matching(pattern):
             if nodes is not None and isinstance(case, Case):
                 case = case.on(nodes)
+            _check_size(case)
             found[case.name] = case
     return list(found.values())
 
 
+def _check_size(case: AnyCase) -> None:
+    if isinstance(case, Case):
+        for what, count, most in (("nodes", case.sizes.nodes, MOST_NODES), ("pods", case.sizes.pods, MAX_PODS)):
+            if not 1 <= count <= most:
+                raise GangschedError(f"{case.name}: found {count:,} {what}, allowed 1 to {most:,}")
+
+
 def _matching(pattern: str) -> list[AnyCase]:
-    family, _, size = pattern.partition("/")
-    matching: list[AnyCase] = [case for case in CASES if fnmatchcase(case.name, pattern) or case.family == pattern]
+    family, slash, size = pattern.partition("/")
+    family = UPSTREAM_FAMILIES.get(family, family)
+    ours = family + slash + size
+    matching: list[AnyCase] = [case for case in CASES if fnmatchcase(case.name, ours) or case.family == ours]
     sizes = Sizes.parse(size)
     if not matching and sizes is not None:
         alike = (case for case in SCHEDULING if case.family == family and case.sizes.like(sizes))
-        matching += [case.sized(sizes) for case in alike][:1]
+        matching += [evolve(case, sizes=sizes, alias=pattern) for case in alike][:1]
     if not matching:
         known = [*dict.fromkeys(case.family for case in CASES), *(case.name for case in CASES)]
         raise GangschedError(f"no benchmark case {pattern}{did_you_mean(pattern, known)}")

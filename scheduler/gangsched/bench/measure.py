@@ -15,6 +15,7 @@ from attrs import frozen
 from gangsched.bench.case import Case
 from gangsched.bench.cases import AnyCase
 from gangsched.bench.outcome import Outcome, Trial
+from gangsched.bench.scheduler_perf.cases import LoadedCase
 from gangsched.collector import calm_collector
 
 ORACLE_WORK = 40_000
@@ -60,7 +61,9 @@ class Figures:
         }
 
 
-def measure(case: AnyCase, *, rounds: int = 3, limit: float | None = None, oracle_work: int = ORACLE_WORK) -> Figures:
+def measure(
+    case: AnyCase | LoadedCase, *, rounds: int = 3, limit: float | None = None, oracle_work: int = ORACLE_WORK
+) -> Figures:
     """Run ``case`` ``rounds`` times, each stopped after ``limit`` seconds, then the oracle on a part of it."""
     _forget_peak()
     outcomes = [_run(case.trial(), limit) for _ in range(rounds)]

@@ -6,6 +6,9 @@ import re
 
 from attrs import evolve, frozen
 
+MAX_PODS = 1_000_000
+
+_GANGS = re.compile(r"(\d+)Nodes_(\d+)(?:Gangs|CPGs_(\d+)Groups)_(\d+)Pods(?:_(\d+)PerGroup)?")
 _SIZES = re.compile(r"(\d+)Nodes_(?:(\d+)Pods|(\d+)x(\d+)(?:x(\d+))?)")
 
 
@@ -31,14 +34,24 @@ class Sizes:
 
     @classmethod
     def parse(cls, text: str) -> Sizes | None:
-        """Sizes as ``str`` writes them; None for anything else."""
+        """Sizes as ``str`` or scheduler_perf writes them; None for anything else."""
         match = _SIZES.fullmatch(text)
         if match is None:
-            return None
+            return cls._parse_upstream(text)
         nodes, pods, entities, second, third = (int(group) if group else 0 for group in match.groups())
         if pods:
             return cls(nodes, pods)
         return cls(nodes, entities, second, third) if third else cls(nodes, entities, 0, second)
+
+    @classmethod
+    def _parse_upstream(cls, text: str) -> Sizes | None:
+        """``5000Nodes_3000Gangs_9000Pods`` or ``5000Nodes_3CPGs_6Groups_9000Pods``, if the totals divide evenly."""
+        match = _GANGS.fullmatch(text)
+        if match is None or not int(match[2]):
+            return None
+        nodes, roots, groups, pods, members = (int(group or 0) for group in match.groups())
+        sizes = cls(nodes, roots, groups // roots, members or pods // (groups or roots))
+        return sizes if sizes.pods == pods and groups % roots == 0 else None
 
     def like(self, other: Sizes) -> bool:
         """Whether both are of one kind: plain pods, gangs, or trees."""

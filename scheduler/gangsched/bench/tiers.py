@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import Any
 
 from gangsched.config import FeatureGates, SchedulerConfig, default_config, load_config
 from gangsched_framework.registry import Registry
@@ -15,13 +16,17 @@ def profile_of(tiers: Sequence[str], registry: Registry) -> SchedulerConfig:
     """The default plugins; ``tiers`` are the plugins at queueSort, none = PrioritySort."""
     if not tiers:
         return default_config(FeatureGates(), registry)
+    return load_config(document_of(tiers), FeatureGates(), registry)
+
+
+def document_of(tiers: Sequence[str]) -> dict[str, Any]:
+    """The KubeSchedulerConfiguration with these plugins at queueSort."""
     plugins = {
         "multiPoint": {"disabled": [{"name": "DynamicResources"}]},  # as where no document is given
         "queueSort": {"enabled": [{"name": tier} for tier in tiers]},
     }
-    document = {
+    return {
         "apiVersion": "kubescheduler.config.k8s.io/v1",
         "kind": "KubeSchedulerConfiguration",
         "profiles": [{"plugins": plugins}],
     }
-    return load_config(document, FeatureGates(), registry)

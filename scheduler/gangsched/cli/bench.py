@@ -1,4 +1,4 @@
-"""``gangsched bench [CASE…]``: how fast this machine schedules, in cases named as scheduler_perf names its own."""
+"""``gangsched bench [CASE…]``: how fast this machine schedules, in built-in cases or scheduler_perf's files."""
 
 from __future__ import annotations
 
@@ -9,10 +9,12 @@ import click
 from gangsched.bench.cases import AnyCase, find
 from gangsched.bench.data_items import data_items
 from gangsched.bench.measure import ORACLE_WORK, Figures, measure
+from gangsched.bench.scheduler_perf.cases import FileCase, find_in_file
 from gangsched.cli.options import Words
 from gangsched.cli.output import print_document
 from gangsched.replay.nodes import MOST_NODES
 from gangsched.report.columns import columns
+from gangsched_framework.errors import GangschedError, on_one_line
 
 _OUTPUTS = ("table", "json", "dataitems")
 _MORE_ORACLE = 10
@@ -20,6 +22,14 @@ _MORE_ORACLE = 10
 
 @click.command()
 @click.argument("names", nargs=-1, metavar="[CASE]…")
+@click.option(
+    "-f",
+    "--filename",
+    "files",
+    multiple=True,
+    metavar="FILE",
+    help="Take the cases from a performance-config.yaml of scheduler_perf.",
+)
 @click.option("--list", "only_list", is_flag=True, help="Name the cases and stop.")
 @click.option(
     "--nodes", type=click.IntRange(1, MOST_NODES), metavar="N", help="Another number of nodes in every scheduling case."
@@ -38,6 +48,7 @@ _MORE_ORACLE = 10
 def bench(
     context: click.Context,
     names: tuple[str, ...],
+    files: tuple[str, ...],
     only_list: bool,
     nodes: int | None,
     oracle: bool,
@@ -50,8 +61,16 @@ def bench(
     Timed from the arrival of the pods (the nodes are there) to the last confirmed binding, all nodes scored, medians
     of the rounds. The oracle ratio is the CPU time per pod of the plugins' per-node form by that of the columns. Exit
     code 1 when the two forms place a pod differently.
+
+    With -f, CASE may also be a label such as integration-test. A case that cannot run is named on stderr, the others
+    still run, and the exit code is 2.
     """
-    cases = find(names or ["*"], nodes)
+    if len(files) > 1:
+        raise click.UsageError("-f takes one file")
+    if files and (nodes is not None or oracle):
+        raise click.UsageError("--nodes and --oracle apply to the built-in cases, not to -f")
+    patterns = names or ["*"]
+    cases: Sequence[AnyCase | FileCase] = find_in_file(files[0], patterns) if files else find(patterns, nodes)
     if only_list and output != "table":
         print_document([{"case": case.name, "about": case.about} for case in cases], "json")
         return
@@ -59,7 +78,9 @@ def bench(
         click.echo(columns([("CASE", "ABOUT"), *((case.name, case.about) for case in cases)]))
         return
     work = ORACLE_WORK * (_MORE_ORACLE if oracle else 1)
-    measured = [_measured(case, rounds, limit, work) for case in cases]
+    measured = [figures for case in cases if (figures := _measured(case, rounds, limit, work))]
+    if not measured:
+        context.exit(2)
     if output == "json":
         print_document([figures.document() for figures in measured], "json")
     elif output == "dataitems":
@@ -69,12 +90,26 @@ def bench(
     differing = [figures.case for figures in measured if not figures.oracle_agrees]
     for name in differing:
         click.echo(f"{name}: columns and the per-node form place pods differently", err=True)
-    context.exit(1 if differing else 0)
+    context.exit(2 if len(measured) < len(cases) else 1 if differing else 0)
 
 
-def _measured(case: AnyCase, rounds: int, limit: float, oracle_work: int) -> Figures:
-    click.echo(f"running {case.name}", err=True)
-    return measure(case, rounds=rounds, limit=limit, oracle_work=oracle_work)
+def _measured(case: AnyCase | FileCase, rounds: int, limit: float, oracle_work: int) -> Figures | None:
+    """None when a case of a file cannot run."""
+    _tell(f"running {case.name}")
+    if not isinstance(case, FileCase):
+        return measure(case, rounds=rounds, limit=limit, oracle_work=oracle_work)
+    try:
+        loaded = case.load()
+        for warning in loaded.warnings:
+            _tell(f"warning: {warning}")
+        return measure(loaded, rounds=rounds, limit=limit)
+    except GangschedError as problem:
+        _tell(f"{case.name}: {problem}")
+        return None
+
+
+def _tell(text: str) -> None:
+    click.echo(on_one_line(text), err=True)
 
 
 def _table(measured: Sequence[Figures]) -> str:

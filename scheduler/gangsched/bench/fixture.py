@@ -1,0 +1,83 @@
+"""Runs trials under pytest-benchmark, with a new engine for every round."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import ExitStack
+from statistics import median
+from typing import Any
+
+from gangsched.api import Engine, Source
+from gangsched.bench.case import Case
+from gangsched.bench.cases import find
+from gangsched.bench.outcome import Outcome, Trial
+from gangsched.bench.phases import Phase, PhasedTrial
+from gangsched.bench.tiers import document_of
+from gangsched.bench.workload import Workload
+from gangsched.collector import calm_collector
+from gangsched.manifests import Decoder, read_files
+from gangsched_framework.errors import GangschedError
+from gangsched_framework.objects import ClusterObject, Pod
+
+
+def benchmark_engine(
+    benchmark: Any, *sources: Source, case: str | None = None, rounds: int = 5, limit: float = 10.0, **options: Any
+) -> Outcome:
+    """Time the pending pods of ``sources``, or of a built-in ``case``, on ``Engine(**options)``."""
+    if bool(sources) == (case is not None):
+        raise GangschedError("gangsched_benchmark takes either manifests or case=, such as case='Churn'")
+    if case is None:
+        phases = _phases_of_sources(sources, Engine(**options).decoder)
+    else:
+        workload = _workload(case)
+        if workload.tiers:
+            options.setdefault("config", document_of(workload.tiers))
+        cluster = (*workload.nodes, *workload.queues, *workload.owners, *workload.groups, *workload.before)
+        phases = [Phase(cluster, until="attempted")]
+        phases += [Phase(step.add, step.delete, until="settled", timed=True) for step in workload.steps]
+    measured = frozenset(obj.key for phase in phases[1:] for obj in phase.add if isinstance(obj, Pod))
+    return benchmark_trials(benchmark, lambda: PhasedTrial(Engine(**options), phases, measured), rounds, limit)
+
+
+def benchmark_trials(benchmark: Any, new_trial: Callable[[], Trial], rounds: int, limit: float) -> Outcome:
+    """Put the figures per pod into ``benchmark.extra_info``, and return the last round's outcome."""
+    outcomes: list[Outcome] = []
+    with ExitStack() as collector:
+
+        def setup() -> tuple[tuple[Trial], dict[str, Any]]:
+            collector.close()
+            trial = new_trial()
+            collector.enter_context(calm_collector(collect=True))
+            return (trial,), {}
+
+        benchmark.pedantic(lambda trial: outcomes.append(trial.run(limit)), setup=setup, rounds=rounds)
+    benchmark.extra_info.update(
+        pods=min(outcome.pods for outcome in outcomes),
+        complete=all(outcome.complete for outcome in outcomes),
+        us_per_pod=median(outcome.seconds for outcome in outcomes) * 1e6,
+        cpu_us_per_pod=median(outcome.cpu_seconds for outcome in outcomes) * 1e6,
+    )
+    return outcomes[-1]
+
+
+def _workload(name: str) -> Workload:
+    case, *others = find([name])
+    if others or not isinstance(case, Case):
+        raise GangschedError(f"case: {name} must name one scheduling case; see gangsched bench --list")
+    return case.build(case.sizes)
+
+
+def _phases_of_sources(sources: Sequence[Source], decoder: Decoder) -> list[Phase]:
+    files = [os.fspath(source) for source in sources if isinstance(source, str | os.PathLike)]
+    objects: list[ClusterObject] = list(read_files(files, decoder=decoder).objects) if files else []
+    for source in sources:
+        if isinstance(source, Mapping):
+            objects += decoder.decode(source)
+        elif not isinstance(source, str | os.PathLike):
+            objects.append(source)
+    cluster: list[ClusterObject] = []
+    pending: list[ClusterObject] = []
+    for obj in objects:
+        (pending if isinstance(obj, Pod) and not obj.node_name else cluster).append(obj)
+    return [Phase(cluster), Phase(pending, until="settled", timed=True)]

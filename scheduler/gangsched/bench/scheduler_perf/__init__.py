@@ -1,0 +1,1 @@
+"""Reads the `performance-config.yaml` files of Kubernetes' scheduler_perf as benchmark cases."""

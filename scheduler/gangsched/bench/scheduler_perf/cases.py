@@ -1,0 +1,93 @@
+"""The cases of a file: one for each workload of each test case, named ``TestCase/Workload`` as upstream does."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from fnmatch import fnmatchcase
+from functools import partial
+from typing import Any
+
+from attrs import frozen
+
+from gangsched.api import Engine
+from gangsched.bench.phases import PhasedTrial
+from gangsched.bench.scheduler_perf.document import TEST_CASE, WORKLOAD, Document
+from gangsched.bench.scheduler_perf.operation import Operation
+from gangsched.bench.scheduler_perf.plan import Plan
+from gangsched.config import FeatureGates
+from gangsched_framework.errors import GangschedError, did_you_mean
+
+
+@frozen
+class LoadedCase:
+    """A case whose objects are built. Its rounds share them."""
+
+    name: str
+    new_engine: Callable[[], Engine]
+    plan: Plan
+    warnings: Sequence[str]
+
+    def trial(self) -> PhasedTrial:
+        return PhasedTrial(self.new_engine(), self.plan.phases, frozenset(self.plan.measured))
+
+
+@frozen
+class FileCase:
+    """Operations and templates are read in ``load``, so one unsupported case does not block the others."""
+
+    document: Document
+    position: int
+    test_case: dict[str, Any]
+    workload: dict[str, Any]
+
+    @property
+    def name(self) -> str:
+        return f"{self.test_case['name']}/{self.workload['name']}"
+
+    @property
+    def labels(self) -> list[str]:
+        return [*self.test_case.get("labels", ()), *self.workload.get("labels", ())]
+
+    @property
+    def about(self) -> str:
+        return ", ".join(self.labels)
+
+    def matches(self, pattern: str) -> bool:
+        return pattern in (self.test_case["name"], *self.labels) or fnmatchcase(self.name, pattern)
+
+    def load(self) -> LoadedCase:
+        """Raises GangschedError for a bad or unsupported operation, template, gate or configuration."""
+        test_case, params = self.test_case, self.workload.get("params", {})
+        operations = []
+        for index, raw in enumerate(test_case["workloadTemplate"]):
+            if raw.get("opcode") == "createPods":
+                raw = {"podTemplatePath": test_case.get("defaultPodTemplatePath"), **raw}
+            operations.append(Operation(self.document, (self.position, "workloadTemplate", index), raw, params))
+        # The files also set gates of the API server and of other Kubernetes versions.
+        gates = {**test_case.get("featureGates", {}), **self.workload.get("featureGates", {})}
+        known = {name: on for name, on in gates.items() if name in FeatureGates.UPSTREAM}
+        ignored = [f"feature gate {name} is unknown and ignored" for name in gates if name not in known]
+        path = test_case.get("schedulerConfigPath")
+        config = self.document.folder / path if path else None
+        new_engine = partial(Engine, config, feature_gates=FeatureGates(known, start=FeatureGates.UPSTREAM))
+        decoder = new_engine().decoder
+        plan = Plan(operations, decoder)
+        return LoadedCase(self.name, new_engine, plan, [*ignored, *plan.warnings, *decoder.warnings])
+
+
+def find_in_file(file: str, patterns: Sequence[str]) -> list[FileCase]:
+    """Cases by name, test case, label or glob, in file order. Raises GangschedError."""
+    document = Document(file)
+    cases: dict[str, FileCase] = {}
+    for position, raw in enumerate(document.test_cases):
+        test_case = document.fields(raw, TEST_CASE, (position,), "name", "workloadTemplate", "workloads")
+        for index, workload in enumerate(test_case["workloads"]):
+            path = (position, "workloads", index)
+            case = FileCase(document, position, test_case, document.fields(workload, WORKLOAD, path, "name"))
+            if cases.setdefault(case.name, case) is not case:
+                raise document.error(path, f"the name {case.name} is used twice")
+    for pattern in patterns:
+        if not any(case.matches(pattern) for case in cases.values()):
+            known = [*cases, *(case.test_case["name"] for case in cases.values())]
+            raise GangschedError(f"{file}: no benchmark case {pattern}{did_you_mean(pattern, known)}")
+    return [case for case in cases.values() if any(map(case.matches, patterns))]

@@ -1,0 +1,85 @@
+"""The fields of a performance-config.yaml, and errors that point into one."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+from gangsched.config.problems import Problem
+from gangsched.config.schema import Bool, Fields, FreeMap, Int, ListOf, OneOf, Shape, Text, TextMap, read
+from gangsched.documents.strict_yaml import parse, read_text
+from gangsched.documents.yaml_lines import ValuePath, line_of
+from gangsched_framework.errors import InputError
+
+_TEXTS = ListOf(Text())
+_NAMED: dict[str, Shape] = {"name": Text(), "labels": _TEXTS, "featureGates": FreeMap()}
+WORKLOAD: dict[str, Shape] = {**_NAMED, "params": FreeMap()}
+TEST_CASE: dict[str, Shape] = {
+    **_NAMED,
+    "workloadTemplate": ListOf(FreeMap()),
+    "workloads": ListOf(FreeMap()),
+    "defaultPodTemplatePath": Text(),
+    "schedulerConfigPath": Text(),
+}
+_IGNORED = ("threshold", "thresholdMetricSelector", "defaultThresholdMetricSelector", "metricsCollectorConfig")
+"""These configure upstream's metrics and alerts, not the workload."""
+
+_COUNT: dict[str, Shape] = {"count": Int(), "countParam": Text(), "countMultiplierParam": Text()}
+_CREATE: dict[str, Shape] = {**_COUNT, "templateParams": FreeMap()}
+_OBJECTS: dict[str, Shape] = {**_CREATE, "namespace": Text(), "templatePath": Text()}
+_SELECT: dict[str, Shape] = {"namespaces": _TEXTS, "labelSelector": TextMap()}
+OPCODES: dict[str, dict[str, Shape]] = {
+    "createNodes": {
+        **_CREATE,
+        "nodeTemplatePath": Text(),
+        "labelNodePrepareStrategy": Fields({"labelKey": Text(), "labelValues": _TEXTS}),
+        "uniqueNodeLabelStrategy": Fields({"labelKey": Text()}),
+    },
+    "createNamespaces": {**_COUNT, "prefix": Text(), "namespaceTemplatePath": Text()},
+    "createPodGroups": _OBJECTS,
+    "createCompositePodGroups": _OBJECTS,
+    "createAny": _OBJECTS,
+    "createPods": {
+        **_CREATE,
+        "namespace": Text(),
+        "podTemplatePath": Text(),
+        "collectMetrics": Bool(),
+        "skipWaitToCompletion": Bool(),
+    },
+    "deletePods": {"namespace": Text(), "labelSelector": TextMap(), "skipWaitToCompletion": Bool()},
+    "barrier": {**_SELECT, "stageRequirement": OneOf(("Scheduled", "Attempted"))},
+    "sleep": {"duration": Text(), "durationParam": Text()},
+    "startCollectingMetrics": {**_SELECT, "name": Text()},
+    "stopCollectingMetrics": {},
+}
+
+
+class Document:
+    """A parsed file. Paths in it are relative to ``folder``."""
+
+    def __init__(self, file: str) -> None:
+        self.file = file
+        self.folder = Path(file).parent
+        self._text = read_text(file)
+        documents = [document for document in parse(self._text, file) if document is not None]
+        if len(documents) != 1 or not isinstance(documents[0], list):
+            raise self.error((), "expected one list of scheduler_perf test cases, each with a workloadTemplate")
+        self.test_cases: list[Any] = documents[0]
+
+    def error(self, path: ValuePath, message: str) -> InputError:
+        return InputError(self.file, line_of(self._text, 0, path), message)
+
+    def fields(self, value: Any, shapes: dict[str, Shape], path: ValuePath, *required: str) -> dict[str, Any]:
+        """The mapping at ``path``, checked against ``shapes``. Raises InputError."""
+        if isinstance(value, dict):
+            value = {key: inner for key, inner in value.items() if key not in _IGNORED}
+        problems: list[Problem] = []
+        fields: dict[str, Any] = read(value, Fields(shapes), (), problems)
+        if problems:
+            first = problems[0]
+            text = first.text.replace("unknown field", "unsupported field")
+            raise self.error((*path, *first.path), text + first.hint)
+        for name in required:
+            if not fields.get(name):
+                raise self.error(path, f"{name} is missing")
+        return fields
