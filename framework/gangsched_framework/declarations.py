@@ -137,3 +137,26 @@ class AppliesToSomePods(Plugin, Protocol):
     """
 
     def applies_to(self, spec: PodSpec) -> bool: ...
+
+
+@runtime_checkable
+class SignsPods(DeclaresLocality, Protocol):
+    """A Filter or Score plugin without columns whose answers may be cached. Its ``locality`` must be ``node``.
+
+    ``sign_pod`` returns a hashable value that holds all the plugin reads of the pod, directly or through its cycle
+    state. Besides that, an answer may depend on the NodeInfo it is given, and on nothing else that changes.
+    ``testing.check_declarations`` tests this promise.
+    """
+
+    def sign_pod(self, pod: Pod) -> Hashable: ...
+
+
+@runtime_checkable
+class ReservesAlways(Plugin, Protocol):
+    """A Reserve plugin that only keeps records and never fails, so it need not run in the placements that lose.
+
+    The registry infers this for a ``reserve`` method that can only return None.
+    """
+
+    @property
+    def reserves_always(self) -> bool: ...

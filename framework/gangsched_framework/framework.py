@@ -68,8 +68,10 @@ class Framework:
         self._extensions = tuple(p for p in self.pre_filter_plugins if isinstance(p, PreFilterExtensions))
         self.filter_plugins = tuple(self._prepared(p, "filter", self.pre_filter_plugins) for p in self._at("filter"))
         self._post_filter = self._at("postFilter")
-        self._pre_score = self._at("preScore")
-        self.score_plugins = tuple((self._prepared(p, "score", self._pre_score), w) for p, w in self._weighted("score"))
+        self.pre_score_plugins = self._at("preScore")
+        self.score_plugins = tuple(
+            (self._prepared(p, "score", self.pre_score_plugins), w) for p, w in self._weighted("score")
+        )
         self._reserve = self._at("reserve")
         self._permit = self._at("permit")
         self._pre_bind = self._at("preBind")
@@ -210,7 +212,7 @@ class Framework:
         return bool(self.score_plugins)
 
     def run_pre_score(self, state: CycleState, pod: Pod, nodes: Sequence[NodeInfo]) -> Status | None:
-        return run_pod.run_pre_score(self._pre_score, state, pod, nodes)
+        return run_pod.run_pre_score(self.pre_score_plugins, state, pod, nodes)
 
     def run_score(self, state: CycleState, pod: Pod, nodes: Sequence[NodeInfo]) -> ScoreTable | Status:
         plugins = cast("tuple[tuple[ScorePlugin, int], ...]", self.score_plugins)
@@ -282,8 +284,10 @@ class Framework:
     def refusal_lasts(self, priority: int) -> bool:
         """Whether a root of this priority without topology constraints is refused in the same way for as long as every
         node fares the same with its pods, and what the judges' answers rest on is the same."""
-        return self.capabilities.refuses_by_kind and all(
-            plugin.powerless(priority) for plugin in self._group_post_filter
+        # A plugin with ``applies_to`` need not declare ``powerless``: no failure is cached for its pods then.
+        return all(
+            plugin.powerless(priority) if hasattr(plugin, "powerless") else hasattr(plugin, "applies_to")
+            for plugin in self._group_post_filter
         )
 
     def run_pod_group_post_filter(

@@ -784,8 +784,8 @@ MUTATIONS: tuple[Mutation, ...] = (
     _engine(
         "accel/columns/columns",
         "a column outlives a change of its nodes",
-        "known is None or (isinstance(known, SignatureColumn) and known.classes is not self.table.classes)",
-        "known is None",
+        "if known is None or known.classes is not self.table.classes:\n            self._known",
+        "if known is None:\n            self._known",
     ),
     _engine(
         "accel/plans/run",

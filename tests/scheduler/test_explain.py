@@ -329,7 +329,7 @@ def nominated(engine: Engine) -> None:
 PLAIN = make_pod("p").requests(cpu=1).label("app", "x").obj()
 BY_NODES: dict[str, tuple[Pod, Mapping[str, Any] | None, Any, str]] = {
     "a plain pod is placed by columns": (PLAIN, None, None, ""),
-    "not all nodes are scored": (PLAIN, config(percentageOfNodesToScore=50), None, "percentageOfNodesToScore"),
+    "not all nodes are scored": (PLAIN, config(percentageOfNodesToScore=50), None, ""),
     "some pod is nominated": (PLAIN, None, nominated, ""),
     "the pod itself is nominated": (make_pod("p").nominated("n").obj(), None, None, ""),
 }
@@ -348,10 +348,10 @@ def test_it_says_why_a_pod_is_not_placed_by_columns(
     assert bool(answer) == _needs_nodes(engine, pod)
 
 
-def test_with_upstreams_node_order_no_pod_is_placed_by_columns() -> None:
+def test_with_upstreams_node_order_pods_are_placed_by_columns() -> None:
     engine = Engine(node_order="upstream")
     engine.apply(small("n"), PLAIN)
-    assert engine.explain("p").by_nodes == "the scheduler works without columns"
+    assert engine.explain("p").by_nodes == ""
 
 
 def _needs_nodes(engine: Engine, pod: Pod) -> bool:
@@ -359,10 +359,13 @@ def _needs_nodes(engine: Engine, pod: Pod) -> bool:
     core = engine.core
     core.snapshot.refresh()
     framework, search = core.frameworks[pod.scheduler_name], core.accelerators
-    if search is None or not framework.all_nodes:
+    if search is None:
         return True
     if not core.snapshot.all_nodes:  # nothing to look at in either way
         return False
+    column = core.columns.of(framework, pod)
+    if column is None or column.per_node:
+        return True
     return search.nodes_for(framework, CycleState(), [QueuedPodInfo(pod, 0)]) is None
 
 

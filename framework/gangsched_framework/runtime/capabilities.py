@@ -6,7 +6,7 @@ switches shortcuts off.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from typing import Any
 
 from attrs import field, frozen
@@ -31,6 +31,8 @@ class NodePlugin:
     filters: bool
     weight: int
     columnar: ColumnarPlugin | None
+    sign_pod: Callable[[Pod], Hashable] | None = None
+    """The plugin's ``sign_pod``, if it also declares ``locality = "node"``: its answers can then be cached."""
 
 
 @frozen
@@ -72,7 +74,9 @@ class Capabilities:
     goes_on_when_placed: bool
     """Placing a child cannot make a PlacementFeasible plugin stop the group, so no check is needed between children."""
     keeps_to_placements: bool
-    """Given columns, a group's result in a placement depends on that placement's nodes alone, so it can be cached."""
+    """The placement plugins judge a group by that placement's nodes alone, so its result there can be cached."""
+    reserves_always: bool
+    """No Reserve plugin ever fails, so Reserve need not run in the placements that lose."""
     refuses_by_kind: bool
     """Given columns and equal answers from ``pod_judges``, equal trees fail in the same way on an equal cluster."""
 
@@ -91,7 +95,7 @@ class Capabilities:
 
         judges = tuple(plugin for plugin in at("preFilter") if getattr(plugin, "judges_pod_alone", False))
         node_plugins = tuple(each for each in _node_plugins(profile, at, judges) if each.plugin.name not in absent)
-        blockers = _blockers(profile, applying, judges, node_plugins)
+        blockers = _blockers(profile, applying, node_plugins)
         return cls(
             for_spec=_BySpec(profile, at),
             node_plugins=node_plugins,
@@ -158,12 +162,13 @@ def _node_plugins(
         prepared = filters == (plugin in pre_filter) or not hasattr(plugin, "pre_filter")
         prepared &= bool(weight) == (plugin in pre_score) or not hasattr(plugin, "pre_score")
         columnar = plugin if prepared and isinstance(plugin, ColumnarPlugin) else None
-        found.append(NodePlugin(plugin, filters, weight, columnar))
+        sign_pod = getattr(plugin, "sign_pod", None) if getattr(plugin, "locality", "") == "node" else None
+        found.append(NodePlugin(plugin, filters, weight, columnar, sign_pod))
     return tuple(found)
 
 
 def _blockers(
-    profile: Profile, at: Callable[[str], Sequence[Any]], judges: Sequence[Plugin], node_plugins: Sequence[NodePlugin]
+    profile: Profile, at: Callable[[str], Sequence[Any]], node_plugins: Sequence[NodePlugin]
 ) -> dict[str, list[Blocker]]:
     """For each flag of ``Capabilities``, what switches it off."""
     sampling = [] if at("score") else [Blocker("", "has no Score plugin")]
@@ -171,13 +176,12 @@ def _blockers(
         sampling.append(Blocker("", "sets percentageOfNodesToScore below 100"))
     reserve = _each(at("reserve"), "runs at Reserve")
     bind = _undeclared(at("bind")[:1], "binds_always") if at("bind") else [Blocker("", "has no Bind plugin")]
+    refusing = _undeclared(at("reserve"), "reserves_always")
     scorers = at("placementScore")
     impure = (scorer for scorer in scorers if not isinstance(scorer, PodsPlacementScorePlugin))
     placements = [
         *_undeclared((*at("placementGenerate")[:1], *at("placementFeasible"), *scorers), "keeps_to_placement"),
         *_each(impure, "is not a PodsPlacementScorePlugin"),
-        *sampling,
-        *reserve,
     ]
     per_node = (each.plugin for each in node_plugins if each.columnar is None)
     return {
@@ -189,8 +193,9 @@ def _blockers(
         + _each(at("preBind"), "runs at PreBind")
         + bind,
         "goes_on_when_placed": _undeclared(at("placementFeasible"), "keeps_to_placement"),
-        "keeps_to_placements": placements + _each(judges, "may refuse a pod whatever the nodes"),
-        "refuses_by_kind": placements + _undeclared(at("podGroupPostFilter"), "powerless"),
+        "keeps_to_placements": placements,
+        "reserves_always": refusing,
+        "refuses_by_kind": placements + sampling + refusing + _undeclared(at("podGroupPostFilter"), "powerless"),
     }
 
 

@@ -7,12 +7,14 @@ looked at.
 
 from __future__ import annotations
 
+import dis
 import inspect
 import math
 import sys
 import traceback
 from collections.abc import Callable, Hashable, Iterator, Mapping
 from contextlib import contextmanager
+from itertools import pairwise
 from numbers import Real
 from types import new_class
 from typing import Any, cast
@@ -36,7 +38,9 @@ def _is(kind: type, found: object) -> bool:
 def _is_status(found: object) -> bool:
     if not isinstance(found, Status):
         return found is None
-    return _is(Code, found.code) and _is(tuple, found.reasons) and _all(str, found.reasons)
+    code: object = found.code
+    reasons: object = found.reasons
+    return isinstance(code, Code) and isinstance(reasons, tuple) and _all(str, reasons)
 
 
 def _is_int(found: object) -> bool:
@@ -48,7 +52,10 @@ def _is_score(found: object) -> bool:
 
 
 def _all(kind: type, found: object) -> bool:
-    return all(isinstance(each, kind) for each in cast("tuple[object, ...]", found))
+    for each in cast("tuple[object, ...]", found):  # noqa: SIM110 - runs for every refused node
+        if not isinstance(each, kind):
+            return False
+    return True
 
 
 def _with_status(found: object, fits: Callable[[Any], bool]) -> bool:
@@ -87,6 +94,14 @@ def _as_sort_key(found: object) -> object:
         return tuple(map(plain_scalar, found))
     found = plain_scalar(found)
     return (found,) if isinstance(found, Real) else found
+
+
+def _is_hashable(found: object) -> bool:
+    try:
+        hash(found)
+    except TypeError:
+        return False
+    return True
 
 
 def _is_events(found: object) -> bool:
@@ -163,6 +178,11 @@ CONTRACT: Mapping[str, Method] = {
     ),
     "export_state": _ignored(0),
     "restore_state": _ignored(1),
+    "applies_to": _ignored(1),
+    "sign_pod": Method(1, "something hashable", _is_hashable),
+    "never_fits": _of(bool, 2),
+    "backfill_limit": _of(int, 2),
+    "popped": _ignored(2),
     "clears": _of(bool, 1),
     "rests_on": _of(Hashable, 1, "something hashable"),
     "powerless": _of(bool, 1),
@@ -172,6 +192,8 @@ CONTRACT: Mapping[str, Method] = {
 }
 """Every method by which a plugin may be asked."""
 
+_PER_NODE = {"filter": type(None), "score": int, "reserve": type(None), "unreserve": type(None)}
+"""Methods that run for many nodes per pod, with the type of answer that needs no check."""
 _HINT = _of(Hint, 3)
 _COLUMNAR = (Columns, FilterColumn, ScoreColumn, DomainFilter, DomainScore)
 
@@ -192,12 +214,16 @@ class Guard:
         cls = self.cls
         body: dict[str, Any] = {key: getattr(cls, key, None) for key in ("__module__", "__qualname__", "__doc__")}
         body["__slots__"] = ()
+        if not hasattr(cls, "reserves_always") and _returns_only_none(getattr(cls, "reserve", None)):
+            body["reserves_always"] = True
         for method in CONTRACT:
             if not callable(getattr(cls, method, None)):
                 continue
             static = inspect.getattr_static(cls, method)
             if isinstance(static, staticmethod | classmethod):
                 body[method] = type(static)(self._method(method, static.__func__))
+            elif method in _PER_NODE and inspect.isfunction(static):
+                body[method] = self._per_node(method, static)
             else:
                 body[method] = self._method(method, _inherited(method))
         try:
@@ -240,6 +266,22 @@ class Guard:
 
         return guard
 
+    def _per_node(self, method: str, call: Callable[..., Any]) -> Callable[..., Any]:
+        """``_checked`` for a method of ``_PER_NODE``. The general guard would cost more than a small plugin does."""
+        contract, usual = CONTRACT[method], _PER_NODE[method]
+
+        def guard(plugin: object, state: object, pod: object, node: object) -> Any:
+            try:
+                found = call(plugin, state, pod, node)
+            except BaseException:
+                with self.blaming(method):
+                    raise
+            if type(found) is usual or contract.fits(found) or contract.fits(found := contract.convert(found)):
+                return found
+            raise self._broken(f"{method} returned {_kind(found)}, allowed {contract.allowed}")
+
+        return guard
+
     def _columnar(self, part: Any) -> Any:
         """A columnar form, or a part of one, with each of its functions guarded."""
         if isinstance(part, _COLUMNAR):
@@ -277,6 +319,18 @@ class _OfColumns:
     def __call__(self, *arguments: Any) -> Any:
         with self._guard.blaming("columns"):
             return self._call(*arguments)
+
+
+def _returns_only_none(function: object) -> bool:
+    """True if every return in the function's bytecode returns the constant None. In any doubt it is False."""
+    if not inspect.isfunction(function):
+        return False
+    for before, step in pairwise(dis.get_instructions(function)):
+        if step.opname.startswith("RETURN"):
+            source = before if step.opname == "RETURN_VALUE" and not step.is_jump_target else step
+            if source.opname not in ("LOAD_CONST", "RETURN_CONST") or source.argval is not None:
+                return False
+    return True
 
 
 def _inherited(method: str) -> Callable[..., Any]:

@@ -14,6 +14,7 @@ from gangsched_framework.testing.builders import (
     make_pods,
     selector,
 )
+from gangsched_framework.testing.declared import check_declarations
 from gangsched_framework.testing.fakes import (
     AlwaysFits,
     FakeClock,
@@ -46,6 +47,7 @@ __all__ = [
     "ScriptedFilter",
     "ScriptedPlacementFeasible",
     "ScriptedScore",
+    "check_declarations",
     "make_composite_pod_group",
     "make_node",
     "make_pod",

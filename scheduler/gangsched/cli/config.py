@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 import click
+from attrs import asdict
 
 from gangsched.api import plugin_registry
 from gangsched.cli.inputs import warn
@@ -15,6 +16,7 @@ from gangsched.config import (
     Description,
     FeatureGates,
     PluginRow,
+    SchedulerConfig,
     default_config,
     describe,
     load_config,
@@ -22,7 +24,11 @@ from gangsched.config import (
     parse_choices,
 )
 from gangsched.config.user_plugins import enable_supplied
+from gangsched.engine.scheduler import Scheduler
+from gangsched.engine.slow_paths import SlowPath, slow_paths
 from gangsched.report.columns import columns
+from gangsched_framework.errors import GangschedError
+from gangsched_framework.registry import Registry
 
 
 @click.group(invoke_without_command=True)
@@ -42,6 +48,7 @@ def config(context: click.Context) -> None:
 def view(config: str | None, plugins: tuple[str, ...], gates: str, groups: str, output: str) -> None:
     """Print the effective configuration: settings, gates, plugins with points, weights, arguments, origins.
 
+    A last table names any plugin or setting that switches a fast path off.
     Exit code 0, 2 for bad input.
     """
     registry = plugin_registry(plugins)
@@ -50,10 +57,24 @@ def view(config: str | None, plugins: tuple[str, ...], gates: str, groups: str, 
     effective = override(enable_supplied(effective, registry), parse_choices(groups))
     warn(effective.warnings)
     description = describe(effective, registry)
+    slow = _slow_paths(effective, registry)
     if output == "table":
         click.echo(_table(description))
+        if slow:
+            rows = [(each.profile, each.plugin or "(profile)", each.cause, each.effect) for each in slow]
+            click.echo("\n" + columns([("PROFILE", "SLOWED BY", "CAUSE", "EFFECT"), *rows]))
     else:
-        print_document(description.as_dict(), output)
+        print_document({**description.as_dict(), "slowPaths": [asdict(each) for each in slow]}, output)
+
+
+def _slow_paths(effective: SchedulerConfig, registry: Registry) -> list[SlowPath]:
+    """Builds the plugins to read their declarations. The configuration is still shown if that fails."""
+    try:
+        core = Scheduler(effective.profiles, registry, feature_gates=effective.gates)
+        return [each for framework in core.frameworks.values() for each in slow_paths(framework)]
+    except GangschedError as problem:
+        warn([f"cannot tell which fast paths are off: {problem}"])
+        return []
 
 
 def _table(description: Description) -> str:

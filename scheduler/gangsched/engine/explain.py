@@ -59,7 +59,7 @@ class Explanation:
 
     ``node``: where the pod stands; it is then explained as if it were not there. ``nodes``: feasible ones first, by
     falling total, then by name. ``chosen``: the node an attempt would take, '' = none, and ``message`` says why.
-    ``by_nodes``: why the pod needs the per-node form of its plugins; '' = it is placed by columns. ``waiting``: why it
+    ``by_nodes``: why some plugin is called node by node for the pod; '' = columns answer for all. ``waiting``: why it
     waits; None when it has a node. ``attempt``: the steps its entity's attempt would take now.
     """
 
@@ -161,10 +161,6 @@ class _Explainer:
             return "the scheduler works without columns"
         if framework is None:
             return ""
-        if framework.profile.percentage_of_nodes_to_score < 100:
-            return "percentageOfNodesToScore is below 100"
-        if not framework.has_scorers:
-            return "the profile has no score plugin: the first feasible node is taken"
         return self._plugin_without_columns(framework)
 
     def _plugin_without_columns(self, framework: Framework) -> str:
@@ -172,7 +168,7 @@ class _Explainer:
         promised = pod.priority <= self._core.nominator.highest
         if self._core.columns is not None:
             self._core.columns.versions(framework)  # asked before the keys, as the search does
-        for asked in framework.node_plugins:
+        for asked in framework.capabilities.for_spec[pod.spec].node_plugins:
             plugin = asked.plugin
             columns = plugin.columns(pod, table) if isinstance(plugin, ColumnarPlugin) else None
             if columns is None:

@@ -9,7 +9,6 @@ from attrs import frozen
 
 from gangsched.engine.accel.accelerators import Accelerators
 from gangsched.engine.accel.columns.column_search import ColumnSearch
-from gangsched.engine.accel.columns.columns import ColumnCache
 from gangsched.engine.accel.placements.placement_board import PlacementBoards
 from gangsched.engine.accel.retries.memo import Memo
 from gangsched.engine.accel.retries.no_space import NoSpace
@@ -69,7 +68,7 @@ def wire(
         handle.frameworks[profile.scheduler_name] = Framework(profile, registry, handle)
     queue = _queue(handle, settings)
     algorithm = PodAlgorithm(snapshot, world.nominator, upstream)
-    accelerators = None if upstream or settings.oracle else _accelerators(handle, settings, queue, outbox)
+    accelerators = None if settings.oracle else _accelerators(handle, algorithm, settings, queue, outbox)
     committer = Committer(world, clock, outbox)
     tools = Tools(
         world,
@@ -118,12 +117,15 @@ def _queue(handle: EngineHandle, settings: Settings) -> SchedulingQueue:
     return queue
 
 
-def _accelerators(handle: EngineHandle, settings: Settings, queue: SchedulingQueue, outbox: Outbox) -> Accelerators:
+def _accelerators(
+    handle: EngineHandle, algorithm: PodAlgorithm, settings: Settings, queue: SchedulingQueue, outbox: Outbox
+) -> Accelerators:
     world, snapshot = handle.world, handle.snapshot
-    columns = ColumnCache(world.table)
-    search = ColumnSearch(world, snapshot, columns)
-    boards = PlacementBoards(snapshot, search)
-    memo = Memo(world, world.nominator, columns) if settings.memo else None
+    rotates = not all(framework.capabilities.all_nodes for framework in handle.frameworks.values())
+    search = ColumnSearch(world, algorithm, rotates=rotates, scan=settings.scan, plans=settings.plans)
+    boards = PlacementBoards(snapshot, search) if settings.boards else None
+    # With sampling, every attempt moves the start of the next search, so none may be skipped.
+    memo = Memo(world, world.nominator, search.cache) if settings.memo and not rotates else None
     skipper = _retry_skipper(handle, settings, queue, memo, outbox) if settings.idle and not settings.tracing else None
     return Accelerators(handle.tracer, search, boards, memo, skipper)
 

@@ -36,7 +36,7 @@ def test_the_default_profile_allows_every_shortcut():
     [
         ("filter", "columns"),
         ("postFilter", "post_filters_prepare"),
-        ("reserve", "binds_plainly keeps_to_placements refuses_by_kind"),
+        ("reserve", "binds_plainly"),
         ("permit", "binds_plainly"),
         ("bind", "binds_plainly"),
         ("placementFeasible", "goes_on_when_placed keeps_to_placements refuses_by_kind"),

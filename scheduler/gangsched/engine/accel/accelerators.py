@@ -42,7 +42,7 @@ class Accelerators:
 
     def best_placement(self, candidates: Candidates) -> Simulation | None:
         board = None if self.boards is None or self._trace.on else self.boards.get(candidates)
-        return None if board is None else BoardSearch(self.search.snapshot, candidates, board).best()
+        return None if board is None else BoardSearch(self.search, candidates, board).best()
 
     def known_failure(self, framework: Framework, tree: PodGroupInfo, leaves: Leaves) -> Refusal | None:
         memo = self.memo

@@ -51,6 +51,7 @@ class Settings:
     cycle in its report. ``oracle`` uses the per-node form of every plugin, never columns; ``memo`` False evaluates
     every attempt anew. ``idle`` lets retries that would be refused again pass without being carried out (for replays,
     which move the clock with ``jump``). ``logging`` emits one structlog event per stage of a cycle.
+    ``plans``, ``boards`` and ``scan`` switch single accelerators off (docs/accelerators.md).
     """
 
     initial_backoff: int = SECOND
@@ -64,3 +65,6 @@ class Settings:
     idle: bool = False
     logging: bool = False
     retry: Retry = "backoff"
+    plans: bool = True
+    boards: bool = True
+    scan: bool = True

@@ -13,14 +13,15 @@ from attrs import define
 from gangsched.engine.accel.columns.columns import ColumnCache
 from gangsched.engine.accel.columns.signature_column import SignatureColumn
 from gangsched.engine.accel.plans.run import Run
+from gangsched.engine.accel.scan.scanner import Scanner
 from gangsched.engine.cluster.world import World
+from gangsched.engine.placing.pod_algorithm import PodAlgorithm
 from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.framework import Framework
 from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.objects import EntityKey, Pod
 from gangsched_framework.runtime.capabilities import alike
 from gangsched_framework.state.change_log import Cursor
-from gangsched_framework.state.snapshot import Snapshot
 from gangsched_framework.status import FitError, Status
 
 Verdicts = dict[int, "Status | None"]
@@ -39,12 +40,19 @@ class _OwnRows:
 
 
 class ColumnSearch:
-    """The columnar form of the pod algorithm. ``cache`` holds the columns; ``run`` is the run over all nodes."""
+    """The columnar form of the pod algorithm. ``cache`` holds the columns; ``run`` is the run over all nodes.
 
-    def __init__(self, world: World, snapshot: Snapshot, cache: ColumnCache) -> None:
-        self.snapshot = snapshot
+    ``rotates`` is True if some profile samples nodes, so that the algorithm's ``next_start`` must be kept exact.
+    """
+
+    def __init__(self, world: World, algorithm: PodAlgorithm, *, rotates: bool, scan: bool, plans: bool) -> None:
+        self.algorithm = algorithm
+        self.snapshot = algorithm.snapshot
+        self.rotates = rotates
+        self.plans = plans
+        self.scanner = Scanner(world, algorithm) if scan else None
         self.nominations = world.nominator
-        self.cache = cache
+        self.cache = ColumnCache(world.table)
         self.run = Run(world.table)
         self._world = world
         self._cursor = world.table.row_cursor()
@@ -58,8 +66,6 @@ class ColumnSearch:
     ) -> str | FitError | list[int] | None:
         """See ``Accelerator.nodes_for``."""
         pod, snapshot, run, capabilities = pods[0].pod, self.snapshot, self.run, framework.capabilities
-        if not capabilities.all_nodes:
-            return None
         if capabilities.pod_judges and not framework.judges_clear(pod):
             if framework.judges_refuse(state, pod, snapshot.all_nodes):
                 return None
@@ -68,11 +74,13 @@ class ColumnSearch:
         rows, status = snapshot.placement.rows, pod.status
         if column is None or not (snapshot.table.names if rows is None else rows):
             return None
+        if column.per_node or self.algorithm.upstream_order or (self.rotates and self._moves_start(framework)):
+            return None if self.scanner is None else self.scanner.find(framework, state, pod, column)
         if status.nominated_node_name or pod.priority <= self.nominations.highest:
             return self._find_beside(framework, state, pod, column)
         if rows is not None or status.allocated:  # a pod being resized uses other amounts than a plan counts
             return self._answer(framework, state, pod, column, self._best(column))
-        if not run.plan:
+        if not run.plan and self.plans:
             run.replan(column)
         self._cursor.skip()
         if run.plan:
@@ -83,6 +91,11 @@ class ColumnSearch:
         row = column.best()
         run.expect(1, pod, row)
         return self._answer(framework, state, pod, column, row)
+
+    def _moves_start(self, framework: Framework) -> bool:
+        """True if the plain search would change ``next_start``, which it takes modulo the nodes of the placement."""
+        count = len(self.snapshot.placement.rows or self.snapshot.table.names)
+        return self.algorithm.wanted(framework, count) < count or self.algorithm.next_start >= count
 
     def _column_of(self, framework: Framework, pod: Pod) -> SignatureColumn | None:
         """The pod's column. The run restarts unless the pod continues it."""

@@ -11,6 +11,7 @@ from numpy.typing import NDArray
 from gangsched.engine.accel.columns.domain_choice import FixedScore, normalized
 from gangsched_framework.columns import Columns, DomainFilter, DomainScore, FilterColumn, ScoreColumn
 from gangsched_framework.interface import MAX_NODE_SCORE
+from gangsched_framework.runtime.capabilities import NodePlugin
 from gangsched_framework.values import value
 
 
@@ -28,6 +29,8 @@ class Slot:
     absolute: ScoreColumn | None = None
     relative: DomainScore | FixedScore | None = None
     constant: int = 0
+    per_node: NodePlugin | None = None
+    """The plugin, if it has no columns for this kind of pod. The slot then only marks its place in the order."""
 
     @classmethod
     def of(cls, columns: Columns, weight: int, *, filters: bool = True) -> Slot | None:

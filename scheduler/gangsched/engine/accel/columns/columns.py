@@ -1,8 +1,8 @@
 """Which pods can be placed by columns, and the columns of each signature (architecture.md §5).
 
 A pod's signature is the content of its spec; a few plugins read more, which they tell by a key. Columns of a kind of
-pod are made when it is met, dropped when nodes change, and bounded in number; a plugin without a columnar form for a
-pod sends its kind to the per-node form (the oracle).
+pod are made when it is met, dropped when nodes change, and bounded in number. A plugin without columns for a
+kind of pod is listed in the column's ``per_node``.
 """
 
 from __future__ import annotations
@@ -67,12 +67,12 @@ class _Common:
 class ColumnCache:
     """Columns by kind of pod: profile, signature, and what plugins read beyond the spec.
 
-    ``fallbacks`` counts pods sent to the oracle, by the plugin that needs it.
+    ``fallbacks`` counts, by plugin, the kinds of pods for which it gave no columns.
     """
 
     table: NodeTable
     fallbacks: dict[str, int] = field(factory=dict)
-    _columns: OrderedDict[int, SignatureColumn | str] = field(factory=OrderedDict)
+    _columns: OrderedDict[int, SignatureColumn] = field(factory=OrderedDict)
     _beside: OrderedDict[tuple[int, int], tuple[SignatureColumn, SignatureColumn]] = field(factory=OrderedDict)
     _commons: OrderedDict[tuple[Hashable, ...], _Common] = field(factory=OrderedDict)
     _signatures: dict[PodSpec, tuple[Hashable, Hashable]] = field(factory=dict)
@@ -85,18 +85,15 @@ class ColumnCache:
         self._facts = FactsOfTable(self.table)
 
     def of(self, framework: Framework, pod: Pod) -> SignatureColumn | None:
-        """The column of the pod's kind; None = use the per-node form."""
+        """The column of the pod's kind; None if the plain algorithm must handle the pod."""
         if pod.node_name:
             return None
         known = self._known.get(pod.spec)
         if known is not None and known.serves(pod, framework, self.table):
             return known.column if known.column.usable() else None
-        plugins = framework.capabilities.particular
+        plugins = framework.capabilities.for_spec[pod.spec].particular
         versions = tuple((plugin, plugin.column_version(self.table)) for plugin in plugins)  # asked before the keys
         column = self._find(framework, pod, plugins)
-        if isinstance(column, str):
-            self.fallbacks[column] = self.fallbacks.get(column, 0) + 1
-            return None
         if len(self._known) >= MAX_COLUMNS:
             self._known.clear()
         self._known[pod.spec] = _Known(pod, framework, column, versions)
@@ -125,15 +122,14 @@ class ColumnCache:
 
     def numbered(self, number: int) -> SignatureColumn | None:
         """The column of that number, if it is still kept."""
-        column = self._columns.get(number)
-        return column if isinstance(column, SignatureColumn) else None
+        return self._columns.get(number)
 
-    def _find(self, framework: Framework, pod: Pod, plugins: Sequence[ParticularColumns]) -> SignatureColumn | str:
+    def _find(self, framework: Framework, pod: Pod, plugins: Sequence[ParticularColumns]) -> SignatureColumn:
         keys = tuple(plugin.column_key(pod, self.table) for plugin in plugins)
-        kind = (framework.profile.scheduler_name, self._signature(pod), keys)
+        kind = (framework.capabilities.for_spec[pod.spec], self._signature(pod), keys)
         number = self._number(kind)
         known = self._columns.get(number)
-        if known is None or (isinstance(known, SignatureColumn) and known.classes is not self.table.classes):
+        if known is None or known.classes is not self.table.classes:
             self._known.clear()  # lets go of columns that are dropped, or made for nodes as they were
             known = self._columns[number] = self._build(framework, pod, number, keys)
             if len(self._columns) > MAX_COLUMNS:
@@ -159,17 +155,11 @@ class ColumnCache:
             signature = self._signatures[pod.spec] = signature_of(pod.spec)
         return signature
 
-    def _build(self, framework: Framework, pod: Pod, number: int, keys: tuple[Hashable, ...]) -> SignatureColumn | str:
-        """The column, or the name of the plugin that has no columnar form for this pod."""
+    def _build(self, framework: Framework, pod: Pod, number: int, keys: tuple[Hashable, ...]) -> SignatureColumn:
         common = self._common(framework, pod, keys)
-        if isinstance(common, str):
-            return common
         slots, own = list(common.slots), []
         for at, asked in common.asked:
-            columns = asked.columnar.columns(pod, self.table) if asked.columnar is not None else None
-            if columns is None:
-                return asked.plugin.name
-            slot = slots[at] = Slot.of(columns, asked.weight, filters=asked.filters)
+            slot = slots[at] = self._slot(asked, pod)
             if slot is not None:
                 own.append(slot)
         present = [slot for slot in slots if slot is not None]
@@ -178,27 +168,31 @@ class ColumnCache:
             self.table, present, common.ground, own, self._facts, number=number, particular=particular
         )
 
-    def _common(self, framework: Framework, pod: Pod, keys: tuple[Hashable, ...]) -> _Common | str:
-        """What the pod has in common with pods that request something else, or the name of a plugin as above."""
-        place = (framework.profile.scheduler_name, self._signature(pod)[1], keys)
+    def _common(self, framework: Framework, pod: Pod, keys: tuple[Hashable, ...]) -> _Common:
+        """What the pod has in common with pods that request something else."""
+        place = (framework.capabilities.for_spec[pod.spec], self._signature(pod)[1], keys)
         known = self._commons.get(place)
         if known is None or known.classes is not self.table.classes:
             slots: list[Slot | None] = []
             asked: list[tuple[int, NodePlugin]] = []
-            for at, each in enumerate(framework.capabilities.node_plugins):
+            for at, each in enumerate(framework.capabilities.for_spec[pod.spec].node_plugins):
                 slots.append(None)
                 if not getattr(each.plugin, "ignores_requests", False):
                     asked.append((at, each))
                     continue
-                columns = each.columnar.columns(pod, self.table) if each.columnar is not None else None
-                if columns is None:
-                    return each.plugin.name
-                slots[at] = Slot.of(columns, each.weight, filters=each.filters)
+                slots[at] = self._slot(each, pod)
             ground = Ground.of([slot for slot in slots if slot is not None], len(self.table.names))
             known = self._commons[place] = _Common(self.table.classes, slots, asked, ground)
             if len(self._commons) > MAX_COLUMNS:
                 self._commons.popitem(last=False)
         return known
+
+    def _slot(self, each: NodePlugin, pod: Pod) -> Slot | None:
+        columns = each.columnar.columns(pod, self.table) if each.columnar is not None else None
+        if columns is not None:
+            return Slot.of(columns, each.weight, filters=each.filters)
+        self.fallbacks[each.plugin.name] = self.fallbacks.get(each.plugin.name, 0) + 1
+        return Slot(None, None, 0, 0, per_node=each)
 
     def _check(self) -> None:
         """Assert that what is remembered of the table's rows is so (tests only)."""

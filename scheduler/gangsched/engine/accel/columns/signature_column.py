@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from array import array
 from collections.abc import Callable, Iterable, Sequence
-from functools import cached_property
+from functools import cached_property, lru_cache
 from typing import Any
 
 import numpy as np
@@ -19,8 +19,9 @@ from gangsched.engine.accel.columns.column_slots import Ground, Slot
 from gangsched.engine.accel.columns.domain_choice import DomainChoice
 from gangsched.engine.accel.columns.row_facts import FactsOfTable, RowFacts
 from gangsched.engine.accel.plans.bulk_plan import can_plan, plan, room_of
-from gangsched_framework.columns import Columns, DomainScore, FilterColumn
+from gangsched_framework.columns import Columns, DomainFilter, DomainScore, FilterColumn, Mask, View
 from gangsched_framework.objects import Pod
+from gangsched_framework.runtime.capabilities import NodePlugin
 from gangsched_framework.state.node_table import NodeTable
 from gangsched_framework.status import GroupedRefusals, Rows, Status
 
@@ -57,6 +58,8 @@ class SignatureColumn:
         self.repaired = self.rebuilt = 0
         self._table = table
         self._slots = slots
+        self.per_node = [slot.per_node for slot in slots if slot.per_node is not None]
+        """The plugins without columns, in profile order. The totals leave them out."""
         self._told = told
         self._ground = ground = ground.plus(own)
         self.guarded = bool(ground.guards)
@@ -125,6 +128,43 @@ class SignatureColumn:
         totals = self._totals[rows]
         at = int(totals.argmax())
         return int(rows[at]) if totals[at] >= 0 else INFEASIBLE
+
+    def passing(self, inside: Rows | None) -> Mask:
+        """By row: whether every column passes it. Valid for the rows of the placement ``inside``; None is all rows."""
+        self.refresh()
+        return self._within(self._totals >= 0, self._ground.domains, inside)
+
+    def reaching(self, plugin: NodePlugin, inside: Rows | None) -> Mask | None:
+        """``passing`` for only the columns that precede a plugin of ``per_node``; None if all of them do."""
+        at = next(at for at, slot in enumerate(self._slots) if slot.per_node is plugin)
+        before = [slot.filter for slot in self._slots[:at] if slot.filter is not None]
+        if len(before) == len(self.filters):
+            return None
+        mask = np.ones(len(self._totals), np.bool_)
+        for column in before:
+            mask &= column.mask()
+        return self._within(mask, [column.domain for column in before if column.domain is not None], inside)
+
+    def _within(self, mask: Mask, domains: Sequence[DomainFilter], inside: Rows | None) -> Mask:
+        for domain in domains:
+            view = self._view(inside)
+            mask[view.rows] &= domain.passes(view)
+        return mask
+
+    def _view(self, inside: Rows | None) -> View:
+        return _whole(len(self._totals)) if inside is None else View(inside, whole=False)
+
+    def totals_among(self, rows: Rows, inside: Rows | None) -> NDArray[np.int64]:
+        """The totals of feasible ``rows``, with relative scores normalised over these rows alone."""
+        totals = self._totals[rows].astype(np.int64)
+        if self._ground.relative:
+            view = self._view(inside)
+            items = rows if inside is None else np.searchsorted(inside, rows)
+            nodes = np.zeros(len(view.rows), np.int64)
+            nodes[items] = 1
+            for score, weight in self._ground.relative:
+                totals += np.multiply(score.scores(view, nodes)[items], weight, dtype=np.int64)
+        return totals
 
     def plan(self, rows: Rows, count: int) -> list[int] | None:
         """The rows that ``count`` pods of this kind get among ``rows`` one after the other, fewer when room ends.
@@ -302,3 +342,9 @@ class SignatureColumn:
     def total(self, row: int) -> int:
         """The node-local total of one row as the column holds it."""
         return self._buffer[row]
+
+
+@lru_cache(maxsize=4)
+def _whole(rows: int) -> View:
+    """One object per table size, because plugins cache by view."""
+    return View(np.arange(rows), whole=True)

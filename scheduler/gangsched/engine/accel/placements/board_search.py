@@ -2,31 +2,79 @@
 
 from __future__ import annotations
 
+from gangsched.engine.accel.columns.column_search import ColumnSearch
 from gangsched.engine.accel.placements.placement_board import Board, Recipe, Simulated
 from gangsched.engine.accel.plans.run import Run
 from gangsched.engine.model.results import GroupResult
 from gangsched.engine.placing.seam import Candidates, Simulation
-from gangsched_framework.cycle_state import PlacementCycleState
+from gangsched_framework.cycle_state import CycleState, PlacementCycleState, PodGroupCycleState
+from gangsched_framework.objects import Pod
 from gangsched_framework.placement import Placement, Progress
-from gangsched_framework.state.snapshot import Snapshot
 from gangsched_framework.status import SUCCESS, Code, Status
 
 
 class BoardSearch:
     """One group's use of the board of its kind."""
 
-    def __init__(self, snapshot: Snapshot, candidates: Candidates, board: Board) -> None:
-        self._snapshot = snapshot
+    def __init__(self, search: ColumnSearch, candidates: Candidates, board: Board) -> None:
+        self._search = search
+        self._snapshot = search.snapshot
         self._candidates = candidates
         self._board = board
         leaves = candidates.leaves
         self._pods = [info.pod for leaf in candidates.group.leaves() for info in leaves.get(leaf.key, ())]
 
-    def best(self) -> Simulation:
+    def best(self) -> Simulation | None:
+        """See ``Accelerator.best_placement``."""
+        board, candidates, algorithm = self._board, self._candidates, self._search.algorithm
+        framework, group, can = candidates.framework, candidates.group, candidates.framework.capabilities
+        reserves = can.reserves and any(can.for_spec[pod.spec].reserves for pod in self._pods)
+        may_fail = reserves and not all(can.for_spec[pod.spec].reserves_always for pod in self._pods)
+        if may_fail and not group.is_leaf:
+            return None
+        start = algorithm.next_start
+        board.refresh(framework, group, self._snapshot.table, self._simulate)
+        algorithm.next_start = start
+        if may_fail and not all(map(self._reserve_succeeds, board.searched())):
+            return None
+        if self._search.rotates:  # a search of a whole placement leaves next_start modulo its size
+            for number in filter(board.tried, board.searched()):
+                algorithm.next_start %= len(board.placements[number].array)
+        best = self._choose()
+        if reserves:
+            _add_states(best.result, candidates.state)
+        return best
+
+    def _reserve_succeeds(self, number: int) -> bool:
+        """Assume and reserve a leaf's pods on their cached nodes in one placement, then revert.
+
+        If Reserve fails now, or failed in the cached simulation, the cached result may not be this group's.
+        """
+        framework, snapshot = self._candidates.framework, self._snapshot
+        inside = PlacementCycleState(self._candidates.state)
+        reserved: list[tuple[CycleState, Pod, str]] = []
+        trial, previous = snapshot.begin_trial(), snapshot.enter(self._board.placements[number])
+        succeeds = True
+        for pod, (node, _, fit_error, _) in zip(self._pods, self._board.tried(number), strict=False):
+            if fit_error is not None:
+                continue
+            state = CycleState(inside)
+            if node:
+                snapshot.assume(pod, node)
+            succeeds = bool(node) and framework.run_reserve(state, pod, node) is None
+            if not succeeds:
+                break
+            reserved.append((state, pod, node))
+        for state, pod, node in reversed(reserved):
+            framework.run_unreserve(state, pod, node)
+        snapshot.end_trial(trial)
+        snapshot.enter(previous)
+        return succeeds
+
+    def _choose(self) -> Simulation:
         """The first Error, else the best success, else the first failure."""
         board, candidates, table = self._board, self._candidates, self._snapshot.table
         framework, group, leaves = candidates.framework, candidates.group, candidates.leaves
-        board.refresh(framework, group, table, self._simulate)
         feasible, wanted = board.feasible, board.wanted
         if board.broken and (len(feasible) < wanted or board.broken[0] < feasible[wanted - 1]):
             return Simulation(board.result(board.broken[0], group, leaves))
@@ -73,3 +121,12 @@ class BoardSearch:
         first = framework.run_placement_feasible(inside, group, Progress(count, scheduled))
         last = framework.run_placement_feasible(inside, group, Progress(0, scheduled + count))
         return last is None and (first is None or first.code is Code.WAIT)
+
+
+def _add_states(result: GroupResult, state: PodGroupCycleState) -> None:
+    """Give the pods of a cached result cycle states that are nested as in a real evaluation, for Reserve."""
+    inside = PlacementCycleState(state)
+    for outcome in result.pods:
+        outcome.state.placement = inside
+    for child in result.children:
+        _add_states(child, PodGroupCycleState(inside))

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections import OrderedDict
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Hashable, Mapping, Sequence
 from operator import add
 
 from attrs import define, field
@@ -127,6 +127,16 @@ class Board:
             self._simulate(framework, group, sorted(touched), simulate)
         self.cursor.skip()
 
+    def searched(self) -> range:
+        """The placements that the plain search would simulate: it stops at an Error or with enough feasible ones."""
+        ends = (*self.broken[:1], *self.feasible[self.wanted - 1 : self.wanted])
+        return range(min(ends, default=len(self.placements) - 1) + 1)
+
+    def tried(self, number: int) -> Sequence[tuple[str, Status | None, FitError | None, bool]]:
+        """The outcomes of a leaf's pods in one placement, as in ``Recipe.pods``."""
+        recipe = self.recipes[number]
+        return () if recipe is None else recipe.pods
+
     def take(self, number: int, count: int, last: Pod, row: int) -> None:
         """The group goes to a placement as it was simulated: ``count`` pods, the last of them to ``row``."""
         self._runs[number].expect(count, last, row)
@@ -197,6 +207,8 @@ class PlacementBoards:
         placements = candidates.placements
         if not framework.capabilities.keeps_to_placements:
             return None
+        if self.search.rotates and not (group.is_leaf and self._searched_whole(framework, placements)):
+            return None
         if self._classes is not self.snapshot.table.classes:
             self._classes = self.snapshot.table.classes
             self._boards.clear()
@@ -227,6 +239,11 @@ class PlacementBoards:
     def _check(self) -> None:
         for board in self._boards.values():
             board._check()
+
+    def _searched_whole(self, framework: Framework, placements: Sequence[Placement]) -> bool:
+        """True if no placement is large enough to be sampled."""
+        largest = max([len(each.rows or ()) for each in placements])
+        return self.search.algorithm.wanted(framework, largest) >= largest
 
     def _index(self, placements: tuple[Placement, ...]) -> Mapping[int, int] | None:
         """Row -> number of its placement; None unless every placement has rows of its own."""
@@ -261,16 +278,21 @@ class PlacementBoards:
         column = self.search.cache.of(framework, pod)
         if column is None or column.particular or not column.local or pod.priority <= self.search.nominations.highest:
             return None
+        if framework.capabilities.pod_judges and not framework.judges_clear(pod):
+            return None
+        if column.per_node and framework.capabilities.for_spec[pod.spec].reserves:  # Reserve may read their state
+            return None
         return column
 
     def _only_column(self, framework: Framework, group: PodGroupInfo, leaves: Leaves) -> SignatureColumn | None:
         pods = [queued.pod for queued in leaves.get(group.key, ())] if group.is_leaf else ()
         runs = self._runs(framework, pods)
-        return runs[0][0] if runs and len(runs) == 1 else None
+        plans = self.search.plans and not self.search.algorithm.upstream_order  # a plan breaks ties by name
+        return runs[0][0] if plans and runs and len(runs) == 1 and not runs[0][0].per_node else None
 
-    def _runs(self, framework: Framework, pods: Sequence[Pod]) -> list[tuple[SignatureColumn, int]] | None:
-        """The kinds of the pods in order, as (their column, how many in a row); None when a pod may read more."""
-        runs: list[tuple[SignatureColumn, int]] = []
+    def _runs(self, framework: Framework, pods: Sequence[Pod]) -> list[tuple[SignatureColumn, int, Hashable]] | None:
+        """The kinds of the pods in order, as (column, count, signature); None when a pod may read more."""
+        runs: list[tuple[SignatureColumn, int, Hashable]] = []
         last, column = None, None
         for pod in pods:
             status = pod.status  # a pod being resized counts on its node something else than it asks for
@@ -280,8 +302,14 @@ class PlacementBoards:
                 last, column = pod, self._column(framework, pod)
             if column is None:
                 return None
-            if runs and runs[-1][0] is column:
-                runs[-1] = (column, runs[-1][1] + 1)
+            signature: Hashable = ()
+            if column.per_node:
+                scanner = self.search.scanner
+                signature = None if scanner is None else scanner.answers.signature(column.per_node, pod)
+                if signature is None:
+                    return None
+            if runs and runs[-1][0] is column and runs[-1][2] == signature:
+                runs[-1] = (column, runs[-1][1] + 1, signature)
             else:
-                runs.append((column, 1))
+                runs.append((column, 1, signature))
         return runs

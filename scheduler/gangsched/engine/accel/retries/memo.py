@@ -79,7 +79,7 @@ class Memo:
         self, framework: Framework, tree: PodGroupInfo, leaves: Mapping[EntityKey, Sequence[QueuedPodInfo]]
     ) -> MemoKey | None:
         """The key of a tree about to be tried; None when its outcome must not be kept."""
-        if self.nominations.any() or not framework.capabilities.refuses_by_kind:
+        if self.nominations.any():
             return None
         shape: list[object] = []
         numbers: list[int] = []
@@ -98,8 +98,10 @@ class Memo:
                 if pods and alike(pod, pods[-1]):
                     number = numbers[-1]
                 else:
+                    if not framework.capabilities.for_spec[pod.spec].refuses_by_kind:
+                        return None
                     column = self.columns.of(framework, pod)
-                    if column is None or column.particular:
+                    if column is None or column.particular or column.per_node:
                         return None
                     number = column.number
                 if pod.status.nominated_node_name or pod.status.allocated:

@@ -1,0 +1,166 @@
+"""Calls a plugin that has no columns, and caches its answers if it declares ``locality = "node"`` and ``sign_pod``."""
+
+from __future__ import annotations
+
+from collections import OrderedDict
+from collections.abc import Hashable, Sequence
+from typing import Any
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gangsched.engine.cluster.world import World
+from gangsched_framework.cycle_state import CycleState
+from gangsched_framework.objects import Pod
+from gangsched_framework.runtime.capabilities import NodePlugin
+from gangsched_framework.state.node_info import NodeInfo
+from gangsched_framework.state.node_table import NodeTable
+from gangsched_framework.status import Code, Rows, Status
+
+MAX_SIGNATURES = 256
+"""Sets of answers that are kept. One takes 13 bytes per node."""
+
+_UNKNOWN, _PASSES = -2, -1
+
+
+class NeedsPlainSearch(Exception):
+    """A plugin answered with an Error, or in a way that arrays cannot hold. The plain algorithm handles the pod."""
+
+
+class Answers:
+    """What one plugin says about each row, for one pod or for all pods of one signature. Rows are filled on demand."""
+
+    def __init__(self, plugin: Any, table: NodeTable) -> None:
+        self._plugin = plugin
+        self._table = table
+        self._clear()
+
+    def _clear(self) -> None:
+        rows = len(self._table.names)
+        self._verdicts = np.full(rows, _UNKNOWN, np.int32)  # from 0 up: the number of a refusal
+        self._refusals: dict[tuple[Code, tuple[str, ...], str], int] = {}
+        self._scores = np.empty(rows, np.int64)
+        self._unscored = np.ones(rows, np.bool_)
+
+    def _nodes(self, rows: Rows) -> Sequence[Any]:
+        infos = self._table.infos
+        return [infos[row] for row in rows.tolist()]
+
+    def passing(self, state: CycleState, pod: Pod, rows: Rows) -> Rows:
+        """Those of ``rows`` that pass the plugin's Filter, in the same order."""
+        verdicts = self._verdicts[rows]
+        unknown = (verdicts == _UNKNOWN).nonzero()[0]
+        if len(unknown):
+            ask, number, asked = self._plugin.filter, self._number, rows[unknown]
+            verdicts[unknown] = [
+                _PASSES if (status := ask(state, pod, node)) is None else number(status) for node in self._nodes(asked)
+            ]
+            self._verdicts[asked] = verdicts[unknown]
+        return rows.compress(verdicts == _PASSES)
+
+    def _number(self, status: Status) -> int:
+        if status.ok:
+            return _PASSES
+        if not status.rejected:
+            raise NeedsPlainSearch
+        return self._refusals.setdefault((status.code, status.reasons, status.plugin), len(self._refusals))
+
+    def refusals(self, rows: Rows) -> list[tuple[Status, Rows]]:
+        """The refused ones of ``rows``, by status. ``passing`` has been asked about all of them."""
+        verdicts, said = self._verdicts[rows], list(self._refusals)
+        numbers = np.unique(verdicts[verdicts >= 0]).tolist()
+        return [(Status(*said[number]).with_plugin(self._plugin.name), rows[verdicts == number]) for number in numbers]
+
+    def scores(self, state: CycleState, pod: Pod, rows: Rows) -> NDArray[np.int64]:
+        """The plugin's scores of ``rows``, before NormalizeScore."""
+        unknown = rows[self._unscored[rows]]
+        if len(unknown):
+            ask = self._plugin.score
+            self._scores[unknown] = as_scores([ask(state, pod, node) for node in self._nodes(unknown)])
+            self._unscored[unknown] = False
+        return self._scores[rows]
+
+
+def as_scores(values: Sequence[object]) -> NDArray[np.int64]:
+    try:
+        return np.array(values, np.int64)
+    except (TypeError, OverflowError):  # a Status, or more than 64 bits
+        raise NeedsPlainSearch from None
+
+
+class _WatchedNode:
+    """A NodeInfo that notes the plugin's name if the plugin reads more of it than the Node object."""
+
+    def __init__(self, info: NodeInfo, plugin: str, readers: set[str]) -> None:
+        self.node, self.name, self.labels, self.allocatable = info.node, info.name, info.labels, info.allocatable
+        self._watch = info, plugin, readers
+
+    def __getattr__(self, name: str) -> Any:
+        info, plugin, readers = self._watch
+        readers.add(plugin)
+        return getattr(info, name)
+
+
+class _CachedAnswers(Answers):
+    """Answers that stay until their node, or a pod on it, changes."""
+
+    def __init__(self, plugin: Any, table: NodeTable, readers: set[str]) -> None:
+        super().__init__(plugin, table)
+        self._readers = readers
+        self._rows, self._moves = table.row_cursor(), table.move_cursor()
+
+    def follow(self) -> None:
+        limit = len(self._verdicts) + 64  # beyond this, starting again is cheaper
+        rows, moves = self._rows.read(limit), self._moves.read(limit)
+        if rows is None or moves is None or len(self._refusals) > 2 * limit:
+            self._clear()
+            return
+        for row in rows + [move[1] for move in moves]:  # only the moves show a pod whose annotations changed
+            self._verdicts[row] = _UNKNOWN
+            self._unscored[row] = True
+
+    def _nodes(self, rows: Rows) -> Sequence[Any]:
+        name, infos = self._plugin.name, super()._nodes(rows)
+        return infos if name in self._readers else [_WatchedNode(info, name, self._readers) for info in infos]
+
+
+class AnswerCache:
+    """Answers by plugin and pod signature. A change to any Node, or to an object that plugins list, drops them all."""
+
+    def __init__(self, world: World) -> None:
+        self._world = world
+        self._version: object = None
+        self._kept: OrderedDict[tuple[int, Hashable], _CachedAnswers] = OrderedDict()
+        self._readers: set[str] = set()
+
+    def of(self, each: NodePlugin, pod: Pod) -> Answers:
+        """The current answers for this pod; empty ones if the plugin allows no cache."""
+        world, table = self._world, self._world.table
+        if each.sign_pod is None:
+            return Answers(each.plugin, table)
+        if self._version != (table.classes, world.listed):
+            self._version = (table.classes, world.listed)
+            self._kept.clear()
+        key = (id(each.plugin), each.sign_pod(pod))
+        answers = self._kept.get(key)
+        if answers is None:
+            answers = self._kept[key] = _CachedAnswers(each.plugin, table, self._readers)
+            if len(self._kept) > MAX_SIGNATURES:
+                self._kept.popitem(last=False)
+        self._kept.move_to_end(key)
+        answers.follow()
+        return answers
+
+    def signature(self, plugins: Sequence[NodePlugin], pod: Pod) -> Hashable:
+        """All that the plugins' answers depend on besides the Node object, or None if that is not known.
+
+        A plugin that reads the pods on a node also reads the earlier pods of a gang, which ``sign_pod`` does not
+        describe. A PreFilter or PreScore could read them unnoticed.
+        """
+        parts: list[Hashable] = [self._world.listed]
+        for each in plugins:
+            prepares = hasattr(each.plugin, "pre_filter") or hasattr(each.plugin, "pre_score")
+            if each.sign_pod is None or prepares or each.plugin.name in self._readers:
+                return None
+            parts.append(each.sign_pod(pod))
+        return tuple(parts)

@@ -1,0 +1,135 @@
+"""``PodAlgorithm.schedule`` on arrays of rows: the same search order, sample, rotation and tie-break."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gangsched.engine.accel.columns.signature_column import SignatureColumn
+from gangsched.engine.accel.scan.answers import AnswerCache, NeedsPlainSearch
+from gangsched.engine.accel.scan.pod_scan import PodScan
+from gangsched.engine.cluster.world import World
+from gangsched.engine.placing.pod_algorithm import PodAlgorithm
+from gangsched_framework.cycle_state import CycleState
+from gangsched_framework.framework import Framework
+from gangsched_framework.objects import Pod
+from gangsched_framework.state import node_order
+from gangsched_framework.status import FitError, Rows, Status
+
+MIN_CHUNK = 16
+"""The fewest rows filtered at once while the sample is not full."""
+
+
+class Scanner:
+    """Finds a node when the highest total of a column is not the answer. ``scanned`` counts the pods it answered."""
+
+    def __init__(self, world: World, algorithm: PodAlgorithm) -> None:
+        self.answers = AnswerCache(world)
+        self.scanned = 0
+        self._algorithm = algorithm
+        self._snapshot = algorithm.snapshot
+        self._nominations = world.nominator
+        self._classes: object = None
+        self._order: Rows = np.zeros(0, np.intp)
+        self._position: Rows = self._order
+        self._heap_rank: Rows = self._order
+
+    def find(self, framework: Framework, state: CycleState, pod: Pod, column: SignatureColumn) -> str | FitError | None:
+        """The node's name or a FitError; None leaves the pod to the plain algorithm."""
+        start = self._algorithm.next_start
+        try:
+            answer = self._find(framework, pod, PodScan(framework, state, pod, column, self._snapshot))
+        except NeedsPlainSearch:
+            self._algorithm.next_start = start
+            return None
+        self.scanned += 1
+        if isinstance(answer, FitError) and not framework.capabilities.post_filters_prepare:
+            framework.prepare(state, pod, self._snapshot.all_nodes)
+        return answer
+
+    def _find(self, framework: Framework, pod: Pod, scan: PodScan) -> str | FitError:
+        algorithm, table = self._algorithm, self._snapshot.table
+        order = self._search_order()
+        count = len(order)
+        own = self._rows_of([pod.status.nominated_node_name]) if pod.status.nominated_node_name else []
+        nominated = self._rows_of(self._nominations.nodes()) if pod.priority <= self._nominations.highest else []
+        names = scan.pre_filter(self.answers, every_plugin=bool(own or nominated))
+        if own and scan.filter_nominated(own[0]):
+            return table.names[own[0]]
+        if names is not None:
+            order = order[np.isin(order, self._rows_of(names))]
+        wanted = algorithm.wanted(framework, len(order))
+        if wanted < len(order):
+            start = algorithm.next_start % len(order)
+            order = np.concatenate((order[start:], order[:start]))
+        found, visited = _sample(scan, order, wanted, nominated)
+        if own and own[0] not in order[:visited]:
+            visited += 1
+        algorithm.next_start = (algorithm.next_start + visited) % count
+        if not len(found):
+            if names is not None:  # the message must name the plugins that narrowed the search
+                raise NeedsPlainSearch
+            return self._fit_error(scan, order)
+        return table.names[int(found[0 if len(found) == 1 else self._choose(scan.totals(found))])]
+
+    def _rows_of(self, names: Iterable[str]) -> list[int]:
+        """The rows of those named nodes that are in the placement."""
+        nodes = map(self._snapshot.node, names)
+        return [node.row for node in nodes if node is not None and self._snapshot.contains(node)]
+
+    def _search_order(self) -> Rows:
+        table, placement, upstream = self._snapshot.table, self._snapshot.placement, self._algorithm.upstream_order
+        if self._classes is not table.classes:
+            self._classes = table.classes
+            self._order = np.array(node_order.upstream(table), np.intp) if upstream else np.arange(len(table.names))
+            self._position = np.argsort(self._order)
+            self._heap_rank = heap_ranks(len(table.names))
+        if placement.rows is None:
+            return self._order
+        return self._order[np.sort(self._position[placement.array])] if upstream else placement.array
+
+    def _choose(self, totals: NDArray[np.int64]) -> int:
+        if not self._algorithm.upstream_order:
+            return int(totals.argmax())
+        best = (totals == totals.max()).nonzero()[0]
+        return int(best[self._heap_rank[best].argmin()])
+
+    def _fit_error(self, scan: PodScan, order: Rows) -> FitError:
+        refusals = scan.refusals(order)
+        statuses: Mapping[str, Status] = refusals
+        if self._algorithm.upstream_order:  # preemption would walk grouped refusals in name order
+            by_row = {row: status for status, rows in refusals.groups for row in rows.tolist()}
+            names = self._snapshot.table.names
+            statuses = {names[row]: by_row[row] for row in order.tolist()}
+        return FitError(len(order), statuses, unschedulable_plugins=refusals.plugins())
+
+
+def _sample(scan: PodScan, order: Rows, wanted: int, nominated: Sequence[int]) -> tuple[Rows, int]:
+    """The first ``wanted`` feasible rows of ``order``, and how many rows precede the next feasible one."""
+    found, done = order[:0], 0
+    candidates = scan.open[order].nonzero()[0] if wanted < len(order) else found
+    while done < len(order) and len(found) <= wanted:
+        # Go just far enough to fill the sample if the plugins without columns refuse nothing more.
+        candidates = candidates[max(wanted + 1 - len(found), MIN_CHUNK) :]
+        chunk = order[done : int(candidates[0]) if len(candidates) else None]
+        if nominated:
+            for row in chunk[np.isin(chunk, nominated)].tolist():
+                scan.filter_nominated(row)
+        found = np.concatenate((found, scan.feasible(chunk))) if done else scan.feasible(chunk)
+        done += len(chunk)
+    if len(found) <= wanted:
+        return found, len(order)
+    return found[:wanted], int((order[:done] == found[wanted]).argmax())
+
+
+def heap_ranks(count: int) -> Rows:
+    """A rank for each index of a binary heap. Of equal totals, ``heap_root`` picks the first of the lowest rank.
+
+    Sifting down prefers a parent to its children and a left child to a right one, which is preorder. Padding an
+    index's path from the root with zeros gives that order for a heap of any size.
+    """
+    paths = np.arange(1, count + 1)
+    ranks: Rows = paths << (count.bit_length() - np.frexp(paths)[1])
+    return ranks

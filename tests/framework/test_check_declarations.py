@@ -1,0 +1,51 @@
+"""``check_declarations`` accepts true declarations and names a counterexample to false ones."""
+
+import pytest
+
+from gangsched_framework.status import unschedulable
+from gangsched_framework.testing import check_declarations, make_node, make_pod
+
+NODES = [make_node(name).label("team", name).obj() for name in "ab"]
+PODS = [make_pod(name).label("team", name).obj() for name in "ab"]
+
+
+class Team:
+    name = "Team"
+    locality = "node"
+
+    def __init__(self, args, handle):
+        self.snapshot = handle.snapshot
+
+    def sign_pod(self, pod):
+        return pod.labels["team"]
+
+    def filter(self, state, pod, node):
+        if node.pods or node.labels["team"] != pod.labels["team"]:
+            return unschedulable("taken")
+
+
+def test_true_declarations_pass():
+    assert check_declarations(Team, NODES, PODS) is None
+
+
+@pytest.mark.parametrize(
+    ("lie", "message"),
+    [
+        ({"sign_pod": lambda self, pod: ()}, "sign_pod is equal for default/a and default/b: filter on a gave None"),
+        ({"locality": "domain"}, "sign_pod has no effect"),
+        ({"score": lambda self, *_: sum(n.pod_count for n in self.snapshot.nodes)}, "a pod on b changes the answer"),
+        ({"applies_to": lambda self, spec: False}, "applies_to is False, but filter of default/a on b"),
+        (
+            {"reserves_always": True, "reserve": lambda *_: unschedulable("no"), "unreserve": lambda *_: None},
+            "reserves_always is True, but reserve of default/a on a",
+        ),
+    ],
+)
+def test_a_false_declaration_is_named(lie, message):
+    with pytest.raises(AssertionError, match=message):
+        check_declarations(type("Liar", (Team,), lie), NODES, PODS)
+
+
+def test_too_few_examples_are_refused():
+    with pytest.raises(ValueError, match="two nodes"):
+        check_declarations(Team, NODES[:1], PODS)
