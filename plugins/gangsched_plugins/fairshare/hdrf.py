@@ -6,13 +6,13 @@ does not speak for its siblings. ``upstream`` mode is Volcano's; ``paper`` mode 
 three points: scaling respects weights, shares of inner nodes leave out exhausted resources, and a job is blocked when
 it wants nothing more or something it wants is exhausted.
 
-An event costs O(children that hold something) a level; all jobs are looked at only when a resource runs out or comes
-back. What results is bit for bit what building the tree anew would give.
+An event costs O(children that hold something) a level; when a resource runs out or comes back, every inner node and
+every job that it may saturate is looked at. The result equals a newly built tree, bit for bit.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from typing import Literal
 
 from attrs import Factory, define, field
@@ -67,7 +67,11 @@ class HdrfTree:
     root: HdrfNode = field(init=False)
     allocated: Vector = field(init=False)
     _jobs: dict[str, HdrfNode] = field(init=False, factory=dict)
+    _growing: dict[str, HdrfNode] = field(init=False, factory=dict)
+    """The jobs whose saturation may change when a resource runs out or comes back."""
     _demanding: list[bool] = field(init=False)
+    _levels: dict[tuple[str, ...], HdrfNode] = field(init=False, factory=dict)
+    """The inner nodes below the root by path, each after its parent."""
     _nothing: Vector = field(init=False)
     _touched: dict[tuple[str, ...], None] = field(init=False, factory=dict)
 
@@ -87,7 +91,7 @@ class HdrfTree:
                 child = self._inner(name, max(weight, 1), node)
                 child.path = (*node.path, name)
                 self._touched[child.path] = None
-                node.children[name] = child
+                node.children[name] = self._levels[child.path] = child
             node = child
         return node
 
@@ -103,11 +107,16 @@ class HdrfTree:
         change = zip(self.allocated, allocated, leaf.allocated, strict=True)
         self.allocated = [held + new - old for held, new, old in change]
         leaf.request, leaf.allocated = request, allocated
+        if allocated != request and (self.mode == "paper" or any(allocated)):
+            self._growing[job] = leaf
+        else:
+            self._growing.pop(job, None)
         self._follow(leaf)
 
     def remove_job(self, job: str) -> None:
         """A job leaves, and with it the inner nodes that had no other."""
         leaf = self._jobs.pop(job)
+        self._growing.pop(job, None)
         parent = leaf.parent
         assert parent is not None
         self.allocated = [held - old for held, old in zip(self.allocated, leaf.allocated, strict=True)]
@@ -118,7 +127,7 @@ class HdrfTree:
         self._follow(None)
         self._climb(parent)
         while parent.parent is not None and not parent.children:  # it holds nothing and counts as saturated by now
-            del parent.parent.children[parent.name]
+            del parent.parent.children[parent.name], self._levels[parent.path]
             self._touched[parent.path] = None
             parent = parent.parent
 
@@ -133,18 +142,18 @@ class HdrfTree:
         demanding = self._find_demanding()
         if demanding != self._demanding:
             self._demanding = demanding
-            self._rebuild()
+            self._rebuild(leaf)
         elif leaf is not None:
             self._score(leaf, self._saturated(leaf))
             self._hold(leaf)
             assert leaf.parent is not None
             self._climb(leaf.parent)
 
-    def _rebuild(self) -> None:
-        for leaf in self._jobs.values():
+    def _rebuild(self, changed: HdrfNode | None) -> None:
+        for leaf in (*self._growing.values(), *([] if changed is None else [changed])):
             self._score(leaf, self._saturated(leaf))
             self._hold(leaf)
-        for node in _bottom_up(self.root):
+        for node in (*reversed(self._levels.values()), self.root):
             self._combine(node)
 
     def _climb(self, node: HdrfNode | None) -> None:
@@ -227,13 +236,3 @@ def _exchange(sum_: Vector, old: Vector | None, new: Vector | None) -> Vector:
     if old is not None:
         sum_ = [a - b for a, b in zip(sum_, old, strict=True)]
     return sum_ if new is None else [a + b for a, b in zip(sum_, new, strict=True)]
-
-
-def _bottom_up(root: HdrfNode) -> Iterator[HdrfNode]:
-    """Inner nodes, children before parents."""
-    inner, stack = [], [root]
-    while stack:
-        node = stack.pop()
-        inner.append(node)
-        stack.extend(child for child in node.children.values() if not child.is_job)
-    return reversed(inner)

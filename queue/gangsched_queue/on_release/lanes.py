@@ -28,7 +28,8 @@ class Traits(NamedTuple):
     minimum_request: Vector
     """What the tenant has to be allowed for the job to start; empty without fair sharing."""
     must_try: bool
-    """Even an attempt that fails has an effect: it writes a first condition, or clears a nomination."""
+    """Even an attempt that fails has an effect: it writes a first condition, clears a nomination, or gets a gang that
+    has lost a pod gated."""
     may_block: bool
     """It can be the first waiting job for a Backfill plugin: it has not started, and is not set aside."""
     awaits_release: bool
@@ -45,7 +46,7 @@ class Traits(NamedTuple):
             if minimum < len(pods):
                 vectors = [tuple(minimum * min(amounts) for amounts in zip(*vectors, strict=False))]
             request = reduce(plus, vectors)
-        new = not entity.unschedulable_count or entity.consecutive_errors > 0
+        new = not entity.unschedulable_count or entity.consecutive_errors > 0 or minimum > len(pods)
         return Traits(
             JobShape.of(pods, minimum, entity.priority),
             "" if fair is None else fair.tenant_of(entity),

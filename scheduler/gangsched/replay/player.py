@@ -324,6 +324,8 @@ class Player:
             end = self.until
             self.ledger.advance(end)
             self.engine.run_until(end)  # counts the retries that are skipped up to the cut
+            if self.watch is not None:
+                self.watch(self)
         waiting = self.engine.queue_state()
         if self.log is not None:
             self.log.close()
