@@ -132,7 +132,7 @@ class Registry:
         return plugin
 
 
-def _completed(cls: type[Any], name: str) -> type[Any]:
+def _completed(cls: Any, name: str) -> type[Any]:
     """The class, or a subclass that adds the name and the ``(args, handle)`` constructor it lacks."""
     body: dict[str, Any] = {} if getattr(cls, "name", None) == name else {"name": name}
     takes = _positional(cls, bound=True)

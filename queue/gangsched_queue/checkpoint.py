@@ -27,8 +27,7 @@ def export_queue(queue: SchedulingQueue) -> State:
     entities = []
     for entity, place in queue.waiting.entities():
         record = export_pod(entity) if isinstance(entity, QueuedPodInfo) else _export_tree(entity)
-        heap = _sorted_heap(queue.waiting, entity, place)
-        entities.append((record, place.name, None if heap is None else heap.order_of(entity.key)))
+        entities.append((record, place.name, _sort_key(queue.waiting, entity, place)))
     return {
         "arrivals": queue.arrivals,
         "entities": entities,
@@ -51,19 +50,22 @@ def _put_back(waiting: WaitingEntities, entity: Entity, place: Place, sort_key: 
         waiting.trees[entity.key] = entity, place
     if sort_key is not None and isinstance(waiting.active, EntityHeap):
         (waiting.active if place is ACTIVE else waiting.backoff.entity_heap).enter(entity, sort_key)
+    elif sort_key is not None and waiting.backlog is not None:
+        waiting.backlog.restore(entity, sort_key)
     elif place is ACTIVE:
         waiting.active.enter(entity)
     else:
         (waiting.backoff if place is BACKOFF else waiting.parked).add(entity)
 
 
-def _sorted_heap(waiting: WaitingEntities, entity: Entity, place: Place) -> EntityHeap | None:
-    """The heap that holds the entity under a static QueueSort's key, which the plugin might not give again."""
+def _sort_key(waiting: WaitingEntities, entity: Entity, place: Place) -> SortKey | None:
+    """The key that a static QueueSort gave the entity. The plugin might not give it again."""
+    if place is ACTIVE and waiting.backlog is not None:
+        return waiting.backlog.static_key(entity.key)
     if not isinstance(waiting.active, EntityHeap):
         return None
-    if place is BACKOFF and entity.key in waiting.backoff.entity_heap:
-        return waiting.backoff.entity_heap
-    return waiting.active if place is ACTIVE else None
+    heap = waiting.active if place is ACTIVE else waiting.backoff.entity_heap
+    return heap.order_of(entity.key) if entity.key in heap else None
 
 
 def export_pod(info: QueuedPodInfo) -> State:

@@ -6,8 +6,9 @@ What can never change (spec §1.1, §1.2) is refused: such a change is a deletio
 from __future__ import annotations
 
 from collections.abc import Mapping
+from typing import Any
 
-from attrs import evolve
+from attrs import astuple, evolve
 
 from gangsched.manifests.errors import InputError, describe, found
 from gangsched_framework.objects import ClusterObject, CompositePodGroup, Group, Node, Pod, PodGroup
@@ -37,6 +38,21 @@ def updated_pod(current: Pod, new: Pod) -> Pod:
         node_name=current.node_name or new.node_name,
         status=status,
     )
+
+
+def sharing_equal_parts(current: Pod, new: Pod) -> Pod:
+    """``new``, holding the very spec, labels and annotations of ``current`` where they are equal.
+
+    The core notices a change of these by identity, and the objects of a loaded engine are not those of its user.
+    """
+    equal: dict[str, Any] = {
+        name: getattr(current, name)
+        for name in ("labels", "annotations")
+        if getattr(current, name) == getattr(new, name)
+    }
+    if astuple(current.spec, recurse=False) == astuple(new.spec, recurse=False):
+        equal["spec"] = current.spec
+    return new if all(getattr(new, name) is part for name, part in equal.items()) else evolve(new, **equal)
 
 
 def updated_group(current: Group, new: Group) -> Group:

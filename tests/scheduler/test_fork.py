@@ -112,8 +112,9 @@ class Remembers(LastInFirstOut):
         self.seen = state
 
 
-def test_a_plugin_keeps_its_state_and_its_sort_keys(clone):
-    parent = Engine(plugins=[Remembers])
+@pytest.mark.parametrize("retry", ["backoff", "on-release"])
+def test_a_plugin_keeps_its_state_and_its_sort_keys(clone, retry):
+    parent = Engine(plugins=[Remembers], retry=retry)
     parent.apply(node("n1"), *make_pods(2).obj())
     for engine in (clone(parent, plugins=[Remembers]), parent):
         engine.apply(make_pod("z").obj())

@@ -10,6 +10,7 @@ from click.testing import CliRunner
 from gangsched import Engine, GangschedError, load_config
 from gangsched.cli.main import main
 from gangsched.config.plugin_loading import plugin_registry
+from gangsched.conform.core import Setup
 from gangsched_framework.errors import GangschedWarning
 from gangsched_framework.testing import make_node, make_pod
 
@@ -139,6 +140,17 @@ def test_load_config_knows_installed_plugins(folder):
     (info / "METADATA").write_text("Metadata-Version: 2.1\nName: own\nVersion: 1\n")
     (info / "entry_points.txt").write_text("[gangsched.plugins]\nRefuses = refusing:Refuses\n")
     assert "Refuses" in load_config(enabling("Refuses")).profiles[0].plugin_names()
+
+
+def test_bench_calls_the_plugin(folder):
+    (folder / "refusing.py").write_text(REFUSES.replace("return", "return 1 / 0 and"))
+    line = "bench SchedulingBasic --nodes 2 --plugin refusing.py:Refuses"
+    assert "plugin Refuses: filter raised ZeroDivisionError" in CliRunner().invoke(main, line.split()).stderr
+
+
+def test_conform_enables_the_plugin(folder):
+    setup = Setup.of_scenario({}, plugins=("refusing.py:Refuses",))
+    assert "Refuses" in setup.scheduler().frameworks["default-scheduler"].plugins
 
 
 def test_an_edited_file_is_read_again(folder):

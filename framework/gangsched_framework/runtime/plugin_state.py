@@ -43,6 +43,6 @@ def _fingerprint(plugin: object) -> dict[str, str]:
     for key, value in getattr(plugin, "__dict__", {}).items():
         if isinstance(value, int | float):
             found[key] = repr(value)
-        elif isinstance(value, Collection) and getattr(value, "ndim", 1):
+        elif isinstance(value, Collection) and getattr(value, "ndim", 1) > 0:
             found[key] = f"{len(value)} items"
     return found

@@ -65,6 +65,17 @@ class Backlog:
         if entity.awaits_release:  # restored from a checkpoint
             self._await_release(entity, Traits.of(entity, self._forest, None).shape)
 
+    def restore(self, entity: Entity, sort_key: Key) -> None:
+        """``enter`` a job of a fork under the static sort key that it had, without asking the plugin again."""
+        self.enter(entity)
+        del self._stale[entity.key]
+        estimate = entity.time_limit if self.backfill else 0
+        self._join(Traits.of(entity, self._forest, None), (sort_key, entity.sequence, entity), estimate)
+
+    def static_key(self, key: EntityKey) -> Key | None:
+        """The job's sort key; None under fair sharing, where keys follow the shares."""
+        return self._places[key][1][0] if self._fair is None else None
+
     def refresh(self, entity: Entity) -> None:
         self._stale[entity.key] = None
 

@@ -21,6 +21,7 @@ class Case:
     sizes: Sizes
     build: Callable[[Sizes], Workload] = field(repr=False)
     patient: bool = False
+    plugins: tuple[str, ...] = ()
     alias: str = ""
     """The scheduler_perf name by which the case was asked for."""
 
@@ -42,4 +43,4 @@ class Case:
 
     def trial(self, *, oracle: bool = False) -> Trial:
         """A run, prepared up to the moment the clock starts. ``oracle``: by the per-node form of every plugin."""
-        return SchedulingTrial(self.build(self.sizes), patient=self.patient, oracle=oracle)
+        return SchedulingTrial(self.build(self.sizes), patient=self.patient, oracle=oracle, plugins=self.plugins)

@@ -8,25 +8,29 @@ from gangsched.api import plugin_registry
 from gangsched.bench.outcome import Outcome, Stopwatch
 from gangsched.bench.tiers import profile_of
 from gangsched.bench.workload import Step, Workload
+from gangsched.config.user_plugins import enable_supplied
 from gangsched.engine.model.settings import Settings
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host import Host
 
 LOOK_EVERY = 32
 """Pods handled between two looks at the time."""
+GIVE_UP_AT = 600 * 10**9
+"""Engine time after which nobody waits for retries under a user's plugin, which may reject a pod for ever."""
 
 
 class SchedulingTrial:
     """The default plugins, all nodes scored, decisions carried out at once (as ``api.Engine`` does)."""
 
-    def __init__(self, workload: Workload, *, patient: bool, oracle: bool) -> None:
-        registry = plugin_registry()
-        config = profile_of(workload.tiers, registry)
+    def __init__(self, workload: Workload, *, patient: bool, oracle: bool, plugins: tuple[str, ...] = ()) -> None:
+        registry = plugin_registry(plugins)
+        config = enable_supplied(profile_of(workload.tiers, registry), registry)
         settings = Settings(initial_backoff=config.initial_backoff, max_backoff=config.max_backoff, oracle=oracle)
         self.core = Scheduler(config.profiles, registry, settings=settings, feature_gates=config.gates)
         self.host = Host(self.core)
         self._workload = workload
         self._patient = patient
+        self._give_up_at = GIVE_UP_AT if plugins else float("inf")
         self._handled = 0
         for obj in (*workload.nodes, *workload.queues, *workload.owners, *workload.groups, *workload.before):
             self.core.add(obj)
@@ -78,6 +82,6 @@ class SchedulingTrial:
                         return False
             self._handled = handled
             due = core.next_due() if self._patient else None
-            if due is None:
+            if due is None or due > self._give_up_at:
                 return True
             core.advance(due - core.now)

@@ -5,12 +5,16 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 import click
+from attrs import evolve
 
+from gangsched.api import Engine
+from gangsched.bench.case import Case
 from gangsched.bench.cases import AnyCase, find
 from gangsched.bench.data_items import data_items
 from gangsched.bench.measure import ORACLE_WORK, Figures, measure
 from gangsched.bench.scheduler_perf.cases import FileCase, find_in_file
-from gangsched.cli.options import Words
+from gangsched.cli.inputs import warn
+from gangsched.cli.options import Words, plugin_option
 from gangsched.cli.output import print_document
 from gangsched.replay.nodes import MOST_NODES
 from gangsched.report.columns import columns
@@ -44,6 +48,7 @@ _MORE_ORACLE = 10
     help="Seconds after which a run is stopped.",
 )
 @click.option("-o", "--output", type=Words(_OUTPUTS), default="table", show_default=True)
+@plugin_option
 @click.pass_context
 def bench(
     context: click.Context,
@@ -55,6 +60,7 @@ def bench(
     rounds: int,
     limit: float,
     output: str,
+    plugins: tuple[str, ...],
 ) -> None:
     """Run benchmark cases: by name, family (SchedulingBasic) or glob; without a name all of them.
 
@@ -71,6 +77,11 @@ def bench(
         raise click.UsageError("--nodes and --oracle apply to the built-in cases, not to -f")
     patterns = names or ["*"]
     cases: Sequence[AnyCase | FileCase] = find_in_file(files[0], patterns) if files else find(patterns, nodes)
+    if plugins:
+        warn(Engine(plugins=plugins).warnings)
+        cases = [evolve(case, plugins=plugins) for case in cases if isinstance(case, Case)]
+        if not cases:
+            raise click.UsageError("--plugin applies to scheduling cases, not to queue operations")
     if only_list and output != "table":
         print_document([{"case": case.name, "about": case.about} for case in cases], "json")
         return

@@ -9,8 +9,9 @@ from typing import Any
 
 import click
 
-from gangsched.cli.options import Words, config_option
-from gangsched.config import load_config
+from gangsched.api import Engine
+from gangsched.cli.inputs import warn
+from gangsched.cli.options import Words, config_option, plugin_option
 from gangsched.conform.documents import read_scenarios
 from gangsched.conform.fields import Fields
 from gangsched.conform.runner import run, selected
@@ -24,6 +25,7 @@ from gangsched.conform.scenario import Difference, Options, Outcome
 )
 @click.option("--list", "list_only", is_flag=True, help="Print the names of the scenarios and play nothing.")
 @config_option
+@plugin_option
 @click.option("--fields", default="", metavar="A,B,-C", help="Compare only fields A and B; leave out C.")
 @click.option("--state-only", is_flag=True, help="Of Volcano's sessions: shares and orders when the first one opened.")
 @click.option("-o", "--output", type=Words(["text", "json"]), default="text", show_default=True)
@@ -35,6 +37,7 @@ def conform(
     pattern: str,
     list_only: bool,
     config: str | None,
+    plugins: tuple[str, ...],
     fields: str,
     state_only: bool,
     output: str,
@@ -44,11 +47,13 @@ def conform(
 
     Prints one line a difference and ends with the number of passed, failed and skipped scenarios. A scenario recorded
     as deliberately differing passes if and only if it differs. -c stands in for the configuration of kube scenarios
-    that bring none. Exit code 0 when all pass, 1 when one fails, 2 for files that are no scenarios.
+    that bring none; --plugin applies to all kube scenarios.
+
+    Exit code 0 when all pass, 1 when one fails, 2 for files that are no scenarios.
     """
-    if config is not None:
-        load_config(config)  # a fault in it is its own, not that of a scenario
-    options = Options(Fields.parse(fields), config, state_only)
+    if config is not None or plugins:
+        warn(Engine(config, plugins=plugins).warnings)  # a fault in these is their own, not that of a scenario
+    options = Options(Fields.parse(fields), config, state_only, plugins)
     scenarios = selected(read_scenarios(paths), pattern)
     if list_only:
         names = [scenario.name for scenario in scenarios]

@@ -29,7 +29,7 @@ def plugin_registry(plugins: Iterable[PluginSource] = ()) -> Registry:
     return registry
 
 
-def plugin_sources(plugins: Iterable[PluginSource] | None) -> tuple[PluginSource, ...]:
+def plugin_sources(plugins: object) -> tuple[PluginSource, ...]:
     """The plugins, each once, with absolute file names so that another process finds them too."""
     if plugins is None:
         return ()

@@ -9,6 +9,8 @@ from typing import Any
 from attrs import frozen
 
 from gangsched.config import ConfigFileError, FeatureGates, SchedulerConfig, default_config, load_config
+from gangsched.config.plugin_loading import plugin_registry
+from gangsched.config.user_plugins import enable_supplied
 from gangsched.conform.errors import NotBuilt
 from gangsched.engine.model.settings import Settings
 from gangsched.engine.scheduler import Scheduler
@@ -34,17 +36,17 @@ class Setup:
     registry: Registry
 
     @classmethod
-    def of_scenario(cls, config: Mapping[str, Any], file: str | None = None) -> Setup:
+    def of_scenario(cls, config: Mapping[str, Any], file: str | None = None, plugins: tuple[str, ...] = ()) -> Setup:
         """The ``config`` of a kube scenario (conformance README §2). ``file`` stands in where it brings no document."""
         gates = FeatureGates(config.get("gates"))
         for name in NOT_MODELLED:
             if gates[name]:
                 raise NotBuilt(f"needs feature gate {name}")
         source = config.get("kubeSchedulerConfiguration") or file
+        registry = plugin_registry(plugins) if file or plugins else default_registry()
         if source is None:
-            registry = default_registry()
-            return cls(default_config(gates, registry), registry)
-        return cls._load(source, gates, upstream=False)
+            return cls(enable_supplied(default_config(gates, registry), registry), registry)
+        return cls._load(source, gates, registry, upstream=False)
 
     @classmethod
     def of_case(cls, case: Mapping[str, Any]) -> Setup:
@@ -54,11 +56,14 @@ class Setup:
             "percentageOfNodesToScore": case.get("percentageOfNodesToScore", 100),
             "profiles": [case.get("profile") or {}],
         }
-        return cls._load(document, FeatureGates(case.get("gates"), start=FeatureGates.UPSTREAM), upstream=True)
+        return cls._load(
+            document, FeatureGates(case.get("gates"), start=FeatureGates.UPSTREAM), default_registry(), upstream=True
+        )
 
     @classmethod
-    def _load(cls, source: str | Mapping[str, Any], gates: FeatureGates, *, upstream: bool) -> Setup:
-        registry = default_registry()
+    def _load(
+        cls, source: str | Mapping[str, Any], gates: FeatureGates, registry: Registry, *, upstream: bool
+    ) -> Setup:
         try:
             config = load_config(source, gates, registry, node_order="upstream" if upstream else None)
         except ConfigFileError as refusal:
@@ -66,7 +71,7 @@ class Setup:
             if refusal.stage == "build" and unknown:
                 raise NotBuilt(f"needs plugin {unknown[1]}") from None
             raise
-        return cls(config, registry)
+        return cls(enable_supplied(config, registry), registry)
 
     def scheduler(self, *, tracing: bool = True, oracle: bool = False) -> Scheduler:
         """A core without objects at engine time 0. ``oracle``: one that never uses columns."""

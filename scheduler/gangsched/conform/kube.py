@@ -37,7 +37,7 @@ def compare_scenario(scenario: Scenario, options: Options) -> list[Difference]:
     """
     document, place = scenario.document, f"{scenario.where}: {scenario.name}"
     try:
-        player = KubePlayer(document["config"], options.config)
+        player = KubePlayer(document["config"], options.config, plugins=options.plugins)
     except GangschedError as problem:
         raise ConformError(f"{place}: config: {problem}") from None
     found: list[Difference] = []
@@ -78,9 +78,15 @@ class KubePlayer:
     """
 
     def __init__(
-        self, config: Mapping[str, Any], file: str | None = None, *, tracing: bool = True, oracle: bool = False
+        self,
+        config: Mapping[str, Any],
+        file: str | None = None,
+        *,
+        plugins: tuple[str, ...] = (),
+        tracing: bool = True,
+        oracle: bool = False,
     ) -> None:
-        setup = Setup.of_scenario(config, file)
+        setup = Setup.of_scenario(config, file, plugins)
         self.core = setup.scheduler(tracing=tracing, oracle=oracle)
         self._api = ApiServer(lambda: self.core.now, self._deliver)
         self._decoder = Decoder(strict=False)

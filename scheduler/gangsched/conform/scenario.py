@@ -39,6 +39,8 @@ class Options:
     fields: Fields = Factory(Fields)
     config: str | None = None
     state_only: bool = False
+    plugins: tuple[str, ...] = ()
+    """The user's plugins, enabled in every kube scenario."""
 
 
 @frozen

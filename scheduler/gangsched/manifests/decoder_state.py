@@ -7,7 +7,9 @@ from attrs import fields
 from gangsched.manifests.context import Context
 from gangsched_framework.saved_state import State, detached
 
-_FIELDS = {field.alias: field.name for field in fields(Context) if field.name not in ("gates", "where", "label")}
+_FIELDS = {
+    field.name.lstrip("_"): field.name for field in fields(Context) if field.name not in ("gates", "where", "label")
+}
 """The engine sets the gates; the other two describe the object being read."""
 
 
