@@ -30,16 +30,17 @@ class _Count:
     domains: Domains
     present: Mask
     rows: RowSums
-    sums: DomainSums
+    sums: DomainSums | None
+    """None if each domain is one node: ``rows`` holds the sums then."""
 
     def at(self, rows: Rows) -> Totals:
         """The sum in the domain of each of ``rows``; 0 for those without a domain."""
-        sums = self.sums.totals.take(self.domains.ids.take(rows))
+        sums = self.rows.amounts.take(rows) if self.sums is None else self.sums.totals.take(self.domains.ids.take(rows))
         return sums if self.domains.everywhere else np.where(self.present[rows], sums, 0)
 
     def none(self) -> bool:
         """Whether no domain has any; the last sum is that outside all."""
-        return not self.sums.totals[:-1].any()
+        return not (self.rows.amounts[self.present] if self.sums is None else self.sums.totals[:-1]).any()
 
 
 class AffinitySums:
@@ -52,7 +53,7 @@ class AffinitySums:
 
     def _count(self, table: NodeTable, key: str, rows: RowSums) -> _Count:
         domains = self._domains.of(key, table)
-        return _Count(domains, domains.present, rows, rows.by_domain(key, domains))
+        return _Count(domains, domains.present, rows, None if domains.single else rows.by_domain(key, domains))
 
     def matching(self, table: NodeTable, terms: Terms, keys: Iterable[str]) -> list[_Count]:
         """Pods that match all of ``terms``, per key."""
