@@ -15,7 +15,7 @@ from gangsched.cli.options import (
     nodes_option,
     plugin_option,
 )
-from gangsched.cli.output import print_document
+from gangsched.cli.output import print_document, print_text
 from gangsched.config import FeatureGates, parse_choices
 from gangsched.manifests.context import OperatorGangs
 from gangsched.report.explain_text import explain_document, explain_text
@@ -77,14 +77,14 @@ def explain(
     reports = [] if no_run else engine.run()
     if subject.kind != POD:
         tree = view_tree(engine, reports, subject)
-        click.echo(tree.text()) if output == "table" else print_document(tree.document(), output)
+        print_text(tree.text()) if output == "table" else print_document(tree.document(), output)
         return
     key = subject.full_name
     if key in engine.evicted:
         raise GangschedError(f"pod {key} was evicted for {engine.evicted[key]}; --no-run explains it before that")
     explanation = engine.explain(key)
     if output == "table":
-        click.echo(explain_text(explanation))
+        print_text(explain_text(explanation))
     else:
         print_document(explain_document(explanation), output)
 

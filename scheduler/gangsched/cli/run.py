@@ -18,7 +18,7 @@ from gangsched.cli.options import (
     plugin_option,
     verbose_option,
 )
-from gangsched.cli.output import print_document, show_cycles
+from gangsched.cli.output import print_document, print_text, show_cycles
 from gangsched.config import FeatureGates, parse_choices
 from gangsched.engine.model.report import CycleReport
 from gangsched.manifests.context import OperatorGangs
@@ -83,7 +83,7 @@ def run(
     if machine:
         print_document({**view.document(), **({"skipped": skipped} if skipped else {})}, output)
     else:
-        click.echo(run_text(view, wide=output == "wide"))
+        print_text(run_text(view, wide=output == "wide"))
     context.exit(0 if view.all_placed and (view.bindings or not skipped) else 1)
 
 

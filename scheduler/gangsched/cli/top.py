@@ -7,7 +7,7 @@ import click
 from gangsched.api import Engine
 from gangsched.cli.inputs import apply_files
 from gangsched.cli.options import Words, config_option, gangs_option, gates_option, nodes_option, plugin_option
-from gangsched.cli.output import print_document
+from gangsched.cli.output import print_document, print_text
 from gangsched.config import FeatureGates
 from gangsched.manifests.context import OperatorGangs
 from gangsched.report.share_metrics import metrics_text
@@ -55,12 +55,12 @@ def top(
     if not no_run:
         engine.run()
     if output == "metrics":
-        click.echo(metrics_text(engine.shares), nl=False)
+        print_text(metrics_text(engine.shares).removesuffix("\n"))
         return
     view = engine.shares()
     if output in ("json", "yaml"):
         print_document(shares_document(view, what), output)
     elif what == "jobs":
-        click.echo(jobs_text(view, wide=output == "wide"))
+        print_text(jobs_text(view, wide=output == "wide"))
     else:
-        click.echo(queues_text(view, wide=output == "wide"))
+        print_text(queues_text(view, wide=output == "wide"))

@@ -1,0 +1,108 @@
+"""``replay_trace``: its inputs, its tables, and a reason for all that was not placed."""
+
+import json
+from datetime import timedelta
+
+import pandas as pd
+import pytest
+
+from gangsched import GangschedError, replay_trace
+from tests.scheduler.cli.command import gangsched
+from tests.scheduler.replay.traces import add, group, node, pod, write
+
+ROWS = [
+    {"name": "late", "submit": 20, "duration": 5, "gpus": 1, "queue": None},
+    {"name": "early", "submit": 0, "duration": 10, "gpus": 12, "queue": "a"},
+]
+CONFIG = {"apiVersion": "kubescheduler.config.k8s.io/v1", "kind": "KubeSchedulerConfiguration"}
+
+
+def test_every_form_of_a_table_gives_the_same_jobs(tmp_path):
+    frame = pd.DataFrame(ROWS)
+    frame.to_csv(tmp_path / "jobs.csv")
+    dated = frame.assign(
+        submit=pd.to_datetime(frame.submit, unit="s", origin="2024-01-01"),
+        duration=pd.to_timedelta(frame.duration, "s"),
+    )
+    jobs = replay_trace(ROWS, "2x8gpu").jobs
+    assert [(job["name"], job["row"], job["finished"]) for job in jobs] == [("early", 1, 10), ("late", 0, 25)]
+    lists = [list(ROWS[0]), *(list(row.values()) for row in ROWS)]
+    frames = frame.convert_dtypes(), dated.set_index("submit"), frame.itertuples(), frame.to_dict("list")
+    for trace in (*frames, lists, tmp_path / "jobs.csv"):
+        assert replay_trace(trace, "2x8gpu").jobs == jobs
+
+
+def test_the_tables_join(tmp_path):
+    run = replay_trace(ROWS, "2x8gpu", config="examples/philly-fair.yaml", out=tmp_path)
+    jobs, pods, queues = map(pd.DataFrame, (run.jobs, run.pods, run.queues))
+    assert list(pods.merge(jobs, on="job").name) == ["early", "early", "late"]
+    assert list(pods.merge(queues, on="queue").jobs_finished) == [1, 1, 1]
+    assert max(row["allocated"] for row in run.shares if row["resource"] == "nvidia.com/gpu") == 12
+    assert len(pd.read_csv(tmp_path / "pods.csv").merge(pd.read_csv(tmp_path / "groups.csv"), on="group")) == 3
+
+
+def test_nodes_and_times_may_be_python_objects(capsys):
+    run = replay_trace([{"submit": 0, "duration": 90, "cpu": 1}], [node("n1")], until=timedelta(minutes=1), quiet=True)
+    assert (run.bindings, run.summary["end_seconds"]) == ({"default/job-000001-0": "n1"}, 60)
+    assert capsys.readouterr().err == ""
+
+
+@pytest.mark.parametrize(
+    "name, value", [("trace", 5), ("trace", []), ("nodes", 8), ("until", -1), ("evicted", "x"), ("format", "native")]
+)
+def test_a_bad_argument_is_named(name, value):
+    with pytest.raises(GangschedError, match=f"^{name}: found"):
+        replay_trace(**{"trace": ROWS, name: value})
+
+
+def test_jobs_of_a_table_go_to_the_only_profile():
+    run = replay_trace(ROWS, "2x8gpu", config=CONFIG | {"profiles": [{"schedulerName": "binpack"}]})
+    assert run.summary["gangs"]["finished"] == 2
+
+
+def test_everything_that_is_never_placed_has_its_reason(tmp_path):
+    reasons = [
+        (pod("wide", cpu="99"), "Insufficient cpu"),
+        (pod("gated", schedulingGates=[{"name": "x"}]), "gated by SchedulingGates"),
+        (pod("foreign", schedulerName="other"), "schedulerName other"),
+        (pod("member", in_group="theirs", schedulerName="other"), "schedulerName other"),
+        (pod("orphan", in_group="absent"), "incomplete"),
+        (pod("extra", cpu="99", in_group="elastic"), "Insufficient cpu"),
+    ]
+    first = node("n1"), group("theirs", 1), group("elastic", 1), pod("fits", in_group="elastic")
+    events = [*(add(0, each) for each in first), *(add(1, each) for each, _ in reasons)]
+    run = replay_trace(write(tmp_path / "t.jsonl", events))
+    for row, (_, why) in zip(run.pods[1:], reasons, strict=True):
+        assert why in row["why"]
+        assert why in repr(run)
+    assert (len(run.summary["never_placed"]), len(run.summary["never_placed_pods"])) == (1, 5)
+
+
+def test_a_replay_in_which_no_time_passes_says_so():
+    assert "- (no time passed)" in repr(replay_trace([{"submit": 0, "duration": 1, "gpus": 32}], "2x8gpu"))
+
+
+def test_bench_has_the_same_limit_on_nodes():
+    result = gangsched("bench", "--nodes", "99999999")
+    assert (result.exit_code, "200000" in result.stderr) == (2, True)
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        "top queues -o wide -f -",
+        "top jobs -o json -f -",
+        "run -f -",
+        "run --trace -v -f -",
+        "explain a -f -",
+        "replay - --trace --explain a",
+    ],
+)
+def test_control_characters_never_reach_the_terminal(command):
+    manifest = pod("a")
+    manifest["metadata"]["annotations"] = {"scheduling.volcano.sh/queue-name": "team\x1b]0;x\x07\x9b"}
+    lines = [{"gangsched_trace": 1}, add(0, manifest)] if command.startswith("replay") else [manifest]
+    options = "--nodes", "1x8gpu", "-c", "examples/philly-fair.yaml"
+    result = gangsched(*command.split(), *options, stdin="\n".join(map(json.dumps, lines)))
+    assert "--help" not in result.stderr
+    assert not set("\x1b\x07\x9b") & set(result.output)
