@@ -29,6 +29,8 @@ class Registry:
         self._guests: set[str] = set()
         self.supplied: dict[str, type[Any]] = {}
         """The plugins added by ``supply``, in order."""
+        self.session_plugins: dict[str, type[Any]] = {}
+        """The in-tree Volcano plugins. A registered class with ``on_session_open`` replaces the one of its name."""
         for name, cls in (plugins or {}).items():
             self._add(name, cls)
 
@@ -99,6 +101,10 @@ class Registry:
 
     def is_third_party(self, name: str) -> bool:
         return name in self._guests
+
+    def opens_sessions(self, name: str) -> bool:
+        """Whether ``name`` is a registered class that serves Volcano sessions."""
+        return hasattr(self._classes.get(name), "on_session_open")
 
     def implements(self, name: str, point: str) -> bool:
         """Whether the plugin has the methods of extension point ``point``."""

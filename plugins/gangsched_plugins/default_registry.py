@@ -39,6 +39,7 @@ from gangsched_plugins.queue_drf import QueueDRF
 from gangsched_plugins.scheduling_gates import SchedulingGates
 from gangsched_plugins.taint_toleration import TaintToleration
 from gangsched_plugins.topology_placement_generator import TopologyPlacementGenerator
+from gangsched_plugins.volcano import SESSION_PLUGINS
 
 # In the order of the default profile (spec node-plugins.md §1.1), group plugins last.
 _PLUGINS: tuple[type[Any], ...] = (
@@ -76,4 +77,6 @@ _BATCH: tuple[type[Any], ...] = (ArrivalSort, DurationSort, NoBackfill, EasyBack
 
 def default_registry() -> Registry:
     """A new registry of every in-tree plugin; third parties' are added by ``load_entry_points``."""
-    return Registry({plugin.name: plugin for plugin in (*_PLUGINS, *_FAIR_SHARE, *_BATCH)})
+    registry = Registry({plugin.name: plugin for plugin in (*_PLUGINS, *_FAIR_SHARE, *_BATCH)})
+    registry.session_plugins = {plugin.name: plugin for plugin in SESSION_PLUGINS}
+    return registry

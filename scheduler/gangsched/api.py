@@ -12,13 +12,15 @@ from attrs import evolve
 
 from gangsched.checkpoint.file import read_checkpoint, write_checkpoint
 from gangsched.config import FeatureGates, SchedulerConfig, check_choices, default_config, load_config, override
+from gangsched.config.load import ConfigSource
 from gangsched.config.plugin_loading import PluginSource, plugin_sources
 from gangsched.config.plugin_loading import plugin_registry as plugin_registry
 from gangsched.config.policies import with_policy
 from gangsched.config.user_plugins import enable_supplied, require_same_plugins
 from gangsched.engine.explain import Explanation, explain
+from gangsched.engine.explain_session import explain_in_session
 from gangsched.engine.model.decisions import Bind, Decision, Evict
-from gangsched.engine.model.report import CycleReport, SkippedRetries, changes
+from gangsched.engine.model.report import SESSION, CycleReport, SkippedRetries, changes
 from gangsched.engine.model.settings import SECOND, Settings
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host import Host
@@ -33,7 +35,9 @@ from gangsched_framework.plain import plain_document
 from gangsched_framework.queue_state import QueueState
 from gangsched_framework.registry import Registry
 from gangsched_framework.saved_state import State
+from gangsched_framework.volcano.tiers import VOLCANO
 from gangsched_plugins.fairshare.view import ShareWatch
+from gangsched_plugins.volcano.shares import session_shares
 
 Source = str | os.PathLike[str] | Mapping[str, Any] | ClusterObject
 """A file or directory name, a manifest as a dict, or a framework object."""
@@ -49,13 +53,14 @@ class Engine:
     (docs/choices.md), such as ``{"childOrder": "smallest"}``; both override the configuration. Raises GangschedError
     for bad input.
 
+    A file or mapping may be a volcano-scheduler.conf; a list gives one for each scheduler (docs/volcano.md).
     ``policy``: a preset such as ``fifo``; ``retry``: ``backoff`` or ``on-release`` (docs/policies.md).
     ``plugins``: classes or ``file.py:Class``. Each is enabled at every point it serves, unless ``config`` enables it.
     """
 
     def __init__(
         self,
-        config: str | os.PathLike[str] | Mapping[str, Any] | SchedulerConfig | None = None,
+        config: str | os.PathLike[str] | Mapping[str, Any] | Sequence[ConfigSource] | SchedulerConfig | None = None,
         *,
         policy: str | None = None,
         retry: str | None = None,
@@ -69,7 +74,7 @@ class Engine:
     ) -> None:
         if node_order not in (None, "name", "upstream"):
             raise GangschedError(f"node_order: found {node_order!r}, allowed name and upstream")
-        if not isinstance(config, str | os.PathLike | Mapping | SchedulerConfig | None):
+        if not isinstance(config, str | os.PathLike | Mapping | list | tuple | SchedulerConfig | None):
             raise GangschedError(
                 f"config: found a {type(config).__name__}, allowed a file name, a mapping, SchedulerConfig"
             )
@@ -102,7 +107,9 @@ class Engine:
         """Make the parts of an empty engine. A copy is built here too, so every option must be in the arguments."""
         self.config, self._settings, self.registry = config, settings, registry
         self._carrying_out = False
-        self.core = Scheduler(config.profiles, registry, settings=settings, feature_gates=config.gates)
+        self.core = Scheduler(
+            config.profiles, registry, settings=settings, feature_gates=config.gates, volcano=config.volcano
+        )
         self.host = Host(self.core)
         self.decoder = Decoder()
         self.decoder.heed_gates(self.gates)
@@ -228,7 +235,7 @@ class Engine:
         retried_at = 0
         while max_cycles is None or len(reports) < max_cycles:
             head = self.core.peek()
-            if head is None or (head in tried and head not in in_front):
+            if head is None or (head in tried and head not in in_front and head != SESSION):
                 if not wait or not self.has_untried(tried):
                     break
                 in_front = set() if head is None else self._in_front_of_untried(tried)
@@ -274,6 +281,8 @@ class Engine:
 
     def has_untried(self, tried: Container[EntityKey]) -> bool:
         """Whether waiting could still get an entity popped that is not in ``tried``; if not, a run is over."""
+        if self.core.volcano is not None and self.core.volcano.has_work and SESSION not in tried:
+            return True
         state = self.queue_state()
         ready = (entity for entity in state.active if not entity.reason)  # the others wait for a change, not for time
         flushed = state.parked if self.config.retry == "backoff" else ()
@@ -351,6 +360,15 @@ class Engine:
         return {**self.config.gates, **({"TopologyAwareWorkloadScheduling": True} if placing else {})}
 
     @property
+    def volcano_note(self) -> str:
+        """A line for the user if Volcano's pods have arrived and nobody configured it; else ''."""
+        if self.core.volcano is None or self.config.volcano is not None:
+            return ""
+        return (
+            "schedulerName volcano: using Volcano's default configuration (no preempt, no reclaim); give yours with -c"
+        )
+
+    @property
     def bindings(self) -> dict[str, str]:
         """Pods bound by this engine and still there: ``namespace/name`` -> node."""
         return self.host.bindings
@@ -378,6 +396,9 @@ class Engine:
         known = self.core.pod(key)
         if known is None:
             raise GangschedError(f"pod {key} is not known{did_you_mean(key, sorted(self.core.world.pods))}")
+        if self.core.volcano is not None and known.scheduler_name == VOLCANO:
+            self.core.require_closed("explain")
+            return explain_in_session(self.core.volcano, known)
         return explain(self.core, known)
 
     def shares(self) -> SharesView:
@@ -386,19 +407,26 @@ class Engine:
         Under a profile without fair sharing Proportion measures and decides nothing. The first call begins to keep
         accounts, which costs a little from then on.
         """
+        if (volcano := self.core.volcano) is not None:
+            self.core.require_closed("shares")
+            with volcano.dry_run() as session:
+                return session_shares(session, volcano.plugins.by_name, volcano.handle)
         return self.share_watch().view()
 
     @property
     def shares_fairly(self) -> bool:
-        """Whether the queue is ordered by shares (a dynamic queueSort)."""
-        return next(iter(self.core.frameworks.values())).fair_order is not None
+        """Whether the queue is ordered by shares (a dynamic queueSort), or Volcano is configured."""
+        return self.config.volcano is not None or next(iter(self.core.frameworks.values())).fair_order is not None
 
     def share_watch(self) -> ShareWatch:
         """What ``shares`` reads, for whoever follows shares over time."""
         if self._watch is None:
             order = next(iter(self.core.frameworks.values())).fair_order
             accounts = self.core.world.keep_accounts(self.core.snapshot)
-            self._watch = ShareWatch(accounts, order.plugins if order is not None else ())
+            plugins: Iterable[object] = order.plugins if order is not None else ()
+            if (volcano := self.core.volcano) is not None and (capacity := volcano.config.plugins.get("capacity")):
+                plugins = [self.registry.build("Capacity", {"hierarchical": capacity.hierarchy}, volcano.handle)]
+            self._watch = ShareWatch(accounts, plugins)
         return self._watch
 
     def queue_state(self) -> QueueState:

@@ -18,6 +18,7 @@ from gangsched.engine.model.decisions import (
     RecordEvent,
     SetCondition,
     SetGroupCondition,
+    SetGroupPhase,
 )
 from gangsched.engine.scheduler import Scheduler
 from gangsched_framework.errors import GangschedError, PluginError
@@ -124,6 +125,8 @@ class Host:
                 group_writes.append(decision)
             elif isinstance(decision, Evict):
                 evictions.append(decision)
+            elif isinstance(decision, SetGroupPhase):
+                self.core.update_group_phase(decision.group, decision.phase)
             else:
                 writes.append(decision)
         if len(binds) > 1:

@@ -170,12 +170,6 @@ UNPLAYABLE = [
         "s: skipped: needs kind ConfigMap",
     ),
     Unplayable(
-        "a session of Volcano",
-        {"scenario": {"name": "v"}, "result": {}},
-        0,
-        "v: skipped: needs a model of sessions; --state-only compares what was known when the first one opened",
-    ),
-    Unplayable(
         "a misspelt gate",
         with_gates({"GenericWorkloads": True}),
         2,

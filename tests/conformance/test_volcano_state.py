@@ -1,17 +1,18 @@
-"""What Volcano's plugins knew when a session opened, and its orders, against our maths (``conform --state-only``)."""
+"""The engine's sessions against recordings of Volcano's."""
 
 from __future__ import annotations
 
+import json
 from copy import deepcopy
 from pathlib import Path
 from typing import Any
 
 import pytest
 
+from gangsched.conform import volcano
 from gangsched.conform.documents import read_scenarios
 from gangsched.conform.runner import play
 from gangsched.conform.scenario import Options, Scenario
-from gangsched.conform.volcano import compare_state
 
 HERE = Path(__file__).parent
 SHARED = HERE.parents[1].parent / "shared" / "conformance" / "volcano"
@@ -21,23 +22,48 @@ SCENARIOS = {scenario.name: scenario for scenario in read_scenarios([HERE / "vol
 pytestmark = pytest.mark.conformance
 
 
-@pytest.mark.parametrize("name", sorted(SCENARIOS))
-def test_the_opening_of_a_session(name: str) -> None:
-    outcome = play(SCENARIOS[name], OPENING)
+@pytest.mark.parametrize(
+    "name", [pytest.param(n, marks=pytest.mark.slow) if n.startswith("random") else n for n in sorted(SCENARIOS)]
+)
+def test_recorded_sessions(name: str) -> None:
+    outcome = play(SCENARIOS[name], Options())
     assert outcome.verdict == "passed", outcome.differences
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not SHARED.exists(), reason="the recordings are not here")
-def test_the_whole_set() -> None:
-    outcomes = [play(scenario, OPENING) for scenario in read_scenarios([SHARED])]
+@pytest.mark.parametrize("oracle", [False, True])
+def test_the_whole_set(oracle) -> None:
+    outcomes = [volcano.play(scenario, oracle=oracle) for scenario in read_scenarios([SHARED])]
     assert [outcome.name for outcome in outcomes if outcome.verdict != "passed"] == []
-    assert [outcome.name for outcome in outcomes if outcome.reason] == []  # no recorded comparison runs in a circle
+    assert [each.name for each in outcomes if each.reason and not each.reason.startswith("quirk S20")] == []
 
 
-def test_sessions_themselves_are_skipped_and_the_reason_names_the_option() -> None:
-    outcome = play(SCENARIOS["deserved-p3"], Options())
-    assert outcome.verdict == "skipped"
-    assert "--state-only" in outcome.reason
+@pytest.mark.parametrize(
+    "path, to",
+    [
+        (["binds"], [["default/j-0", "n1"]]),
+        (["evicts"], ["default/old-0"]),
+        (["pipelined"], {}),
+        (["tasks", "default/j-0"], "Pending"),
+        (["nodes", "n1", "releasing", "cpu"], 0),
+        (["podGroups", "j", "phase"], "Running"),
+        (["podGroups", "j", "conditions"], []),
+    ],
+)
+def test_what_a_session_decided_is_compared(path, to):
+    scenario = changed("allocate-single-task-pipelined", *path, to=to)
+    outcome = play(scenario, Options())
+    assert outcome.verdict == "failed"
+    assert outcome.differences[0].field.startswith(".".join(path))
+    assert play(scenario, OPENING).verdict == "passed"
+
+
+def test_an_unreadable_record_fails_alone(tmp_path):
+    good = json.dumps(SCENARIOS["deserved-p3"].document)
+    (tmp_path / "r.jsonl").write_text("\n".join([good, good[:50], good.replace('"allocatable"', '"x"'), good]))
+    verdicts = [play(scenario, Options()).verdict for scenario in read_scenarios([tmp_path])]
+    assert verdicts == ["passed", "failed", "failed", "passed"]
 
 
 def changed(name: str, *path: Any, to: Any) -> Scenario:
@@ -95,7 +121,7 @@ def test_queues_whose_comparison_runs_in_a_circle_are_listed_and_not_compared() 
     tasks = {name: [f"{name}-0"] for name in "pqs"}
     orders = {"queues": ["any"], "jobs": {name: [name] for name in "pqs"}, "tasks": tasks}
     document = {"scenario": CIRCLE, "result": {"sessions": [{"open": {}, "orders": orders}]}}
-    found, note = compare_state(Scenario("circle", "volcano", "here", document))
+    found, note = volcano.compare(Scenario("circle", "volcano", "here", document))
     assert "runs in a circle" in note
     assert [difference.field for difference in found if difference.field.startswith("orders")] == []
 
@@ -107,5 +133,5 @@ def test_e66_hierarchical_drf_and_proportion_in_one_tier_are_refused() -> None:
         (conf.replace("  - name: proportion", "- plugins:\n  - name: proportion"), False),
     ):
         document = {"scenario": {**CIRCLE, "conf": text}, "result": {"confError": "conflict"}}
-        found, _ = compare_state(Scenario("conf", "volcano", "here", document))
+        found, _ = volcano.compare(Scenario("conf", "volcano", "here", document))
         assert (found == []) is refused

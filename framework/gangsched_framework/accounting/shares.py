@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from attrs import frozen
+from attrs import field, frozen
 
 Natural = Mapping[str, float]
 """Amounts by resource in natural units; resources of which there is nothing are left out."""
@@ -34,6 +34,10 @@ class QueueShare:
     share: float
     overused: bool
     refusal: str
+    real_capability: Natural = field(factory=dict)
+    """The capability, or the cluster less other queues' guarantees if that is lower."""
+    inqueue: Natural = field(factory=dict)
+    """What admitted Volcano jobs have reserved and do not hold yet."""
 
 
 @frozen

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from functools import lru_cache
 from itertools import repeat, zip_longest
 from operator import add, mul, sub
 
+from gangsched_framework.pod_requests import is_scalar
+from gangsched_framework.quantity import MILLI, UNIT, round_away
 from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, MEMORY, PODS, Resources
 
 Vector = tuple[int, ...]
@@ -26,6 +29,22 @@ def stored_amounts(resources: Resources, pods: int = 0) -> dict[str, int]:
         if not name.startswith("count/"):
             amounts[name] = amount * 1000
     return amounts
+
+
+def written_amounts(nano_units: Mapping[str, int]) -> dict[str, int]:
+    """A resource list of an API object in the same units. Names that Volcano does not count are dropped."""
+    amounts = {}
+    for name, nano in nano_units.items():
+        if name in (MEMORY, PODS):
+            amounts[name] = round_away(nano, UNIT)
+        elif name in (CPU, EPHEMERAL_STORAGE) or (is_scalar(name) and not name.startswith("count/")):
+            amounts[name] = round_away(nano, MILLI)
+    return amounts
+
+
+def above(left: Vector, right: Vector) -> Vector:
+    """The difference of every resource, but never below zero."""
+    return tuple([amount if amount > 0 else 0 for amount in minus(left, right)])
 
 
 def plus(left: Vector, right: Vector) -> Vector:

@@ -12,10 +12,8 @@ from typing import Literal
 
 from attrs import field, frozen
 
-from gangsched_framework.accounting.vectors import stored_amounts
-from gangsched_framework.pod_requests import is_scalar
-from gangsched_framework.quantity import MILLI, UNIT, round_away
-from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, MEMORY, PODS, Resources
+from gangsched_framework.accounting.vectors import stored_amounts, written_amounts
+from gangsched_framework.resources import CPU, MEMORY, PODS, Resources
 
 EPSILON = 0.1
 """The least amount that counts, in any stored unit."""
@@ -47,15 +45,7 @@ class Amounts:
     @classmethod
     def written(cls, nano_units: Mapping[str, int] | None) -> Amounts | None:
         """What an API object says, in nano-units by name (R3); None = nothing."""
-        if nano_units is None:
-            return None
-        amounts: dict[str, float] = {}
-        for name, nano in nano_units.items():
-            if name in (MEMORY, PODS):
-                amounts[name] = round_away(nano, UNIT)
-            elif name in (CPU, EPHEMERAL_STORAGE) or (is_scalar(name) and not name.startswith("count/")):
-                amounts[name] = round_away(nano, MILLI)
-        return cls.named(amounts)
+        return None if nano_units is None else cls.named(written_amounts(nano_units))
 
     def get(self, name: str) -> float:
         """The amount of resource ``name``, 0 when it is missing (R6)."""

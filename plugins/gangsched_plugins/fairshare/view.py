@@ -14,7 +14,9 @@ from gangsched_framework.resources import CPU, MEMORY, PODS
 from gangsched_plugins.fairshare.amounts import EPSILON, NO_AMOUNTS, UNLIMITED, Amounts
 from gangsched_plugins.fairshare.capacity_book import CapacityBook
 from gangsched_plugins.fairshare.capacity_tree import UNLIMITED_SCALAR
+from gangsched_plugins.fairshare.deserved import Division
 from gangsched_plugins.fairshare.dominant_book import DominantBook
+from gangsched_plugins.fairshare.entitlement import real_capability, total_of
 from gangsched_plugins.fairshare.hdrf import HdrfNode
 from gangsched_plugins.fairshare.hdrf_book import HdrfBook
 from gangsched_plugins.fairshare.proportion_book import ProportionBook
@@ -78,10 +80,12 @@ class ShareWatch:
         accounts = self.accounts
         jobs = sorted(accounts.jobs.values(), key=lambda job: job.key)
         shares = {job.key: self._dominant.dominant(job.key) for job in jobs}
+        queues = [tenant.queue for tenant in accounts.tenants.values() if tenant.queue is not None]
+        guaranteed = total_of(Amounts.written(queue.guarantee) or NO_AMOUNTS for queue in queues)
         return SharesView(
             self.policy if self.decides else f"none ({self.policy} measures)",
             self.natural(accounts.total),
-            tuple(self._queue(accounts.tenants[name]) for name in sorted(accounts.tenants)),
+            tuple(self._queue(accounts.tenants[name], guaranteed) for name in sorted(accounts.tenants)),
             tuple(
                 JobShare(
                     str(job.key),
@@ -94,15 +98,15 @@ class ShareWatch:
                 )
                 for job in jobs
             ),
-            self._rounds() if self._capacity is None else (),
-            self._tree(self._hdrf.tree.root) if self._hdrf is not None else None,
+            round_shares(self._proportion.division()) if self._capacity is None else (),
+            tree_share(self._hdrf.tree.root, accounts.names) if self._hdrf is not None else None,
         )
 
     def natural(self, vector: Sequence[float] | Vector) -> Natural:
         """A vector of stored units in natural ones."""
         return _natural(dict(zip(self.accounts.names, vector, strict=False)))
 
-    def _queue(self, tenant: TenantAccount) -> QueueShare:
+    def _queue(self, tenant: TenantAccount, guaranteed: Amounts) -> QueueShare:
         queue = tenant.queue if tenant.queue is not None else Queue(tenant.name, state="")
         refusal = self.refusal(tenant)
         return QueueShare(
@@ -120,38 +124,52 @@ class ShareWatch:
             share=self.share(tenant),
             overused=self._capacity is None and self._is_overused(tenant),
             refusal=refusal if tenant.pods else "",
+            real_capability=natural_of(self._real_capability(queue, guaranteed)),
         )
 
     def _is_overused(self, tenant: TenantAccount) -> bool:
         return tenant.queue is not None and bool(tenant.pods) and bool(self._proportion.overused(tenant))
 
-    def _rounds(self) -> tuple[ShareRound, ...]:
-        return tuple(
-            ShareRound(
-                _of(each.offered), each.weights, {name: _of(part) for name, part in each.deserved.items()}, each.met
-            )
-            for each in self._proportion.division().rounds
+    def _real_capability(self, queue: Queue, guaranteed: Amounts) -> Amounts:
+        if self._capacity is not None and (branch := self._capacity.branches().get(queue.name)) is not None:
+            return branch.real_capability
+        total = Amounts.named(dict(zip(self.accounts.names, self.accounts.total, strict=False)))
+        return real_capability(
+            total, guaranteed, Amounts.written(queue.guarantee) or NO_AMOUNTS, Amounts.written(queue.capability)
         )
 
-    def _tree(self, node: HdrfNode) -> TreeShare:
-        inner = [child for child in node.children.values() if not child.is_job]
-        return TreeShare(
-            node.name,
-            node.weight,
-            node.share,
-            self.accounts.names[node.dominant] if node.dominant >= 0 else "",
-            node.saturated,
-            self.natural(node.allocated),
-            len(node.children) - len(inner),
-            tuple(self._tree(child) for child in inner),
+
+def round_shares(division: Division) -> tuple[ShareRound, ...]:
+    return tuple(
+        ShareRound(
+            natural_of(each.offered),
+            each.weights,
+            {name: natural_of(part) for name, part in each.deserved.items()},
+            each.met,
         )
+        for each in division.rounds
+    )
+
+
+def tree_share(node: HdrfNode, names: Sequence[str]) -> TreeShare:
+    inner = [child for child in node.children.values() if not child.is_job]
+    return TreeShare(
+        node.name,
+        node.weight,
+        node.share,
+        names[node.dominant] if node.dominant >= 0 else "",
+        node.saturated,
+        _natural(dict(zip(names, node.allocated, strict=False))),
+        len(node.children) - len(inner),
+        tuple(tree_share(child, names) for child in inner),
+    )
 
 
 def _written(amounts: Mapping[str, int] | None) -> Natural:
-    return _of(Amounts.written(amounts) or NO_AMOUNTS)
+    return natural_of(Amounts.written(amounts) or NO_AMOUNTS)
 
 
-def _of(amounts: Amounts) -> Natural:
+def natural_of(amounts: Amounts) -> Natural:
     return _natural({CPU: amounts.cpu, MEMORY: amounts.memory, **amounts.others})
 
 

@@ -29,6 +29,7 @@ from gangsched.engine.slow_paths import SlowPath, slow_paths
 from gangsched.report.columns import columns
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.registry import Registry
+from gangsched_framework.volcano.tiers import VolcanoConfig
 
 
 @click.group(invoke_without_command=True)
@@ -60,6 +61,8 @@ def view(config: str | None, plugins: tuple[str, ...], gates: str, groups: str, 
     slow = _slow_paths(effective, registry)
     if output == "table":
         click.echo(_table(description))
+        if effective.volcano is not None:
+            click.echo(f"\n{_tiers(effective.volcano)}")
         if slow:
             rows = [(each.profile, each.plugin or "(profile)", each.cause, each.effect) for each in slow]
             click.echo("\n" + columns([("PROFILE", "SLOWED BY", "CAUSE", "EFFECT"), *rows]))
@@ -85,6 +88,17 @@ def _table(description: Description) -> str:
     plugins: list[tuple[str, ...]] = [("PROFILE", "PLUGIN", "POINTS", "WEIGHT", "ARGUMENTS", "FROM")]
     plugins += [_plugin(row) for row in description.plugins]
     return "\n\n".join(columns(rows) for rows in (settings, gates, plugins))
+
+
+def _tiers(volcano: VolcanoConfig) -> str:
+    """A line for each switch and argument that was set; ``-o yaml`` adds the default arguments."""
+    rows = [("TIER", "VOLCANO PLUGIN", "SETTINGS", "FROM")]
+    for number, tier in enumerate(volcano.tiers, 1):
+        for option in tier:
+            settings = [f"{name}=false" for name in option.disabled] + ["enableHierarchy=true"] * option.hierarchy
+            first, *rest = settings + [f"{name}={_text(value)}" for name, value in option.arguments.items()] or ["-"]
+            rows += [(str(number), option.name, first, option.origin), *(("", "", each, "") for each in rest)]
+    return f"Volcano actions: {', '.join(volcano.actions)}\n{columns(rows)}"
 
 
 def _plugin(row: PluginRow) -> tuple[str, ...]:

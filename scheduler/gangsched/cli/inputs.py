@@ -31,6 +31,8 @@ def apply_files(engine: Engine, paths: Sequence[str], nodes: str | None, gangs: 
     else:
         tell_skipped(decoder.skipped)
     engine.apply(*made, *loaded.objects)
+    if engine.volcano_note:
+        click.echo(engine.volcano_note, err=True)
 
 
 def warn(warnings: Iterable[str]) -> None:

@@ -22,9 +22,13 @@ Command = TypeVar("Command", bound=Callable[..., Any])
 
 
 def config_option(command: Command) -> Command:
-    """``-c FILE``."""
-    text = "KubeSchedulerConfiguration v1 (YAML or JSON); without it the product's default."
-    return click.option("-c", "--config", metavar="FILE", help=text)(command)
+    """``-c FILE``, once for each scheduler, as a value for ``Engine(config=…)``: None, a name, or a tuple of names."""
+    text = "KubeSchedulerConfiguration or volcano-scheduler.conf, plain or in a ConfigMap. May be given once for each."
+
+    def collect(_context: click.Context, _option: click.Parameter, names: tuple[str, ...]) -> object:
+        return names[0] if len(names) == 1 else names or None
+
+    return click.option("-c", "--config", metavar="FILE", multiple=True, callback=collect, help=text)(command)
 
 
 def plugin_option(command: Command) -> Command:

@@ -12,6 +12,7 @@ from gangsched.config.group_scheduling import SECTION, fields_of
 from gangsched.config.model import SchedulerConfig
 from gangsched_framework.profile import POINTS, Profile
 from gangsched_framework.registry import Registry
+from gangsched_framework.volcano.tiers import PluginOption, VolcanoConfig
 
 _SECOND = 10**9
 
@@ -89,7 +90,27 @@ def describe(config: SchedulerConfig, registry: Registry) -> Description:
         "origins": dict(config.origins),
         "warnings": list(config.warnings),
     }
+    if config.volcano is not None:
+        document["volcano"] = _volcano(config.volcano, registry)
     return Description(tuple(settings), gates, plugins, document)
+
+
+def _volcano(config: VolcanoConfig, registry: Registry) -> dict[str, Any]:
+    """In the layout of volcano-scheduler.conf, with default arguments filled in. Switches that are absent are on."""
+
+    def plugin(option: PluginOption) -> dict[str, Any]:
+        defaults = {} if registry.opens_sessions(option.name) else registry.session_plugins[option.name].defaults
+        arguments = {**{key: value for key, value in defaults.items() if "*" not in key}, **option.arguments}
+        switches = dict.fromkeys(option.disabled, False) | ({"enableHierarchy": True} if option.hierarchy else {})
+        return {"name": option.name, **switches, "arguments": arguments}
+
+    return {
+        "actions": ", ".join(config.actions),
+        "tiers": [{"plugins": [*map(plugin, tier)]} for tier in config.tiers],
+        "configurations": [
+            {"name": name, "arguments": {"predicateErrorCacheEnable": False}} for name in config.no_error_cache
+        ],
+    }
 
 
 def _rows(profile: Profile, origins: Mapping[str, str], registry: Registry) -> list[PluginRow]:

@@ -4,9 +4,13 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from typing import Any
 
+from attrs import evolve
+
 from gangsched.config.arguments import ARGUMENTS
+from gangsched.config.config_maps import embedded
 from gangsched.config.defaults import DEFAULT_SCHEDULER_NAME, KNOWN_PLUGINS, SETTINGS, default_origin, default_plugins
 from gangsched.config.document import Document, Entry, PluginSet, WrittenProfile, parse_document, read_document
 from gangsched.config.expand import WEIGHTED, BuildError, expand, merge
@@ -19,7 +23,8 @@ from gangsched.config.plugin_loading import plugin_registry
 from gangsched.config.problems import ConfigFileError, Problem, Source, dotted
 from gangsched.config.user_plugins import never_called
 from gangsched.config.validate import problems
-from gangsched.documents.strict_yaml import read_text
+from gangsched.config.volcano import VolcanoReader, is_volcano
+from gangsched.documents.strict_yaml import parse, read_text
 from gangsched.documents.yaml_lines import ValuePath, lines
 from gangsched.engine.model.settings import GroupScheduling
 from gangsched_framework.errors import ConfigurationError, InputError, did_you_mean
@@ -28,6 +33,8 @@ from gangsched_framework.profile import PluginRef, Profile
 from gangsched_framework.registry import Registry
 from gangsched_plugins import names
 from gangsched_plugins.default_registry import default_registry
+
+ConfigSource = str | os.PathLike[str] | Mapping[str, Any]
 
 _SECOND = 10**9
 _GIVEN = "configuration"
@@ -53,7 +60,7 @@ def default_config(
 
 
 def load_config(
-    source: str | os.PathLike[str] | Mapping[str, Any],
+    source: ConfigSource | Sequence[ConfigSource],
     gates: FeatureGates | None = None,
     registry: Registry | None = None,
     *,
@@ -61,23 +68,48 @@ def load_config(
 ) -> SchedulerConfig:
     """Read a KubeSchedulerConfiguration v1: a YAML or JSON file by its name, or a mapping.
 
+    It may also be a volcano-scheduler.conf, a ConfigMap that holds either, or a list with one for each scheduler.
     Default plugins are all those of the gates, DynamicResources included. Raises ConfigurationError
     (``FILE:LINE: what``; a ConfigFileError when the content is at fault) in the words of kube-scheduler.
     """
+    registry = registry or plugin_registry()
+    sources = source if isinstance(source, list | tuple) and source else [source]
+    found: dict[bool, tuple[Source, object]] = {}
+    warnings = []
+    for place, content in (each for one in sources for each in _configurations(one)):
+        if (earlier := found.get(is_volcano(content))) is not None:
+            warnings.append(f"{earlier[0].name} is not used: {place.name} configures the same scheduler")
+        found[is_volcano(content)] = place, content
+    if (kube := found.get(False)) is not None:
+        config = _Builder(read_document(kube[1], kube[0]), FeatureGates(gates), registry).config(node_order)
+    else:
+        config = default_config(gates, registry, node_order=node_order)
+    if (volcano := found.get(True)) is not None:
+        reader = VolcanoReader(volcano[0], registry)
+        config = evolve(config, volcano=reader.read(volcano[1]))
+        warnings += reader.warnings
+    return evolve(config, warnings=(*config.warnings, *warnings))
+
+
+def _configurations(source: object) -> list[tuple[Source, object]]:
+    """The document of a file or mapping, or those in its ConfigMaps."""
+    documents: list[Any] = []
     if isinstance(source, Mapping):
-        place = Source(_GIVEN)
-        content: object = plain_document(source)
+        place, documents = Source(_GIVEN), [plain_document(source)]
     elif not isinstance(source, str | os.PathLike):
         raise ConfigurationError(f"config: found a {type(source).__name__}, allowed a file name or a mapping")
     else:
         name = os.fspath(source)
         try:
-            place = Source(name, read_text(name))
+            place = Source(name, text := read_text(name))
         except InputError as error:
             raise ConfigurationError(str(error)) from None
-        content = parse_document(place)
-    document = read_document(content, place)
-    return _Builder(document, FeatureGates(gates), registry or plugin_registry()).config(node_order)
+        if "ConfigMap" in text:
+            with suppress(InputError):  # parse_document reports it
+                documents = parse(text, name)
+    if inner := embedded(place, documents):
+        return [(each, parse_document(each)) for each in inner]
+    return [(place, documents[0] if place.text is None else parse_document(place))]
 
 
 class _Builder:

@@ -10,6 +10,7 @@ from attrs import frozen
 from gangsched.config.gates import FeatureGates
 from gangsched.engine.model.settings import GroupScheduling, Retry
 from gangsched_framework.profile import Profile
+from gangsched_framework.volcano.tiers import VolcanoConfig
 
 NodeOrder = Literal["name", "upstream"]
 
@@ -37,3 +38,4 @@ class SchedulerConfig:
     origins: Mapping[str, str]
     warnings: tuple[str, ...] = ()
     retry: Retry = "backoff"
+    volcano: VolcanoConfig | None = None

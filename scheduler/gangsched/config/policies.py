@@ -12,6 +12,7 @@ from gangsched.engine.model.settings import Retry
 from gangsched_framework.errors import ConfigurationError, did_you_mean
 from gangsched_framework.profile import POINTS, PluginRef, Profile
 from gangsched_framework.registry import Registry
+from gangsched_framework.volcano.tiers import DEFAULT_VOLCANO, VOLCANO
 from gangsched_plugins import names
 
 
@@ -34,6 +35,7 @@ POLICIES: Mapping[str, Policy] = {
     "drf": Policy("the queue with the smallest dominant share first", (names.QUEUE_DRF, names.DRF)),
     "hdrf": Policy("dominant shares along the hierarchy of queues", (names.HDRF,)),
     "proportion": Policy("each queue is limited to its weighted share", (names.DRF, names.PROPORTION)),
+    VOLCANO: Policy("Volcano sessions, by default with Volcano's own configuration"),
 }
 RETRIES: tuple[str, ...] = get_args(Retry)
 
@@ -55,6 +57,8 @@ def with_policy(config: SchedulerConfig, policy: str | None, retry: str | None, 
         origins = {**config.origins, "retry": f"policy {policy}"}
         profiles = tuple(_with_preset(profile, policy, registry, origins) for profile in config.profiles)
         config = evolve(config, profiles=profiles, retry="on-release", origins=origins)
+    if policy == VOLCANO:
+        config = evolve(config, volcano=config.volcano or DEFAULT_VOLCANO)
     if retry is not None:
         config = evolve(config, retry=cast("Retry", retry), origins={**config.origins, "retry": "option"})
     return config

@@ -13,6 +13,7 @@ from gangsched_framework.errors import ConfigurationError, did_you_mean
 from gangsched_framework.profile import POINTS, PluginRef, Profile
 from gangsched_framework.registry import Registry
 from gangsched_framework.runtime.guards import CONTRACT
+from gangsched_framework.volcano.tiers import DEFAULT_VOLCANO, PluginOption
 from gangsched_plugins import names
 
 _FIRST_ANSWER_WINS = ("queueSort", "postFilter", "bind", "placementGenerate", "podGroupPostFilter")
@@ -22,6 +23,7 @@ _SPELLINGS = {
     **{point.lower(): methods[0] for point, methods in POINTS.items()},
     **{method.replace("_", ""): method for method in CONTRACT},
     "less": "sort_key",
+    "onsessionopen": "on_session_open",
     "normalizescores": "normalize_score",
     "normalisescore": "normalize_score",
 }
@@ -47,9 +49,10 @@ def enable_supplied(config: SchedulerConfig, registry: Registry) -> SchedulerCon
     """
     enabled = {name for profile in config.profiles for name in profile.plugin_names()}
     for name in registry.supplied:
-        if not _points_of(name, registry):
+        if not _points_of(name, registry) and not registry.opens_sessions(name):
             raise ConfigurationError(_serves_nothing(name, registry))
-    added = [name for name in registry.supplied if name not in enabled]
+    config = _enable_in_sessions(config, registry)
+    added = [name for name in registry.supplied if name not in enabled and _points_of(name, registry)]
     if not added:
         return config
     profiles = tuple(_enable(profile, added, registry) for profile in config.profiles)
@@ -72,6 +75,15 @@ def require_same_plugins(config: SchedulerConfig, registry: Registry) -> None:
     for name in registry.supplied:
         if name not in enabled:
             raise ConfigurationError(f'was saved without plugin "{name}"; a checkpoint keeps its configuration')
+
+
+def _enable_in_sessions(config: SchedulerConfig, registry: Registry) -> SchedulerConfig:
+    """A session plugin that no tier lists goes first in the first tier, where each of its callbacks has a say."""
+    volcano = config.volcano or DEFAULT_VOLCANO
+    supplied = list(filter(registry.opens_sessions, registry.supplied))
+    added = [PluginOption(name, origin="option") for name in supplied if name not in volcano.plugins]
+    first, *rest = volcano.tiers or ((),)
+    return evolve(config, volcano=evolve(volcano, tiers=((*added, *first), *rest))) if supplied else config
 
 
 def _enable(profile: Profile, added: Sequence[str], registry: Registry) -> Profile:

@@ -46,9 +46,17 @@ def _files(path: Path) -> list[Path]:
 
 def _read_file(file: Path) -> Iterator[Scenario]:
     if file.name.removesuffix(".gz").endswith(".jsonl"):
+        of_volcano = False
         for number, line in _lines(file):
             where = f"{file}:{number}"
-            yield from _recognise(_parse(line, where, 0), where, file)
+            try:
+                for scenario in _recognise(_parse(line, where, 0), where, file):
+                    of_volcano = scenario.format == "volcano"
+                    yield scenario
+            except ConformError as problem:
+                if not of_volcano:
+                    raise
+                yield Scenario(where, "volcano", where, {"unreadable": str(problem).removeprefix(f"{where}: ")})
     else:
         text = _text(file)
         yield from _recognise(_parse(text, str(file), 1), str(file), file)

@@ -40,8 +40,8 @@ def run(scenarios: Iterable[Scenario], options: Options, jobs: int = 1) -> Itera
 
 def play(scenario: Scenario, options: Options) -> Outcome:
     """Play one scenario and judge it."""
-    if scenario.format == "volcano" and options.state_only:
-        return _play_opening(scenario)
+    if scenario.format == "volcano":
+        return volcano.play(scenario, state_only=options.state_only)
     try:
         found = tuple(_differences(scenario, options))
     except NotBuilt as missing:
@@ -55,11 +55,6 @@ def play(scenario: Scenario, options: Options) -> Outcome:
     return Outcome(scenario.name, scenario.where, "passed" if passed else "failed", found, reason, bool(reason))
 
 
-def _play_opening(scenario: Scenario) -> Outcome:
-    found, note = volcano.compare_state(scenario)
-    return Outcome(scenario.name, scenario.where, "failed" if found else "passed", tuple(found), note)
-
-
 def _differences(scenario: Scenario, options: Options) -> list[Difference]:
     if scenario.format == "kube":
         return kube.compare_scenario(scenario, options)
@@ -69,6 +64,4 @@ def _differences(scenario: Scenario, options: Options) -> list[Difference]:
         return quantities.compare_quantity(scenario, options)
     if scenario.format == "configuration":
         return configurations.compare_configuration(scenario, options)
-    if scenario.format == "facts":
-        return configurations.compare_facts(scenario, options)
-    raise NotBuilt("needs a model of sessions; --state-only compares what was known when the first one opened")
+    return configurations.compare_facts(scenario, options)

@@ -1,4 +1,4 @@
-"""Compare what a Volcano session knew when it opened with our maths: ``--state-only`` (issue of sessions: later)."""
+"""Compares the engine's sessions with recordings of Volcano's."""
 
 from __future__ import annotations
 
@@ -6,42 +6,82 @@ import math
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
+from attrs import evolve
+
 from gangsched.conform.compare import broken
-from gangsched.conform.scenario import Difference, Scenario
-from gangsched.conform.volcano_conf import ConfRefused, read_conf
-from gangsched.conform.volcano_orders import orders_at_open
-from gangsched.conform.volcano_session import open_session
-from gangsched.conform.volcano_state import open_state
+from gangsched.conform.records import Record
+from gangsched.conform.scenario import Difference, Outcome, Scenario
+from gangsched.conform.volcano_player import VolcanoPlayer
+from gangsched_framework.errors import ConfigurationError, GangschedError
 
 TOLERANCE = 1e-9
 """Relative difference at which numbers still are equal (conformance README of volcano, §6)."""
 
+DEPARTURES = {
+    "S20": "a discarded eviction restores the pod everywhere; Volcano leaves it out of node scores and pod counts",
+    "S13": "preempt and reclaim serve the queue and job that come first now; Volcano's heap may be out of date",
+}
+"""The recorded ``quirks`` that the engine does not copy, with the rule it follows."""
 
-def compare_state(scenario: Scenario) -> tuple[list[Difference], str]:
-    """Differences in ``open`` and ``orders`` of the first session, and a note on what was not compared.
+_OPENING = ("open", "orders")
+_WHOLE = (*_OPENING, "probes", "enqueue", "binds", "evicts", "pipelined", "tasks", "nodes", "end", "podGroups")
 
-    The order of queues is left out when their comparison runs in a circle: it then depends on the sorting (D18).
-    """
-    result = scenario.document["result"]
+
+def play(scenario: Scenario, *, state_only: bool = False, oracle: bool = False) -> Outcome:
+    """A record that cannot be read or played fails alone."""
+    if "unreadable" in scenario.document:
+        return Outcome(scenario.name, scenario.where, "failed", reason=scenario.document["unreadable"])
     try:
-        conf = read_conf(scenario.document["scenario"]["conf"])
-    except ConfRefused as refusal:
+        found, note = compare(scenario, state_only=state_only, oracle=oracle)
+        quirks = [quirk for quirk in scenario.document.get("quirks") or () if quirk in DEPARTURES]
+    except Exception as problem:
+        return Outcome(scenario.name, scenario.where, "failed", (broken(problem),), "the record cannot be played")
+    if found and quirks and not found[0].field.startswith(_OPENING):
+        reason = "; ".join(f"quirk {quirk}: {DEPARTURES[quirk]}" for quirk in quirks)
+        return Outcome(scenario.name, scenario.where, "passed", tuple(found), reason, differs=True)
+    return Outcome(scenario.name, scenario.where, "failed" if found else "passed", tuple(found), note)
+
+
+def compare(scenario: Scenario, *, state_only: bool = False, oracle: bool = False) -> tuple[list[Difference], str]:
+    """The differences of the first session that has any, and a note on what was not compared."""
+    given, result = scenario.document["scenario"], scenario.document["result"]
+    try:
+        player = VolcanoPlayer(given, oracle=oracle)
+    except ConfigurationError as refusal:
         return ([] if "confError" in result else [Difference(None, "confError", None, str(refusal))]), ""
-    session = open_session(scenario.document["scenario"])
-    try:
-        state, orders = open_state(session, conf), orders_at_open(session, conf)
-    except ValueError as refusal:
-        return ([] if "panic" in result else [broken(refusal)]), ""  # E55: a crash there, a refused queue here
-    if not result.get("sessions"):
-        return [Difference(None, "sessions", next(iter(result.items())), "a session")], ""
-    first = result["sessions"][0]
-    expected, got = dict(first["orders"]), orders.record()
-    note = ""
-    if orders.intransitive:
-        note = "the order of queues is not compared: their comparison runs in a circle"
-        del expected["queues"], got["queues"]
-    found = [*_differ(first["open"], state, "open"), *_differ(expected, got, "orders")]
-    return found, note
+    recorded, note = result.get("sessions") or [], ""
+    for step in range(1 if state_only else max(given.get("sessions") or 1, len(recorded))):
+        try:
+            got = player.play(step + 1)
+        except GangschedError:
+            if "panic" in result and step == len(recorded):  # where Volcano crashes, the input is refused
+                break
+            raise
+        if step == len(recorded):
+            return [Difference(step, "sessions", result.get("panic") or result.get("confError"), "a session")], note
+        expected = _comparable(recorded[step], got)
+        if "queues" not in got["orders"]:
+            note = "the order of queues is not compared: their comparison runs in a circle"
+        fields = _OPENING if state_only else _WHOLE
+        found = [each for name in fields for each in _differ(expected.get(name) or {}, got.get(name) or {}, name)]
+        if found:
+            return [evolve(each, step=None if state_only else step) for each in found], note
+    return [], note
+
+
+def _comparable(recorded: Record, got: Record) -> Record:
+    """The recording without the wording of conditions, and without state that only one side can have."""
+    expected = {**recorded, "enqueue": (recorded.get("actions") or {}).get("enqueue")}
+    expected["orders"] = dict(recorded["orders"])
+    if "queues" not in got["orders"] or expected["orders"].get("queues") is None:
+        expected["orders"]["queues"] = got["orders"].get("queues", 0)
+    for name in ("open", "end"):  # of a broken hierarchy, Volcano shows what it had summed when it gave up
+        expected[name] = {k: v for k, v in (recorded.get(name) or {}).items() if k != "capacity" or k in got[name]}
+    expected["podGroups"] = {
+        name: {**status, "conditions": [{**each, "message": 0} for each in status.get("conditions") or ()]}
+        for name, status in (recorded.get("podGroups") or {}).items()
+    }
+    return expected
 
 
 def _differ(expected: Any, got: Any, path: str) -> Iterator[Difference]:

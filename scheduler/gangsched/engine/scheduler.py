@@ -9,14 +9,15 @@ from attrs import evolve
 
 from gangsched.engine.given_up import give_up
 from gangsched.engine.kube.cycle import CYCLES, AnyCycle, Cycle, rehearse
-from gangsched.engine.model.decisions import Decision, RecordEvent
-from gangsched.engine.model.report import CycleReport, SkippedRetries
+from gangsched.engine.model.decisions import Decision, RecordEvent, event_note
+from gangsched.engine.model.report import SESSION, CycleReport, SkippedRetries
 from gangsched.engine.model.results import NOMINATION_CLEARED, Failure
 from gangsched.engine.model.settings import SECOND, Settings
 from gangsched.engine.model.stage_log import StageLog
 from gangsched.engine.model.trace import TraceStep
+from gangsched.engine.volcano.scheduler import VolcanoScheduler
 from gangsched.engine.wiring import wire
-from gangsched_framework.errors import GangschedError, whole
+from gangsched_framework.errors import ConfigurationError, GangschedError, whole
 from gangsched_framework.events import Action, ClusterEvent, Resource
 from gangsched_framework.objects import ClusterObject, Condition, EntityKey, Node, Pod, PodStatus
 from gangsched_framework.profile import Profile
@@ -25,6 +26,7 @@ from gangsched_framework.registry import Registry
 from gangsched_framework.runtime.plugin_state import export_plugins, restore_plugins
 from gangsched_framework.saved_state import State
 from gangsched_framework.status import error
+from gangsched_framework.volcano.tiers import DEFAULT_VOLCANO, VOLCANO, VolcanoConfig
 from gangsched_queue.checkpoint import export_queue, restore_queue
 
 LEFTOVER_PERIOD = 30 * SECOND
@@ -35,6 +37,9 @@ class Scheduler:
 
     In: ``add`` / ``update`` / ``delete`` of objects, ``advance`` of time, ``bound`` / ``bind_failed``. Out: a
     ``CycleReport`` per cycle with the decisions. Raises ConfigurationError when a profile cannot be built.
+
+    ``volcano`` schedules the pods of that ``schedulerName``. Without a configuration for it, it is None until the first
+    such pod arrives, and then has Volcano's default one. A session that is due runs before the kube cycles.
     """
 
     _open: Cycle | None = None  # what was popped last for a host to walk
@@ -46,6 +51,7 @@ class Scheduler:
         *,
         settings: Settings | None = None,
         feature_gates: Mapping[str, bool] | None = None,
+        volcano: VolcanoConfig | None = None,
     ) -> None:
         parts = wire(profiles, registry, settings or Settings(), feature_gates or {}, partial(give_up, self))
         tools = self._tools = parts.tools
@@ -67,6 +73,17 @@ class Scheduler:
         self._hears_of_bindings = any(each.capabilities.hears_of_bindings for each in self.frameworks.values())
         self._registry = registry
         self._popped = 0
+        self._sessions = parts.sessions
+        self.volcano: VolcanoScheduler | None = None
+        if volcano is not None and self._start_volcano(volcano) is None:
+            raise ConfigurationError(
+                f"a kube profile and a Volcano configuration both serve schedulerName {VOLCANO}; leave one out"
+            )
+
+    def _start_volcano(self, config: VolcanoConfig = DEFAULT_VOLCANO) -> VolcanoScheduler | None:
+        if self.volcano is None and self._sessions is not None:
+            self.volcano = self._sessions(config)
+        return self.volcano
 
     # --- events in ----------------------------------------------------------------------------------------------------
 
@@ -77,6 +94,9 @@ class Scheduler:
 
     def add(self, obj: ClusterObject) -> None:
         """An object appears; one that is known already is updated."""
+        if self.volcano is not None or (isinstance(obj, Pod) and obj.scheduler_name == VOLCANO):
+            if (volcano := self._start_volcano()) is not None:
+                volcano.observe(obj)
         if not isinstance(obj, Pod):
             self._events.add(obj)
         elif (known := self.world.pods.get(obj.key)) is None:
@@ -101,8 +121,15 @@ class Scheduler:
         """``update`` of the core's copy of a group by one that shows another condition; none when it is not known."""
         return self._events.update_group_status
 
+    def update_group_phase(self, key: EntityKey, phase: str) -> None:
+        """Carry out a ``SetGroupPhase``. An unknown group is ignored."""
+        if (group := self.world.forest.group(key)) is not None:
+            self.world.forest.renew_group(evolve(group, phase=phase))
+
     def delete(self, obj: ClusterObject) -> None:
         """An object vanishes; an unknown one is ignored. Only its identity is looked at."""
+        if self.volcano is not None:
+            self.volcano.observe(obj, deleted=True)
         self._events.delete(obj)
 
     def known(self, obj: ClusterObject) -> ClusterObject | None:
@@ -122,11 +149,14 @@ class Scheduler:
         Returns what it adds itself, the event; what a cycle under way has said so far comes with that cycle's report.
         ``uid`` tells pods of one name apart: one may be deleted and another be bound before the first is answered.
         """
-        outcome = self._submitter.answered(key, uid)
-        node = outcome.node
-        if self._hears_of_bindings:
-            pod = outcome.info.pod
-            self.frameworks[pod.scheduler_name].run_post_bind(pod, node)
+        if self.volcano is not None and (of_session := self.volcano.answered(key, uid)) is not None:
+            node = of_session[1]
+        else:
+            outcome = self._submitter.answered(key, uid)
+            node = outcome.node
+            if self._hears_of_bindings:
+                pod = outcome.info.pod
+                self.frameworks[pod.scheduler_name].run_post_bind(pod, node)
         # names have 253 characters at most: this note is never cut (spec §7.4)
         return RecordEvent("Normal", "Scheduled", key, f"Successfully assigned {key} to {node}")
 
@@ -135,21 +165,32 @@ class Scheduler:
 
         Returns what it adds itself, event and condition.
         """
+        if self.volcano is not None and (of_session := self.volcano.answered(key, uid)) is not None:
+            self._forget(*of_session)
+            return (
+                RecordEvent(
+                    "Warning", "FailedScheduling", key, event_note(f"failed to bind to node {of_session[1]}: {message}")
+                ),
+            )
         outcome = self._submitter.answered(key, uid)
         pod, node = outcome.info.pod, outcome.node
         self.frameworks[pod.scheduler_name].run_unreserve(outcome.state, pod, node)
-        self.world.forget(pod)
-        freed = pod.bound_to(node)
-        self.queue.move_all(ClusterEvent(Resource.ASSIGNED_POD, Action.DELETE), freed, None, _all_but(pod))
+        self._forget(pod, node)
         text = f'running Bind plugin "DefaultBinder": {message}'
         before = self._outbox.waiting()
         self._submitter.fail(outcome.info, Failure(error(text), NOMINATION_CLEARED))
         return self._outbox.take_after(before)
 
+    def _forget(self, pod: Pod, node: str) -> None:
+        self.world.forget(pod)
+        freed = pod.bound_to(node)
+        self.queue.move_all(ClusterEvent(Resource.ASSIGNED_POD, Action.DELETE), freed, None, _all_but(pod))
+
     @property
     def binding(self) -> tuple[str, ...]:
         """Pods whose Bind decision is not answered yet, in order of decision."""
-        return tuple(each.info.pod.key for each in self._submitter.binding.values())
+        of_sessions = () if self.volcano is None else tuple(key for key, _ in self.volcano.binding)
+        return of_sessions + tuple(each.info.pod.key for each in self._submitter.binding.values())
 
     def activate(self, pods: Sequence[Pod]) -> None:
         """Force waiting pods to the active queue (spec §2.11 Activate)."""
@@ -184,6 +225,8 @@ class Scheduler:
     def next_due(self) -> int | None:
         """Engine time at which waiting alone would move something, None when nothing waits for time."""
         due = self.queue.next_due()
+        if self.volcano is not None and (session := self.volcano.next_due()) is not None:
+            due = session if due is None else min(due, session)
         idle = self._skipper.next_due() if self._skipper is not None else None
         return due if idle is None else idle if due is None else min(due, idle)
 
@@ -207,7 +250,9 @@ class Scheduler:
     # --- cycles -------------------------------------------------------------------------------------------------------
 
     def peek(self) -> EntityKey | None:
-        """Key of the entity ``pop`` would take; None when nothing is ready."""
+        """Key of the entity ``step`` would take, or ``SESSION``; None when nothing is ready."""
+        if self.volcano is not None and self.volcano.is_due():
+            return SESSION
         if self._skipper is not None:
             self._skipper.before_pop()
         return self.queue.peek()
@@ -242,6 +287,8 @@ class Scheduler:
 
     def step(self) -> CycleReport | None:
         """One whole cycle. Whatever is raised inside breaks it off half-way: nothing goes on then (``GivenUp``)."""
+        if self.volcano is not None and self.volcano.is_due():
+            return self._session(self.volcano)
         cycle = self._next()
         if cycle is None:
             return None
@@ -252,6 +299,18 @@ class Scheduler:
             give_up(self, problem)
             raise
 
+    def _session(self, volcano: VolcanoScheduler) -> CycleReport:
+        self.require_closed("step")
+        self._popped += 1
+        try:
+            report = volcano.run_session(self._popped + self.idle_retries)
+        except BaseException as problem:
+            give_up(self, problem)
+            raise
+        if self._tools.log.on:
+            self._tools.log.stage("session", report.cycle, SESSION, decisions=len(report.decisions))
+        return report
+
     def rehearse(self, key: EntityKey) -> tuple[TraceStep, ...]:
         """What an attempt of a waiting entity would do now, up to the submit; none for one that is gated or not here.
 
@@ -260,7 +319,7 @@ class Scheduler:
         self.require_closed("rehearse")
         entity = self.queue.rehearsed(key)
         if entity is None:
-            return ()
+            return () if self.volcano is None else self.volcano.steps_of(key)
         tools = evolve(self._tools, log=StageLog(False))
         cycle = CYCLES[entity.__class__](tools, entity, self._popped, self.clock.time)
         return rehearse(cycle, self.tracer, self._handle, self.algorithm)
@@ -286,6 +345,7 @@ class Scheduler:
             "world": self.world.export_state(),
             "binding": self._submitter.export_state(),
             "outbox": self._outbox.peek(),
+            "volcano": None if self.volcano is None else self.volcano.export_state(),
             "plugins": {name: export_plugins(each.plugins, self._registry) for name, each in self.frameworks.items()},
         }
 
@@ -301,6 +361,8 @@ class Scheduler:
             restore_plugins(self.frameworks[name].plugins, saved)
         restore_queue(self.queue, state["queue"])
         self._submitter.restore_state(state["binding"])
+        if state.get("volcano") is not None and (volcano := self._start_volcano()) is not None:
+            volcano.restore_state(state["volcano"])
         for decision in state["outbox"]:
             self._outbox.emit(decision)
 

@@ -10,6 +10,7 @@ from gangsched_framework.errors import did_you_mean
 from gangsched_framework.objects import EntityKey, Pod
 from gangsched_framework.queue_state import EntityState, QueueState
 from gangsched_framework.state.hierarchy import Forest
+from gangsched_framework.volcano.tiers import VOLCANO
 from gangsched_queue.stores.backoff import release_time
 
 
@@ -61,7 +62,10 @@ def waiting(core: Scheduler, pod: Pod, entity: EntityKey) -> Waiting:
 
 def why_not_queued(core: Scheduler, queue: QueueState, pod: Pod) -> str:
     """Why a pod without a node is no part of an entity that may be tried; '' when it is one."""
-    if pod.scheduler_name not in core.frameworks:
+    if core.volcano is not None and pod.scheduler_name == VOLCANO:
+        if pod.scheduling_gates:
+            return f"waiting for scheduling gates: {', '.join(pod.scheduling_gates)}"
+    elif pod.scheduler_name not in core.frameworks:
         return f"no profile for scheduler {pod.scheduler_name}; a configuration (-c) may bring one"
     if pod.deleting:
         return "is being deleted"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from functools import partial
 from typing import cast
 
 from attrs import frozen
@@ -14,6 +15,7 @@ from gangsched.engine.accel.retries.memo import Memo
 from gangsched.engine.accel.retries.no_space import NoSpace
 from gangsched.engine.accel.retries.order import RetryOrder
 from gangsched.engine.accel.retries.skipper import RetrySkipper
+from gangsched.engine.accel.sessions.fast_search import FastSearch
 from gangsched.engine.cluster.handle import EngineClock, EngineHandle
 from gangsched.engine.cluster.world import World
 from gangsched.engine.kube.event_handlers import EventHandlers
@@ -26,6 +28,8 @@ from gangsched.engine.model.trace import Tracer
 from gangsched.engine.placing.commit import Committer
 from gangsched.engine.placing.pod_algorithm import PodAlgorithm
 from gangsched.engine.placing.seam import ORACLE
+from gangsched.engine.volcano.scheduler import VolcanoScheduler
+from gangsched.engine.volcano.search import Search
 from gangsched_framework.backfill import BackfillPlugin
 from gangsched_framework.errors import ConfigurationError
 from gangsched_framework.framework import Framework
@@ -34,6 +38,7 @@ from gangsched_framework.registry import Registry
 from gangsched_framework.state import node_order
 from gangsched_framework.state.hierarchy import Forest
 from gangsched_framework.state.snapshot import Snapshot
+from gangsched_framework.volcano.tiers import VOLCANO, VolcanoConfig
 from gangsched_queue.scheduling_queue import SchedulingQueue
 from gangsched_queue.settings import QueueSettings
 
@@ -47,6 +52,8 @@ class Parts:
     events: EventHandlers
     tools: Tools
     accelerators: Accelerators | None
+    sessions: Callable[[VolcanoConfig], VolcanoScheduler] | None
+    """Builds the Volcano scheduler. None if a kube profile has its name, or the registry lacks its plugins."""
 
 
 def wire(
@@ -59,7 +66,9 @@ def wire(
     """Build an empty scheduler. Raises ConfigurationError if a profile cannot be built."""
     gates = {**BASE_GATES, **feature_gates}
     clock, outbox = EngineClock(), Outbox()
-    world = _world(profiles, settings, gates)
+    names = {profile.scheduler_name for profile in profiles}
+    has_sessions = VOLCANO not in names and bool(registry.session_plugins)
+    world = _world(names | {VOLCANO} if has_sessions else names, settings, gates)
     upstream = settings.node_order == "upstream"
     snapshot = Snapshot(world.table, world.forest, node_order.upstream if upstream else node_order.by_name)
     tracer = Tracer(settings.tracing)
@@ -85,14 +94,21 @@ def wire(
         accelerators or ORACLE,
         policy_gate=gates.get("PodGroupPreemptionPolicy", False),
     )
-    return Parts(clock, handle, EventHandlers(world, queue, handle.frameworks), tools, accelerators)
+    sessions = partial(_volcano, registry, handle) if has_sessions else None
+    return Parts(clock, handle, EventHandlers(world, queue, handle.frameworks), tools, accelerators, sessions)
 
 
-def _world(profiles: Sequence[Profile], settings: Settings, gates: Mapping[str, bool]) -> World:
+def _volcano(registry: Registry, handle: EngineHandle, config: VolcanoConfig) -> VolcanoScheduler:
+    third_party = list(filter(registry.opens_sessions, config.plugins))
+    search = Search() if handle.oracle else FastSearch(config, handle.world.table, third_party)
+    return VolcanoScheduler(config, registry, handle, search)
+
+
+def _world(schedulers: set[str], settings: Settings, gates: Mapping[str, bool]) -> World:
     composite = all(gates[g] for g in ("GenericWorkload", "TopologyAwareWorkloadScheduling", "CompositePodGroup"))
     by_creation = settings.groups.child_order == "creation"
     forest = Forest(composite=composite, child_order="creation" if by_creation else "name")
-    return World(forest, frozenset(profile.scheduler_name for profile in profiles))
+    return World(forest, frozenset(schedulers))
 
 
 def _queue(handle: EngineHandle, settings: Settings) -> SchedulingQueue:

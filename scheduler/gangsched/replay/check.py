@@ -10,19 +10,35 @@ from collections.abc import Iterable, Iterator
 from gangsched.replay.ledger import Ledger, PodRecord, amounts, requested
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.objects import EntityKey, Group
+from gangsched_framework.resources import NOTHING
+from gangsched_framework.volcano.tiers import VOLCANO
 
 
 class CheckFailed(GangschedError):
     """The engine broke a promise: a bug in gangsched."""
 
 
-def check_bindings(ledger: Ledger, bound: Iterable[PodRecord]) -> None:
+def check_bindings(ledger: Ledger, bound: Iterable[PodRecord], *, sessions: bool = False) -> None:
     """Raise CheckFailed unless both promises hold for the pods that one cycle bound."""
     for record in bound:
         _check_node(ledger, record)
+        if sessions and record.pod.scheduler_name == VOLCANO:
+            _check_volcano_gang(ledger, record)
+            continue
         for group in _chain(ledger, record.pod.group_key):
             if not is_placed(ledger, group.key):
                 raise CheckFailed(f"pod {record.pod.key} was bound although {group.key} is below its minimum")
+
+
+def _check_volcano_gang(ledger: Ledger, record: PodRecord) -> None:
+    """Volcano also counts the members that have succeeded, and those that request nothing."""
+    key = record.pod.group_key
+    if key is None or is_placed(ledger, key):
+        return
+    members = (ledger.pods[name] for name in ledger.members[key])
+    counted = sum(each.bound is not None or each.pod.incoming.requested == NOTHING for each in members)
+    if counted < ledger.groups[key].required:
+        raise CheckFailed(f"pod {record.pod.key} was bound although {key} is below its minimum")
 
 
 def is_placed(ledger: Ledger, key: EntityKey) -> bool:

@@ -8,7 +8,15 @@ from typing import Any, TextIO
 
 from attrs import define, field
 
-from gangsched.engine.model.decisions import Bind, Decision, Evict, Nominate, SetCondition, SetGroupCondition
+from gangsched.engine.model.decisions import (
+    Bind,
+    Decision,
+    Evict,
+    Nominate,
+    SetCondition,
+    SetGroupCondition,
+    SetGroupPhase,
+)
 from gangsched.engine.model.report import CycleReport, Refused
 from gangsched.replay.times import seconds
 from gangsched_framework.entity_key import key_of_pod
@@ -21,7 +29,7 @@ class DecisionHash:
 
     Lines, with the time in nanoseconds: ``T bind POD NODE``, ``T nominate POD NODE`` (``-`` clears), ``T evict POD
     BY``, ``T condition KEY TYPE=STATUS REASON``. A condition counts when its status or reason changes: repeated
-    refusals and the wording of messages leave the hash alone.
+    refusals and the wording of messages leave the hash alone. A Volcano job adds ``T phase KEY PHASE``.
     """
 
     count: int = 0
@@ -47,6 +55,8 @@ class DecisionHash:
                 self._condition(time, key_of_pod(decision.pod), decision.condition)
         elif isinstance(decision, SetGroupCondition):
             self._condition(time, decision.group, decision.condition)
+        elif isinstance(decision, SetGroupPhase):
+            self._chain(f"{time} phase {decision.group} {decision.phase}")
 
     def forget(self, key: EntityKey) -> None:
         """The object is gone; a new one of its name starts without conditions."""
@@ -85,6 +95,10 @@ class OutcomeLog:
     _open: dict[EntityKey, _Open] = field(factory=dict)
 
     def add(self, report: CycleReport) -> None:
+        for each in report.per_job():
+            self._add(each)
+
+    def _add(self, report: CycleReport) -> None:
         outcome = _outcome(report)
         known = self._open.get(report.entity)
         if known is not None and known.outcome == outcome:

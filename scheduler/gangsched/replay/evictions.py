@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from typing import Literal
 
 from attrs import define, evolve, field, frozen
@@ -10,8 +11,11 @@ from gangsched.api import Engine
 from gangsched.engine.model.decisions import Evict
 from gangsched.replay.departures import Departures
 from gangsched.replay.ledger import Ledger, PodRecord, requested
+from gangsched_framework.errors import GangschedError
 from gangsched_framework.objects import Pod, PodStatus
 from gangsched_framework.state.hierarchy import Forest, HierarchyError
+
+MAX_EVICTIONS_IN_A_ROW = 1000
 
 Fate = Literal["restart", "lost"]
 """``restart``: a new pod of the name runs from the beginning. ``lost``: the pod never comes back."""
@@ -50,6 +54,18 @@ class Evictions:
     grace: int = 0
     count: int = 0
     victims: list[Victim] = field(factory=list)
+    in_a_row: Counter[str] = field(factory=Counter)
+    """Evictions of each pod after the trace's last event, since a pod last finished."""
+
+    def refuse_livelock(self, victims: list[str]) -> None:
+        """Under some Volcano configurations a restarted victim takes its node back and is evicted again, for ever."""
+        self.in_a_row.update(victims)
+        for key in victims:
+            if self.in_a_row[key] >= MAX_EVICTIONS_IN_A_ROW:
+                raise GangschedError(
+                    f"pod {key} was evicted {MAX_EVICTIONS_IN_A_ROW:,} times while no pod finished, so this replay "
+                    "may never end; change the configuration, or use --until or --evicted lost"
+                )
 
     def carry_out(self, evict: Evict) -> None:
         """The host's ``evict``: the victim is marked, or leaves the core at once when there is no grace period."""

@@ -28,9 +28,12 @@ from gangsched_framework.objects import (
     Node,
     Pod,
     PodGroup,
+    PodStatus,
     Queue,
 )
 from gangsched_framework.queue_state import QueueState
+
+_SUCCEEDED = PodStatus("Succeeded")
 
 
 @frozen
@@ -161,6 +164,9 @@ class Player:
                 self._vanish(key)
                 continue
             self.engine.delete(record.pod)
+            self._evictions.in_a_row.clear()
+            if self.engine.core.volcano is not None:  # it counts succeeded pods towards a gang's minimum
+                self.engine.core.add(record.pod.bound_to(record.node, _SUCCEEDED))
             self._forget(record.pod.entity_key)
             gang = self.ledger.pod_finished(key)
             if gang is not None and tidied(gang.group):
@@ -292,12 +298,14 @@ class Player:
             elif isinstance(decision, Evict):
                 evicted.append(decision.pod)
         if self.check:
-            check_bindings(self.ledger, bound)
+            check_bindings(self.ledger, bound, sessions=report.jobs is not None)
         if self.log is not None:
             self.log.add(report)
         self._note_refusals(report.groups, report.pods)
         if evicted:
             self._evictions.count += 1
+            if self._next_event is None and self.until is None:
+                self._evictions.refuse_livelock(evicted)
         if not self.grace:
             for key in sorted(evicted):
                 self._vanish(key)

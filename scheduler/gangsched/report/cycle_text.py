@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Any
 
-from gangsched.engine.model.decisions import Bind
+from gangsched.engine.model.decisions import Bind, SetGroupPhase
 from gangsched.engine.model.report import CycleReport, GroupVerdict, PodVerdict
 from gangsched.engine.model.settings import SECOND
 from gangsched.engine.model.trace import TraceStep
@@ -28,6 +28,12 @@ def cycle_text(report: CycleReport, queue: QueueState) -> str:
 
 
 def _lines(report: CycleReport, queue: QueueState) -> Iterator[str]:
+    if report.jobs is not None:
+        yield f"cycle {report.cycle} at {duration(report.time)}: Volcano session"
+        yield from step_lines(report.trace)
+        phases = (each for each in report.decisions if isinstance(each, SetGroupPhase))
+        yield from (f"{_INDENT}close: job {each.group.full_name} is {each.phase}" for each in phases)
+        return
     yield f"cycle {report.cycle} at {duration(report.time)}: {report.entity}, attempt {report.attempt}"
     yield from step_lines(report.trace)
     if report.groups:

@@ -47,7 +47,10 @@ def _head(explanation: Explanation) -> Iterator[str]:
 
 def _waits(waiting: Waiting) -> Iterator[str]:
     attempts = f"{waiting.attempts} attempt{'' if waiting.attempts == 1 else 's'}"
-    yield f"waits: {waiting.container or 'in no queue'}, {attempts}"
+    if waiting.container.istitle():  # a Volcano job has a phase and counts no attempts
+        yield f"waits: its job is in phase {waiting.container}"
+    else:
+        yield f"waits: {waiting.container or 'in no queue'}, {attempts}"
     if waiting.backoff_left is not None:
         yield f"backoff left: {duration(max(0, waiting.backoff_left))}"
     if waiting.gated_by:

@@ -99,7 +99,13 @@ def view_run(engine: Engine, reports: Iterable[CycleReport]) -> RunView:
     """The state of ``engine`` after ``reports``, the cycles it has made."""
     seen = _Seen()
     for report in reports:
-        seen.add(report)
+        for each in report.per_job():
+            seen.add(each)
+    volcano = engine.core.volcano
+    if volcano is not None and not volcano.has_work and not all(p.node_name for p in engine.core.world.pods.values()):
+        now = volcano.rehearse()  # sessions report a job when it changes, and its reason may have changed since
+        seen.pods.update(now.pods)
+        seen.groups.update(now.groups)
     return _Viewer(engine, seen, engine.queue_state()).view()
 
 
@@ -209,6 +215,8 @@ class _Viewer:
     def _scheduled(self, key: EntityKey) -> str:
         group = self._forest.group(key)
         condition = group.condition(INITIALLY_SCHEDULED[group.kind]) if group else None
+        if condition is None and group is not None and group.phase:  # Volcano's conditions have other types
+            return "True" if group.condition("Scheduled") else "False" if group.condition("Unschedulable") else ""
         return condition.status if condition else ""
 
     def _root(self, key: EntityKey) -> EntityKey:

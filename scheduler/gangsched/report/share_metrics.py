@@ -13,7 +13,7 @@ from typing import Any
 
 from gangsched_framework.accounting.shares import JobShare, Natural, QueueShare, SharesView
 from gangsched_framework.errors import GangschedError
-from gangsched_framework.objects import EntityKey
+from gangsched_framework.objects import POD_GROUP, EntityKey
 from gangsched_framework.resources import CPU, MEMORY, PODS
 
 Family = Any
@@ -23,6 +23,9 @@ _AMOUNTS: Mapping[str, tuple[str, Callable[[QueueShare], Natural]]] = {
     "allocated": ("Allocated", lambda queue: queue.allocated),
     "request": ("Request", lambda queue: queue.request),
     "deserved": ("Deserved", lambda queue: queue.deserved),
+    "capacity": ("Capacity", lambda queue: queue.capability),
+    "real_capacity": ("Real capacity", lambda queue: queue.real_capability),
+    "inqueue": ("Inqueue", lambda queue: queue.inqueue),
 }
 _FIGURES: Mapping[str, tuple[str, Callable[[QueueShare], float]]] = {
     "share": ("Share for one queue", lambda queue: queue.share),
@@ -49,7 +52,7 @@ class SharesCollector:
             yield from self._amounts(kind, title, {queue.name: amounts(queue) for queue in view.queues})
         for name, (text, figure) in _FIGURES.items():
             yield self._family(f"queue_{name}", text, "queue_name", (((q.name,), figure(q)) for q in view.queues))
-        yield self._family("job_share", "Share for one job", "job_ns job_id", map(_job_share, view.jobs))
+        yield self._family("job_share", "Share for one job", "job_ns job_id", _job_shares(view.jobs).items())
 
     def _amounts(self, kind: str, title: str, queues: Mapping[str, Natural]) -> Iterator[Family]:
         cpu = (((queue,), amounts.get(CPU, 0) * _MILLI) for queue, amounts in queues.items())
@@ -87,6 +90,10 @@ def _client(name: str) -> Any:
         raise GangschedError("metrics need prometheus-client: pip install 'gangsched[metrics]'") from None
 
 
-def _job_share(job: JobShare) -> tuple[tuple[str, str], float]:
-    """``job_id`` is the whole key: a pod and a group may share a name."""
-    return (EntityKey(job.key).namespace, job.key), job.share
+def _job_shares(jobs: Iterable[JobShare]) -> dict[tuple[str, ...], float]:
+    """``job_id`` is the bare name, as in Volcano. A job whose name a PodGroup has taken keeps its whole key."""
+    shares: dict[tuple[str, ...], float] = {}
+    for job in sorted(jobs, key=lambda job: EntityKey(job.key).kind != POD_GROUP):
+        key = EntityKey(job.key)
+        shares[key.namespace, job.key if (key.namespace, key.name) in shares else key.name] = job.share
+    return shares

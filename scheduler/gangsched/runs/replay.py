@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import sys
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import ExitStack, closing
 from datetime import timedelta
 from functools import cached_property
@@ -34,9 +34,10 @@ from gangsched.runs import tables
 from gangsched.runs.folder import CsvTable, RunFolder
 from gangsched_framework.errors import ConfigurationError, on_one_line
 from gangsched_framework.objects import Node, Queue
+from gangsched_framework.volcano.tiers import VOLCANO
 
 File = str | os.PathLike[str]
-Config = File | Mapping[str, Any] | SchedulerConfig | None
+Config = File | Mapping[str, Any] | Sequence[File | Mapping[str, Any]] | SchedulerConfig | None
 Time = float | str | timedelta
 
 
@@ -133,7 +134,7 @@ def replay_trace(
         watch, declare = _each(on_instant, series), series is not None and isinstance(source, TableTrace)
         player = Player(engine, source.header, complaints, check, end, log, watch, evicted, grace_period, declare)
         result = player.play(source.events(), present)
-        _tell_warnings(source.decoder, complaints)
+        _tell_warnings(engine, source.decoder, complaints)
         left_out = source.reader.left_out if isinstance(source, TableTrace) else {}
         replay = Replay(summarise(result, series, left_out), series)
         if folder is not None:
@@ -143,7 +144,7 @@ def replay_trace(
                 "columns": columns,
                 "nodes": _path(nodes),
                 "queues": _path(queues),
-                "config": _path(config),
+                "config": [*map(_path, config)] if isinstance(config, list | tuple) else _path(config),
                 "until_nanoseconds": end,
                 "lenient": lenient,
                 "pod_per_gpu": pod_per_gpu,
@@ -184,7 +185,7 @@ def _cluster(source: EventSource, engine: Engine, nodes: Any, queues: Any) -> li
     cluster = _objects(Node, nodes, named_nodes, decoder)
     if isinstance(source, TableTrace):
         cluster = source.default_nodes() if nodes is None else cluster
-        source.run_on(cluster, engine.core.frameworks)
+        source.run_on(cluster, engine.core.frameworks if engine.config.volcano is None else [VOLCANO])
     return [*_objects(Queue, queues, read_queues, decoder), *cluster]
 
 
@@ -218,7 +219,9 @@ def _tell(line: str) -> None:
     print(on_one_line(line), file=sys.stderr)
 
 
-def _tell_warnings(decoder: Decoder, complaints: Complaints) -> None:
+def _tell_warnings(engine: Engine, decoder: Decoder, complaints: Complaints) -> None:
+    if engine.volcano_note:
+        complaints.tell(engine.volcano_note)
     for warning in decoder.warnings:
         complaints.tell(f"warning: {warning}")
     if decoder.skipped:
@@ -232,7 +235,8 @@ def _tell_warnings(decoder: Decoder, complaints: Complaints) -> None:
 def _publish(folder: RunFolder, replay: Replay, engine: Engine, source: EventSource, options: dict[str, Any]) -> None:
     from importlib.metadata import version  # slow to import, and only a run folder needs it
 
-    named = [options["config"], options["nodes"], options["queues"]]
+    configs = options["config"] if isinstance(options["config"], list) else [options["config"]]
+    named = [*configs, options["nodes"], options["queues"]]
     named += [plugin.rpartition(":")[0] or plugin for plugin in options["plugins"]]
     files = [file for name in named if name for file in _files(name)]
     inputs = {options["trace"]: source.sha256(), **{file: sha256_of(file) for file in files}}

@@ -112,12 +112,12 @@ def test_the_table_is_stable_text(tmp_path: Path) -> None:
 
 
 def test_a_pod_of_another_scheduler_says_that_no_node_is_looked_at(tmp_path: Path) -> None:
-    file = manifests(tmp_path / "w.yaml", node("n1"), pod("a", schedulerName="volcano"))
+    file = manifests(tmp_path / "w.yaml", node("n1"), pod("a", schedulerName="yunikorn"))
     assert gangsched("explain", "pod/a", "-f", file).stdout.splitlines() == [
         "pod default/a: has no node",
         "  waits: in no queue, 0 attempts",
-        "  because: no profile for scheduler volcano; a configuration (-c) may bring one",
-        "  no node is looked at: no profile for scheduler volcano",
+        "  because: no profile for scheduler yunikorn; a configuration (-c) may bring one",
+        "  no node is looked at: no profile for scheduler yunikorn",
     ]
     assert gangsched_json("explain", "pod/a", "-f", file)["placedBy"] is None
 

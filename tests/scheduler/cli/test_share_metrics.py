@@ -50,7 +50,7 @@ def world(tmp_path: Path) -> str:
         'volcano_queue_weight{queue_name="a"} 3.0',
         'volcano_queue_overused{queue_name="a"} 1.0',
         'volcano_queue_overused{queue_name="default"} 0.0',
-        'volcano_job_share{job_id="pod/ml/p",job_ns="ml"} 0.75',
+        'volcano_job_share{job_id="p",job_ns="ml"} 0.75',
     ],
 )
 def test_figures_have_the_names_and_units_of_volcano(world: str, line: str) -> None:

@@ -262,6 +262,10 @@ class World:
                 left_out.append(pod)
         return left_out
 
+    def assumed_node(self, pod: Pod) -> str:
+        """The node that a known pod is being bound to, or ''."""
+        return self._assumed.get(pod.key, "")
+
     def is_assumed(self, pod: Pod) -> bool:
         return pod.key in self._assumed and self.pods[pod.key].uid == pod.uid
 

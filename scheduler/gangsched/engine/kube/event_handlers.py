@@ -157,7 +157,7 @@ class EventHandlers:
         takes_part = self.world.add_pod(pod)
         if pod.node_name:
             self.queue.move_all(_POD_ADD, None, pod)
-        elif takes_part:
+        elif takes_part and pod.scheduler_name in self.profiles:
             self.queue.add(pod)
 
     def update_pod(self, old: Pod, new: Pod) -> None:

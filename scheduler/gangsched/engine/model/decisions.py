@@ -63,6 +63,14 @@ class SetGroupCondition:
     condition: Condition
 
 
+@value
+class SetGroupPhase:
+    """Write ``status.phase`` of a Volcano PodGroup. For a pod without a group, ``group`` is the pod's key."""
+
+    group: EntityKey
+    phase: str
+
+
 _SURELY_SHORT = 256
 """Characters that fit into 1024 bytes whatever they are."""
 
@@ -87,4 +95,4 @@ class RecordEvent:
     note: str
 
 
-Decision = Bind | Nominate | Evict | SetCondition | SetGroupCondition | RecordEvent
+Decision = Bind | Nominate | Evict | SetCondition | SetGroupCondition | SetGroupPhase | RecordEvent

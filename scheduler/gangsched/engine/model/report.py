@@ -13,6 +13,9 @@ from gangsched_framework.objects import EntityKey
 from gangsched_framework.status import Code, Status
 from gangsched_framework.values import value
 
+SESSION = EntityKey("session//volcano")
+"""The ``entity`` in the report of a Volcano session."""
+
 
 @value
 class Refused:
@@ -47,6 +50,8 @@ class CycleReport:
     ``time`` in engine nanoseconds. ``root`` (groups only) is the root's status before the post-filter; it decides the
     requeue. ``early``: it failed before the algorithm. ``raw``: code of every evaluated group. ``pods`` in the
     order they were handled. Where the entity stands afterwards says the queue's state.
+
+    A Volcano session is one cycle for many jobs: ``jobs`` lists the keys in ``pods`` of each job that changed.
     """
 
     cycle: int
@@ -60,6 +65,7 @@ class CycleReport:
     pods: Mapping[str, PodVerdict] = field(factory=dict)
     decisions: tuple[Decision, ...] = ()
     trace: tuple[TraceStep, ...] = ()
+    jobs: Mapping[EntityKey, tuple[str, ...]] | None = None
 
     @property
     def changed(self) -> bool:
@@ -70,7 +76,20 @@ class CycleReport:
         """This report with other decisions."""
         raw, groups, pods, trace = self.raw, self.groups, self.pods, self.trace  # by position: a fifth of an `evolve`
         number, time, entity, attempt = self.cycle, self.time, self.entity, self.attempt
-        return CycleReport(number, time, entity, attempt, self.early, self.root, raw, groups, pods, decisions, trace)
+        return CycleReport(
+            number, time, entity, attempt, self.early, self.root, raw, groups, pods, decisions, trace, self.jobs
+        )
+
+    def per_job(self) -> list[CycleReport]:
+        """The verdicts of a session as one report for each job; of a kube cycle, this report."""
+        if self.jobs is None:
+            return [self]
+        reports = []
+        for key, names in self.jobs.items():
+            groups = {key: self.groups[key]} if key in self.groups else {}
+            root, pods = groups[key].status if groups else None, {name: self.pods[name] for name in names}
+            reports.append(CycleReport(self.cycle, self.time, key, self.attempt, root=root, groups=groups, pods=pods))
+        return reports
 
 
 def changes(decision: Decision) -> bool:

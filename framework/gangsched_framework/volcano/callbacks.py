@@ -1,0 +1,281 @@
+"""The callbacks that plugins register on a session, and how their answers combine across tiers.
+
+The rules are those of Volcano's session_plugins.go. Where Volcano answers false, a callback here returns a Refusal, so
+that the user can be told why. Orders are sort keys, smallest first; ``functools.cmp_to_key`` wraps a comparison.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Sequence
+from typing import Any, Final, Literal
+
+from gangsched_framework.status import Status
+from gangsched_framework.volcano.heap import Heap
+from gangsched_framework.volcano.infos import JobInfo, NodeInfo, QueueInfo, TaskInfo
+from gangsched_framework.volcano.reasons import Refusal
+from gangsched_framework.volcano.tiers import PluginOption
+
+PERMIT: Final = "Permit"
+ABSTAIN: Final = "Abstain"
+Vote = Literal["Permit", "Abstain"] | Refusal
+
+Key = tuple[Any, ...]
+VictimFilter = Callable[[TaskInfo, Sequence[TaskInfo]], Sequence[TaskInfo] | None]
+QueueCheck = Callable[[QueueInfo, TaskInfo], Refusal | None]
+Callback = tuple[str, int, Callable[..., Any]]
+"""The plugin's name, its tier and the function."""
+Wrapper = Callable[[str, Callable[..., Any]], Callable[..., Any]]
+
+
+class Callbacks:
+    """The half of a Session that holds callbacks. ``option`` is the entry of the plugin that is being opened."""
+
+    option: PluginOption
+
+    def __init__(self) -> None:
+        self.callbacks: defaultdict[str, list[Callback]] = defaultdict(list)
+        self.filter_plugins: list[Any] = []
+        self.score_plugins: list[tuple[Any, int]] = []
+        self._tier = 0
+        self._wrap: Wrapper | None = None
+
+    def begin_plugin(self, option: PluginOption, tier: int, wrap: Wrapper | None = None) -> None:
+        """For the engine: the following callbacks belong to this plugin; ``wrap`` guards those of third parties."""
+        self.option, self._tier, self._wrap = option, tier, wrap
+
+    def _add(self, family: str, switch: str, function: Callable[..., Any]) -> bool:
+        if switch in self.option.disabled:
+            return False
+        if self._wrap is not None:
+            function = self._wrap(family, function)
+        self.callbacks[family].append((self.option.name, self._tier, function))
+        return True
+
+    # --- orders: the first plugin that tells two items apart decides, whatever its tier -----------------------------
+
+    def add_queue_order(self, key: Callable[[QueueInfo], Any]) -> None:
+        self._add("queue_order", "enableQueueOrder", key)
+
+    def add_job_order(self, key: Callable[[JobInfo], Any]) -> None:
+        self._add("job_order", "enableJobOrder", key)
+
+    def add_task_order(self, key: Callable[[TaskInfo], Any]) -> None:
+        self._add("task_order", "enableTaskOrder", key)
+
+    def add_victim_queue_order(self, key: Callable[[QueueInfo, QueueInfo], Any]) -> None:
+        """``key(victim's queue, preemptor's queue)``: the smallest loses its tasks first."""
+        self._add("victim_queue_order", "", key)
+
+    def queue_key(self, queue: QueueInfo) -> Key:
+        keys = [key(queue) for _, _, key in self.callbacks["queue_order"]]
+        return (*keys, queue.queue.creation_timestamp, queue.name)
+
+    def job_key(self, job: JobInfo) -> Key:
+        return (*self._job_keys(job), job.group.creation_timestamp, job.uid, job.key)
+
+    def _job_keys(self, job: JobInfo) -> list[Any]:
+        return [key(job) for _, _, key in self.callbacks["job_order"]]
+
+    def task_key(self, task: TaskInfo) -> Key:
+        return (*[key(task) for _, _, key in self.callbacks["task_order"]], task)
+
+    def victim_queue(self, victims: Iterable[TaskInfo], preemptor: TaskInfo) -> Heap[TaskInfo]:
+        """Victims in eviction order: what would be served last goes first (BuildVictimsPriorityQueue)."""
+
+        def before(left: TaskInfo, right: TaskInfo) -> bool:
+            if left.job.queue is not right.job.queue:
+                for _, _, key in self.callbacks["victim_queue_order"]:
+                    one, other = key(left.job.queue, preemptor.job.queue), key(right.job.queue, preemptor.job.queue)
+                    if one != other:
+                        return bool(one < other)
+                return not self.queue_key(left.job.queue) < self.queue_key(right.job.queue)
+            if left.job is not right.job:
+                one, other = self._job_keys(left.job), self._job_keys(right.job)
+                if one != other:
+                    return bool(other < one)
+            return not self.task_key(left) < self.task_key(right)
+
+        return Heap(victims, before)
+
+    # --- checks: every plugin of every tier must agree --------------------------------------------------------------
+
+    def add_job_valid(self, check: Callable[[JobInfo], Refusal | None]) -> None:
+        """Every action but enqueue ignores a refused job."""
+        self._add("job_valid", "", check)
+
+    def add_allocatable(self, check: QueueCheck) -> None:
+        """May the queue take this task?"""
+        self._add("allocatable", "enabledAllocatable", check)
+
+    def add_preemptive(self, check: QueueCheck) -> None:
+        """May the queue reclaim resources for this task?"""
+        self._add("preemptive", "enablePreemptive", check)
+
+    def add_overused(self, check: Callable[[QueueInfo], Refusal | None]) -> None:
+        """allocate and reclaim pass over a refused queue."""
+        self._add("overused", "enabledOverused", check)
+
+    def add_job_ready(self, check: Callable[[JobInfo], bool]) -> None:
+        """May the job's allocated tasks be bound?"""
+        self._add("job_ready", "enableJobReady", check)
+
+    def refusal(
+        self, family: Literal["job_valid", "allocatable", "preemptive", "overused"], *of: Any
+    ) -> Refusal | None:
+        """The first refusal among the callbacks of a family, or None if all agree."""
+        for plugin, _, check in self.callbacks[family]:
+            refusal = check(*of)
+            if refusal is not None:
+                return Refusal(refusal.reason, refusal.message, refusal.limit, plugin)
+        return None
+
+    def job_ready(self, job: JobInfo) -> bool:
+        for _, _, check in self.callbacks["job_ready"]:  # noqa: SIM110 (asked after every task)
+            if not check(job):
+                return False
+        return True
+
+    # --- votes: the first tier with an opinion decides --------------------------------------------------------------
+
+    def add_job_enqueueable(self, vote: Callable[[JobInfo], Vote]) -> None:
+        """May the job be admitted? Not asked about a job without minResources."""
+        self._add("job_enqueueable", "enableJobEnqueued", vote)
+
+    def add_job_pipelined(self, vote: Callable[[JobInfo], Vote]) -> None:
+        """May a job that is not ready keep what it has found?"""
+        self._add("job_pipelined", "enableJobPipelined", vote)
+
+    def add_job_starving(self, check: Callable[[JobInfo], bool]) -> None:
+        """Should the job evict others to get more?"""
+        self._add("job_starving", "enableJobStarving", check)
+
+    def rejection(self, family: Literal["job_enqueueable", "job_pipelined"], job: JobInfo) -> Refusal | None:
+        """Hold a vote. A refusal wins inside its tier; after a tier that permits, lower tiers are not asked."""
+        permitted_by = None
+        for plugin, tier, cast in self.callbacks[family]:
+            if permitted_by is not None and tier != permitted_by:
+                break
+            vote = cast(job)
+            if isinstance(vote, Refusal):
+                return Refusal(vote.reason, vote.message, vote.limit, plugin)
+            if vote == PERMIT:
+                permitted_by = tier
+        return None
+
+    def job_starving(self, job: JobInfo) -> bool:
+        """Whether all plugins of the first tier that has this callback say so."""
+        checks = self.callbacks["job_starving"]
+        return bool(checks) and all(check(job) for _, tier, check in checks if tier == checks[0][1])
+
+    # --- victims: the first tier whose plugins agree on somebody decides --------------------------------------------
+
+    def add_preemptable(self, choose: VictimFilter) -> None:
+        """``choose(preemptor, candidates of one node)`` returns those that may be evicted, or None to abstain."""
+        self._add("preemptable", "enablePreemptable", choose)
+
+    def add_reclaimable(self, choose: VictimFilter) -> None:
+        """As ``add_preemptable``, for candidates of other queues."""
+        self._add("reclaimable", "enableReclaimable", choose)
+
+    def victims(
+        self,
+        family: Literal["preemptable", "reclaimable"],
+        task: TaskInfo,
+        candidates: Sequence[TaskInfo],
+        answers: dict[str, Sequence[TaskInfo]] | None = None,
+    ) -> Sequence[TaskInfo]:
+        """The candidates that may be evicted for ``task``. ``answers`` receives what each plugin allowed.
+
+        An empty answer ends only its own tier, so a lower tier can still name victims. As in Volcano, an empty
+        intersection counts as "no answer yet": the next plugin of the tier starts afresh.
+        """
+        victims: Sequence[TaskInfo] = ()
+        current = vetoed = -1
+        for plugin, tier, choose in self.callbacks[family]:
+            if victims and tier != current:
+                break
+            current = tier
+            allowed = None if tier == vetoed else choose(task, candidates)
+            if allowed is None:
+                continue
+            if answers is not None:
+                answers[plugin] = allowed
+            if not allowed:
+                vetoed = tier
+            victims = [victim for victim in victims if victim in allowed] if victims else allowed
+        return victims
+
+    # --- nodes: the first refusal counts; scores of all tiers add up ------------------------------------------------
+
+    def add_pre_predicate(self, check: Callable[[TaskInfo], Status | None]) -> None:
+        """Asked once before a task's nodes are searched."""
+        self._add("pre_predicate", "enablePredicate", check)
+
+    def add_predicate(self, check: Callable[[TaskInfo, NodeInfo], Status | None], wraps: Sequence[Any] = ()) -> None:
+        """Evictions may cure ``unschedulable(…)``, never ``unresolvable(…)``.
+
+        ``wraps`` lets an in-tree plugin name the kube Filter plugins behind ``check``, for their columnar forms.
+        """
+        if self._add("predicate", "enablePredicate", check):
+            self.filter_plugins += wraps
+
+    def add_node_order(self, score: Callable[[TaskInfo, NodeInfo], float]) -> None:
+        self._add("node_order", "enableNodeOrder", score)
+
+    def add_batch_node_order(
+        self, scores: Callable[[TaskInfo, Sequence[NodeInfo]], Sequence[float]], wraps: Sequence[tuple[Any, int]] = ()
+    ) -> None:
+        """Scores all feasible nodes at once, in their order. ``wraps``: as in ``add_predicate``, with weights."""
+        if self._add("batch_node_order", "enableNodeOrder", scores):
+            self.score_plugins += wraps
+
+    def add_best_node(self, choose: Callable[[TaskInfo, dict[NodeInfo, float]], NodeInfo | None]) -> None:
+        """Chooses among the scored nodes; None leaves the choice to the next plugin, then to the highest score."""
+        self._add("best_node", "enableBestNode", choose)
+
+    def pre_predicate(self, task: TaskInfo) -> Status | None:
+        return self._first_status("pre_predicate", task)
+
+    def predicate(self, task: TaskInfo, node: NodeInfo) -> Status | None:
+        return self._first_status("predicate", task, node)
+
+    def _first_status(self, family: str, *of: Any) -> Status | None:
+        for plugin, _, check in self.callbacks[family]:
+            status: Status | None = check(*of)
+            if status is not None and not status.ok:
+                return status.with_plugin(plugin)
+        return None
+
+    def node_scores(self, task: TaskInfo, nodes: Sequence[NodeInfo]) -> dict[str, list[float]]:
+        """Each plugin's scores of ``nodes``."""
+        found = [(plugin, [score(task, node) for node in nodes]) for plugin, _, score in self.callbacks["node_order"]]
+        found += [(plugin, scores(task, nodes)) for plugin, _, scores in self.callbacks["batch_node_order"]]
+        table = {plugin: [0.0] * len(nodes) for plugin, _ in found}
+        for plugin, values in found:
+            table[plugin] = [a + b for a, b in zip(table[plugin], values, strict=True)]
+        return table
+
+    def total_scores(self, task: TaskInfo, nodes: Sequence[NodeInfo]) -> dict[NodeInfo, float]:
+        totals = dict.fromkeys(nodes, 0.0)
+        for values in self.node_scores(task, nodes).values():
+            for node, score in zip(nodes, values, strict=True):
+                totals[node] += score
+        return totals
+
+    # --- notifications ----------------------------------------------------------------------------------------------
+
+    def add_job_enqueued(self, notify: Callable[[JobInfo], object]) -> None:
+        """Called once a job is admitted."""
+        self._add("job_enqueued", "enableJobEnqueued", notify)
+
+    def add_event_handler(
+        self, allocate: Callable[[TaskInfo], object], deallocate: Callable[[TaskInfo], object]
+    ) -> None:
+        """``allocate``: a task is allocated or pipelined, or its eviction is undone. ``deallocate``: the reverse."""
+        self._add("allocate", "", allocate)
+        self._add("deallocate", "", deallocate)
+
+    def notify(self, family: Literal["job_enqueued", "allocate", "deallocate"], about: JobInfo | TaskInfo) -> None:
+        for _, _, handler in self.callbacks[family]:
+            handler(about)

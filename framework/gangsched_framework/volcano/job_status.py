@@ -1,0 +1,57 @@
+"""The phase and the messages that a job shows after a session."""
+
+from __future__ import annotations
+
+from gangsched_framework.volcano.infos import (
+    BOUND,
+    COMPLETED,
+    FAILED,
+    INQUEUE,
+    PENDING,
+    RELEASING,
+    RUNNING,
+    SUCCEEDED,
+    UNKNOWN,
+    JobInfo,
+)
+from gangsched_framework.volcano.reasons import Diagnosis
+
+SCHEDULED = "Scheduled"
+SCHEDULABLE = "Schedulable"
+UNSCHEDULABLE = "Unschedulable"
+
+_FINISHED = (SUCCEEDED, FAILED)
+_SCHEDULED = (RUNNING, BOUND, *_FINISHED)
+
+
+def scheduled_count(job: JobInfo) -> int:
+    """Tasks that have or had a node. Those bound in this session count from the next one on."""
+    return len([t for t in job.tasks if t.status in _SCHEDULED or (t.status == RELEASING and t.node_name)])
+
+
+def next_phase(job: JobInfo, *, unschedulable: bool) -> str:
+    """Volcano's getPodGroupPhase. ``unschedulable``: this session gave the job that condition."""
+    if unschedulable and any(task.status == RUNNING for task in job.tasks):
+        return UNKNOWN
+    scheduled = scheduled_count(job)
+    if scheduled >= job.min_available:
+        return COMPLETED if scheduled == sum(task.status in _FINISHED for task in job.tasks) else RUNNING
+    return INQUEUE if job.phase == INQUEUE else PENDING
+
+
+def fit_message(job: JobInfo, diagnosis: Diagnosis) -> str:
+    """Volcano's JobInfo.FitError."""
+    statuses = _histogram([task.status for task in job.tasks], f"{job.min_available} minAvailable")
+    text = f"pod group is {'ready' if job.is_ready else 'not ready'}, {statuses}"
+    if pending := [task.pod.key for task in job.tasks if task.status == PENDING]:
+        text += "; Pending: " + _histogram(
+            [SCHEDULABLE if k in diagnosis.discarded else UNSCHEDULABLE for k in pending]
+        )
+    if diagnosis.fit_errors:
+        first = min(diagnosis.fit_errors)
+        text += f". Origin reason is {first.partition('/')[2]}: {diagnosis.fit_errors[first]}"
+    return text
+
+
+def _histogram(words: list[str], *more: str) -> str:
+    return ", ".join(sorted([*more, *(f"{words.count(word)} {word}" for word in dict.fromkeys(words))]))

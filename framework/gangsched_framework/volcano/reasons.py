@@ -1,0 +1,109 @@
+"""Why a job waits: the refusals of plugins, and what a session found out about the job."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from attrs import define, field
+
+from gangsched_framework.resources import MEMORY, PODS
+from gangsched_framework.status import Status
+from gangsched_framework.values import value
+
+
+def natural(resource: str, amount: float) -> float:
+    """An amount in Volcano's units as CPUs, bytes or pieces."""
+    return amount if resource in (MEMORY, PODS) else amount / 1000
+
+
+@value
+class Limit:
+    """A limit that a request would pass, in CPUs, bytes or pieces. ``queue`` is '' for the whole cluster.
+
+    ``name`` is ``deserved``, ``capability``, ``realCapability`` (the cluster less other queues' guarantees) or
+    ``overcommit``. ``used`` includes the tasks of the same gang that were placed before the refusal.
+    """
+
+    name: str
+    queue: str
+    resource: str
+    requested: float
+    used: float
+    allowed: float
+
+    def __str__(self) -> str:
+        amounts = (self.used, self.requested, self.allowed)
+        used, requested, allowed = (f"{a / 2**30:g}Gi" if self.resource == MEMORY else f"{a:g}" for a in amounts)
+        owner = f"queue {self.queue}" if self.queue else "the cluster"
+        return f"{owner} would need {used} + {requested} {self.resource}, above its {self.name} limit of {allowed}"
+
+
+@value
+class Refusal:
+    """A plugin's no. ``reason`` is one CamelCase word. The session fills in ``plugin``."""
+
+    reason: str
+    message: str = ""
+    limit: Limit | None = None
+    plugin: str = ""
+
+    def __str__(self) -> str:
+        text = self.message or str(self.limit or self.reason)
+        return f"{self.plugin}: {text}" if self.plugin else text
+
+
+@value
+class Veto:
+    """``plugin`` kept ``action`` from evicting ``victim``; ``plugin`` is '' when no plugin chooses victims."""
+
+    action: str
+    plugin: str
+    victim: str
+
+
+@value(eq=False)
+class FitErrors:
+    """Why no node takes a task: how many of ``nodes`` gave each reason, and the plugins behind them."""
+
+    nodes: int
+    reasons: Mapping[str, int]
+    plugins: tuple[str, ...] = ()
+
+    @classmethod
+    def of(cls, nodes: int, refusals: list[tuple[Status, int]]) -> FitErrors:
+        """From each status and the number of nodes that gave it."""
+        reasons: dict[str, int] = {}
+        for status, count in refusals:
+            for reason in status.reasons:
+                reasons[reason] = reasons.get(reason, 0) + count
+        return cls(nodes, reasons, tuple(sorted({status.plugin for status, _ in refusals if status.plugin})))
+
+    def __str__(self) -> str:
+        """Volcano's text, whose "unavailable" means "available"."""
+        parts = ", ".join(sorted(f"{count} {reason}" for reason, count in self.reasons.items()))
+        return f"0/{self.nodes} nodes are unavailable" + (f": {parts}." if parts else "")
+
+
+@define(eq=False)
+class Diagnosis:
+    """What one session found out about one job. Pods are named ``namespace/name``.
+
+    ``refusals`` holds the first refusal of each action, or under ``session`` why no action sees the job. ``discarded``
+    maps the pods that had found a node, before the gang fell short, to that node. ``vetoes`` is filled by
+    ``VolcanoScheduler.diagnose`` and while tracing.
+    """
+
+    refusals: dict[str, Refusal] = field(factory=dict)
+    fit_errors: dict[str, FitErrors] = field(factory=dict)
+    discarded: dict[str, str] = field(factory=dict)
+    vetoes: dict[Veto, None] = field(factory=dict)
+
+    @property
+    def cause(self) -> Refusal | None:
+        """The refusal that keeps the job from idle resources, if there is one."""
+        return self.refusals.get("session") or self.refusals.get("enqueue") or self.refusals.get("allocate")
+
+    @property
+    def message(self) -> str:
+        """The main reason in one line; '' when nothing refused the job."""
+        return str(self.cause or next(iter(self.fit_errors.values()), ""))

@@ -1,0 +1,54 @@
+"""What a volcano-scheduler.conf decides: the actions of a session, and its plugins in tiers."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from attrs import frozen
+
+VOLCANO = "volcano"
+"""The ``schedulerName`` of the pods that sessions serve."""
+
+ACTIONS = ("enqueue", "allocate", "backfill", "preempt", "reclaim")
+
+
+@frozen
+class PluginOption:
+    """One entry of a tier. ``disabled`` names the switches that are false; ``origin`` is ``FILE:LINE``."""
+
+    name: str
+    arguments: Mapping[str, Any] = {}
+    disabled: tuple[str, ...] = ()
+    hierarchy: bool = False
+    origin: str = "default"
+
+
+@frozen
+class VolcanoConfig:
+    """``source`` names the file, or is ``default``.
+
+    ``no_error_cache`` lists the actions with ``predicateErrorCacheEnable: false``. With ``builtin_queues`` the queues
+    ``default`` and ``root`` exist even if nobody wrote them, as Volcano creates both when it starts.
+    """
+
+    actions: tuple[str, ...]
+    tiers: tuple[tuple[PluginOption, ...], ...]
+    no_error_cache: tuple[str, ...] = ()
+    source: str = "default"
+    builtin_queues: bool = True
+
+    @property
+    def plugins(self) -> dict[str, PluginOption]:
+        """Every entry by name, tier by tier."""
+        return {option.name: option for tier in self.tiers for option in tier}
+
+
+DEFAULT_VOLCANO = VolcanoConfig(
+    ("enqueue", "allocate", "backfill"),
+    (
+        tuple(map(PluginOption, ("priority", "gang", "conformance"))),
+        tuple(map(PluginOption, ("overcommit", "drf", "predicates", "proportion", "nodeorder"))),
+    ),
+)
+"""The configuration built into Volcano's scheduler."""

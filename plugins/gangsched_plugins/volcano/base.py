@@ -1,0 +1,30 @@
+"""What the in-tree session plugins share: reading arguments, and amounts in the form that the formulas take."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from functools import lru_cache
+from typing import Any, ClassVar
+
+from gangsched_framework.handle import Handle
+from gangsched_plugins.fairshare.amounts import Amounts
+
+
+class InTreePlugin:
+    """``defaults`` lists the plugin's arguments. The configuration reader drops values of another type."""
+
+    name: ClassVar[str]
+    defaults: ClassVar[Mapping[str, Any]] = {}
+
+    def __init__(self, args: Mapping[str, Any], handle: Handle) -> None:
+        self.args = {**self.defaults, **args}
+        self.handle = handle
+
+
+@lru_cache(1 << 14)
+def amounts_of(resources: tuple[str, ...], vector: tuple[float, ...]) -> Amounts:
+    return Amounts.named({name: amount for name, amount in zip(resources, vector, strict=True) if amount})
+
+
+def vector_of(resources: Sequence[str], amounts: Amounts) -> tuple[float, ...]:
+    return tuple(map(amounts.get, resources))

@@ -1,0 +1,94 @@
+"""The limit checks that proportion, capacity and overcommit share."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from attrs import frozen
+
+from gangsched_framework.accounting.vectors import Vector, above, minus, plus
+from gangsched_framework.resources import PODS
+from gangsched_framework.volcano import JobInfo, Limit, QueueInfo, Refusal, Session
+from gangsched_framework.volcano.reasons import natural
+from gangsched_plugins.fairshare.amounts import NO_AMOUNTS, Amounts
+from gangsched_plugins.fairshare.entitlement import real_capability, total_of
+from gangsched_plugins.volcano.base import amounts_of, vector_of
+
+
+@frozen
+class Ceiling:
+    """An upper limit. It is reported as ``capability`` for a resource in which it equals the queue's own."""
+
+    name: str
+    queue: str
+    resources: tuple[str, ...]
+    allowed: tuple[float, ...]
+    capability: Amounts | None = None
+
+    def refusal(self, used: Sequence[float], request: Vector) -> Refusal | None:
+        """Compares the requested resources other than ``pods``, without tolerance (LessEqualWithDimension)."""
+        for at, amount in enumerate(request):
+            if amount > 0 and used[at] + amount > self.allowed[at] and self.resources[at] != PODS:
+                resource, allowed = self.resources[at], self.allowed[at]
+                own = self.capability
+                capped = own is not None and own.get(resource) == allowed and (allowed > 0 or resource in own.others)
+                amounts = natural(resource, amount), natural(resource, used[at]), natural(resource, allowed)
+                limit = Limit("capability" if capped else self.name, self.queue, resource, *amounts)
+                return Refusal("QueueLimit" if self.queue else "ClusterLimit", "", limit)
+        return None
+
+
+@frozen
+class Entitlement:
+    """What a queue is guaranteed and what it may have at most, the latter also as a ``ceiling``."""
+
+    guarantee: Amounts
+    real_capability: Amounts
+    ceiling: Ceiling
+
+    @classmethod
+    def of(
+        cls, session: Session, queue: str, guarantee: Amounts, real: Amounts, written: Amounts | None
+    ) -> Entitlement:
+        names = session.resources
+        return cls(guarantee, real, Ceiling("realCapability", queue, names, vector_of(names, real), written))
+
+
+@frozen
+class QueueAttributes:
+    """A queue as proportion or capacity counts it, for reports."""
+
+    entitlement: Entitlement
+    deserved: Amounts
+    allocated: Vector
+    request: Vector
+    inqueue: Vector
+    elastic: Vector
+    share: float
+
+
+def flat_entitlements(session: Session) -> dict[str, Entitlement]:
+    """Of every queue, when queues have no parents. The guarantees of queues without jobs count too."""
+    guarantees = {name: Amounts.written(info.queue.guarantee) or NO_AMOUNTS for name, info in session.queues.items()}
+    total, guaranteed = amounts_of(session.resources, session.total), total_of(guarantees.values())
+    found = {}
+    for name, guarantee in guarantees.items():
+        capability = Amounts.written(session.queues[name].queue.capability)
+        real = real_capability(total, guaranteed, guarantee, capability, upstream=True)
+        found[name] = Entitlement.of(session, name, guarantee, real, capability)
+    return found
+
+
+def not_open(queue: QueueInfo) -> Refusal | None:
+    state = queue.queue.state
+    return None if state == "Open" else Refusal("QueueNotOpen", f"queue {queue.name} is {state}")
+
+
+def promised(allocated: Vector, inqueue: Vector, elastic: Vector) -> Vector:
+    """What counts against a queue when it admits a job: elastic resources could be taken back, so they do not."""
+    return minus(plus(allocated, inqueue), elastic)
+
+
+def reservation(job: JobInfo) -> Vector:
+    """What admitting the job adds to ``inqueue``. Gated tasks reserve nothing."""
+    return () if job.min_resources is None else above(job.min_resources, job.gated)

@@ -1,0 +1,28 @@
+"""priority: higher priorities are served first and may preempt lower ones."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from gangsched_framework.volcano import Session, TaskInfo
+from gangsched_plugins.volcano.base import InTreePlugin
+
+
+class Priority(InTreePlugin):
+    name = "priority"
+
+    def on_session_open(self, session: Session) -> None:
+        session.add_job_order(lambda job: -job.priority)
+        session.add_task_order(lambda task: -task.priority)
+        session.add_preemptable(_lower)
+        session.add_job_starving(lambda job: job.counts.ready + job.counts.pipelined < len(job.tasks))
+
+
+def _lower(preemptor: TaskInfo, candidates: Sequence[TaskInfo]) -> list[TaskInfo]:
+    """Between jobs the jobs' priorities count; inside a job, the tasks'."""
+    job = preemptor.job
+    return [
+        task
+        for task in candidates
+        if (task.priority < preemptor.priority if task.job is job else task.job.priority < job.priority)
+    ]

@@ -1,0 +1,175 @@
+"""Reads a volcano-scheduler.conf. Volcano ignores what it does not know; here a misspelt name is an error."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Collection, Mapping
+from fnmatch import fnmatchcase
+from typing import Any
+
+from gangsched.config.problems import ConfigFileError, Problem, Source, dotted, shown
+from gangsched.documents.yaml_lines import ValuePath
+from gangsched_framework.durations import parse_duration
+from gangsched_framework.errors import did_you_mean
+from gangsched_framework.registry import Registry
+from gangsched_framework.volcano.tiers import ACTIONS, PluginOption, VolcanoConfig
+
+_FIELDS = ("actions", "tiers", "configurations", "metrics")
+_HIERARCHY = "enableHierarchy"
+# fmt: off
+_SWITCHES = (  # "enable" and "enabled" are mixed as in Volcano
+    _HIERARCHY, "enableJobOrder", "enableJobReady", "enableJobPipelined", "enableTaskOrder", "enablePreemptable",
+    "enableReclaimable", "enablePreemptive", "enableQueueOrder", "enabledClusterOrder", "enablePredicate",
+    "enableBestNode", "enableNodeOrder", "enableTargetJob", "enableReservedNodes", "enableJobEnqueued", "enabledVictim",
+    "enableJobStarving", "enabledOverused", "enabledAllocatable", "enabledHyperNodeOrder", "enabledSubJobReady",
+    "enabledSubJobPipelined", "enabledSubJobOrder", "enabledHyperNodeGradient",
+)
+_MISSING_PLUGINS = (
+    "cdp", "deviceshare", "extender", "network-topology-aware", "nodegroup", "numa-aware", "pdb", "rescheduling",
+    "resource-strategy-fit", "resourcequota", "task-topology", "tdm", "usage",
+)
+# fmt: on
+_MISSING_ACTIONS = ("gangpreempt", "gangreclaim", "shuffle")
+_ERROR_CACHE = "predicateErrorCacheEnable"
+_TYPES = {
+    bool: "true or false",
+    int: "a whole number",
+    float: "a number",
+    str: "text",
+    list: "a list",
+    dict: "a mapping",
+}
+
+
+def is_volcano(content: object) -> bool:
+    """A volcano-scheduler.conf has no ``kind``, so its fields give it away."""
+    return isinstance(content, dict) and "kind" not in content and any(field in content for field in _FIELDS)
+
+
+class VolcanoReader:
+    """``read`` raises ConfigFileError and fills ``warnings``. ``lenient`` skips unknown plugins, as Volcano does."""
+
+    def __init__(self, source: Source, registry: Registry, *, lenient: bool = False) -> None:
+        self._source, self._registry, self._lenient = source, registry, lenient
+        self._plugins = [*registry.session_plugins, *filter(registry.opens_sessions, registry)]
+        self._listed: set[str] = set()
+        self.warnings: list[str] = []
+
+    def read(self, content: object) -> VolcanoConfig:
+        document = self._fields(content, (), _FIELDS)
+        actions = self._actions(document.get("actions"))
+        written = self._typed(document.get("tiers"), ("tiers",), list)
+        tiers = tuple(self._tier(tier, ("tiers", at)) for at, tier in enumerate(written))
+        uncached = []
+        for at, raw in enumerate(self._typed(document.get("configurations"), ("configurations",), list)):
+            path = ("configurations", at)
+            entry = self._fields(raw, path, ("name", "arguments"))
+            name = self._typed(entry.get("name"), (*path, "name"), str)
+            self._require(name, (*path, "name"), "action", (*ACTIONS, *_MISSING_ACTIONS))
+            if name in actions and not self._arguments(entry, path, {_ERROR_CACHE: True}).get(_ERROR_CACHE, True):
+                uncached.append(name)
+        return VolcanoConfig(actions, tiers, tuple(uncached), self._source.name)
+
+    def _actions(self, written: object) -> tuple[str, ...]:
+        path = ("actions",)
+        if not isinstance(written, str) or not written.strip():
+            raise self._error(path, f'found {shown(written)}, allowed text such as "enqueue, allocate, backfill"')
+        names = [name.strip() for name in written.split(",")]
+        for name in names:
+            if name in _MISSING_ACTIONS:
+                self._warn(path, f'Volcano\'s action "{name}" is not implemented; the run goes on without it')
+            else:
+                self._require(name, path, "action", ACTIONS)
+        return tuple(name for name in names if name in ACTIONS)
+
+    def _tier(self, raw: object, path: ValuePath) -> tuple[PluginOption, ...]:
+        entries = self._typed(self._fields(raw, path, ("plugins",)).get("plugins"), (*path, "plugins"), list)
+        read = [self._plugin(entry, (*path, "plugins", at)) for at, entry in enumerate(entries)]
+        options = {option.name: option for option in read if option is not None}
+        if "proportion" in options and "drf" in options and options["drf"].hierarchy:
+            raise self._error(
+                path, f"drf with {_HIERARCHY} conflicts with proportion; remove one or move it to another tier"
+            )
+        return tuple(options.values())
+
+    def _plugin(self, raw: object, path: ValuePath) -> PluginOption | None:
+        entry = self._fields(raw, path, ("name", "arguments", *_SWITCHES))
+        name = self._typed(entry.get("name"), (*path, "name"), str)
+        if name not in self._plugins and (name in _MISSING_PLUGINS or self._lenient):
+            self._warn(path, f'Volcano\'s plugin "{name}" is not implemented; the run goes on without it')
+            return None
+        self._require(name, (*path, "name"), "plugin", self._plugins, _MISSING_PLUGINS)
+        if name in self._listed:
+            raise self._error((*path, "name"), f'plugin "{name}" is listed twice; remove one entry')
+        self._listed.add(name)
+        switches = {key: self._typed(entry[key], (*path, key), bool) for key in _SWITCHES if entry.get(key) is not None}
+        if self._registry.opens_sessions(name):
+            arguments = self._typed(entry.get("arguments"), (*path, "arguments"), dict)
+        else:
+            arguments = self._arguments(entry, path, self._registry.session_plugins[name].defaults)
+        hierarchy = switches.pop(_HIERARCHY, False)
+        disabled = tuple(key for key, on in switches.items() if not on)
+        return PluginOption(name, arguments, disabled, hierarchy, self._place(path))
+
+    def _arguments(self, entry: Mapping[str, Any], path: ValuePath, defaults: Mapping[str, Any]) -> dict[str, Any]:
+        """The arguments that count. Volcano keeps the default for a value of the wrong type, so that is a warning."""
+        kept = {}
+        for key, written in self._typed(entry.get("arguments"), (*path, "arguments"), dict).items():
+            where = (*path, "arguments", key)
+            kind = next((type(default) for known, default in defaults.items() if fnmatchcase(key, known)), None)
+            if kind is None:
+                self._warn(
+                    where, f'argument "{key}" of {entry["name"]} has no effect here{did_you_mean(key, defaults)}'
+                )
+            elif (value := _converted(key, written, kind)) is None:
+                wanted = "a duration such as 1h30m" if key.endswith("-time") else _TYPES[kind]
+                self._warn(
+                    where, f'argument "{key}" is ignored, as in Volcano: found {shown(written)}, allowed {wanted}'
+                )
+            else:
+                kept[key] = value
+        return kept
+
+    def _fields(self, raw: object, path: ValuePath, known: Collection[str]) -> dict[str, Any]:
+        fields: dict[str, Any] = self._typed(raw, path, dict)
+        for key in fields:
+            self._require(str(key), (*path, key), "field", known)
+        return fields
+
+    def _typed(self, value: object, path: ValuePath, kind: type) -> Any:
+        if value is not None and not isinstance(value, kind):
+            raise self._error(path, f"found {shown(value)}, allowed {_TYPES[kind]}")
+        return kind() if value is None else value
+
+    def _require(
+        self, name: str, path: ValuePath, what: str, known: Collection[str], near: Collection[str] = ()
+    ) -> None:
+        if name not in known:
+            hint = did_you_mean(name, (*known, *near)) or f"; allowed {', '.join(known)}"
+            raise self._error(path, f"unknown {what} {shown(name)}{hint}")
+
+    def _error(self, path: ValuePath, text: str) -> ConfigFileError:
+        return ConfigFileError(self._source, "validate", [Problem(path, f"{dotted(path)}: {text}")])
+
+    def _warn(self, path: ValuePath, text: str) -> None:
+        self.warnings.append(f"{self._place(path)}: {text}")
+
+    def _place(self, path: ValuePath) -> str:
+        line = self._source.line(path)
+        return self._source.name if line is None else f"{self._source.name}:{line}"
+
+
+def _converted(key: str, value: Any, kind: type) -> Any:
+    """The value as Volcano's Arguments getters read it, or None if they would ignore it."""
+    if kind is bool and isinstance(value, str):
+        return {"true": True, "t": True, "1": True, "false": False, "f": False, "0": False}.get(value.lower())
+    if type(value) is not kind and (type(value), kind) != (int, float):
+        return None
+    if isinstance(value, int | float) and not (abs(value) < 2**63 and math.isfinite(value)):
+        return None
+    if key.endswith("-time"):
+        try:
+            parse_duration(str(value))
+        except ValueError:
+            return None
+    return value

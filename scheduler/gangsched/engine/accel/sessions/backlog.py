@@ -1,0 +1,152 @@
+"""Waiting jobs grouped by what they ask for, so that one check rules out all jobs of a group.
+
+The checks rest on the in-tree plugins: during enqueue and allocate, queues and nodes only fill up, so a request that
+does not fit now will not fit later in the same action.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterable
+
+from attrs import define, evolve, field
+
+from gangsched.engine.accel.sessions.node_amounts import Needs, NodeAmounts, slots
+from gangsched_framework.accounting.vectors import times
+from gangsched_framework.volcano import JobInfo, QueueInfo, Session, TaskInfo
+from gangsched_framework.volcano.infos import PENDING
+from gangsched_framework.volcano.tiers import VolcanoConfig
+
+
+@define(eq=False)
+class _Group:
+    """Jobs of one queue with the same pending requests, of which they must place ``needed`` to keep any.
+
+    ``shapes`` holds a task and a count for each distinct request. ``least`` is a task that requests a lower bound of
+    what ``needed`` tasks request together; None if allocate has too few tasks to place.
+    """
+
+    key: Hashable
+    admitted: bool
+    needed: int
+    shapes: list[tuple[TaskInfo, int]]
+    least: TaskInfo | None
+    best_effort: bool
+    jobs: dict[JobInfo, None] = field(factory=dict)
+
+
+class Backlog:
+    """Describes the jobs as the session found them. A job that the session has changed is never ruled out."""
+
+    def __init__(self, config: VolcanoConfig, amounts: NodeAmounts) -> None:
+        gang = config.plugins.get("gang")
+        self._by_age = "sla" in config.plugins  # its votes differ between jobs that ask for the same
+        self._whole_gangs = gang is not None and not {"enableJobReady", "enableJobPipelined"} & set(gang.disabled)
+        self._amounts = amounts
+        self._groups: dict[QueueInfo, dict[Hashable, _Group]] = {}
+        self._group_of: dict[JobInfo, _Group] = {}
+
+    def add(self, job: JobInfo) -> None:
+        shapes: dict[Needs, list[TaskInfo]] = {}
+        admitted, needed = job.phase != PENDING, 1
+        for task in job.pending_tasks() if admitted else ():
+            shapes.setdefault(task.needs, []).append(task)
+        if self._whole_gangs and not self._by_age:
+            needed = max(1, job.min_available - job.counts.ready - job.counts.best_effort)
+        counts = tuple([(needs, len(tasks)) for needs, tasks in shapes.items()])
+        key = (needed, counts) if admitted else (0, job.min_resources)
+        groups = self._groups.setdefault(job.queue, {})
+        group = groups.get(key)
+        if group is None:
+            counted = [(tasks[0], len(tasks)) for tasks in shapes.values() if not tasks[0].best_effort]
+            least = _least(counted, needed)
+            group = groups[key] = _Group(key, admitted, needed, counted, least, len(counted) < len(shapes))
+        group.jobs[job] = None
+        self._group_of[job] = group
+
+    def remove(self, job: JobInfo) -> None:
+        group = self._group_of.pop(job)
+        del group.jobs[job]
+        if not group.jobs:
+            del self._groups[job.queue][group.key]
+
+    def begin_action(self, session: Session) -> None:
+        self._session = session
+        self._slots: dict[Needs, int] = {}
+        self._counted_at = session.version
+        self._ruled_out: set[_Group] = set()
+        self._changed: dict[QueueInfo, dict[JobInfo, None]] = {}
+        for job in session.changed:
+            if job in self._group_of:
+                self._changed.setdefault(job.queue, {})[job] = None
+        self._may_reclaim: bool | None = None
+
+    def failed(self) -> None:
+        """A job was tried in vain, so it pays to count the free slots again."""
+        if self._counted_at != self._session.version:
+            self._slots, self._counted_at = {}, self._session.version
+
+    def jobs(self, queue: QueueInfo) -> Iterable[JobInfo]:
+        """The queue's waiting jobs, without those that the running action cannot serve from start to end."""
+        if self._session.action == "reclaim" and self._anybody_may_reclaim():
+            return queue.waiting.values()  # this queue may lose tasks and become entitled to reclaim itself
+        found = self._changed.get(queue, {})
+        for group in self._groups[queue].values():
+            if self._session.action != "reclaim" and not self._blocked(queue, group):
+                found = found | group.jobs
+        return found
+
+    def will_fail(self, job: JobInfo) -> bool:
+        group = self._group_of[job]
+        if job in self._session.changed:
+            return False
+        if group in self._ruled_out:
+            return True
+        blocked = self._blocked(job.queue, group)
+        if blocked and self._session.action == "allocate":
+            self._ruled_out.add(group)
+        return blocked
+
+    def _anybody_may_reclaim(self) -> bool:
+        if self._may_reclaim is None:
+            session = self._session
+            changed = (task for jobs in self._changed.values() for job in jobs for task in job.pending_tasks())
+            self._may_reclaim = any(session.refusal("preemptive", t.job.queue, t) is None for t in changed) or any(
+                not self._blocked(queue, group) and any(job not in session.changed for job in group.jobs)
+                for queue, groups in self._groups.items()
+                for group in groups.values()
+            )
+        return self._may_reclaim
+
+    def _blocked(self, queue: QueueInfo, group: _Group) -> bool:
+        session, action = self._session, self._session.action
+        if group.admitted == (action == "enqueue"):
+            return True
+        if action == "enqueue":
+            job = next(iter(group.jobs))
+            return not self._by_age and bool(job.min_resources and session.rejection("job_enqueueable", job))
+        if action == "allocate":
+            if group.least is None or session.refusal("allocatable", queue, group.least) is not None:
+                return True
+            return sum([min(count, self._free_slots(task)) for task, count in group.shapes]) < group.needed
+        if action == "reclaim":
+            return not group.best_effort and all(session.refusal("preemptive", queue, t) for t, _ in group.shapes)
+        return action == "backfill" and not group.best_effort
+
+    def _free_slots(self, task: TaskInfo) -> int:
+        count = self._slots.get(task.needs)
+        if count is None:
+            self._amounts.refresh(self._session)
+            count = self._slots[task.needs] = slots(self._amounts.future_idle, task.needs)
+        return count
+
+
+def _least(shapes: list[tuple[TaskInfo, int]], needed: int) -> TaskInfo | None:
+    available = sum(count for _, count in shapes)
+    if available < needed:
+        return None
+    if available == needed:
+        request = tuple(map(sum, zip(*(times(task.request, count) for task, count in shapes), strict=True)))
+    else:
+        request = times(tuple(map(min, zip(*(task.request for task, _ in shapes), strict=True))), needed)
+    first = shapes[0][0]
+    return first if request == first.request else evolve(first, request=request)

@@ -1,0 +1,173 @@
+"""The Search of sessions with its accelerators. Wherever one does not apply, the plain method answers."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Hashable, Iterable
+
+import numpy as np
+
+from gangsched.engine.accel.sessions.backlog import Backlog
+from gangsched.engine.accel.sessions.node_amounts import NodeAmounts, covers
+from gangsched.engine.accel.sessions.ranking import Ranking
+from gangsched.engine.accel.sessions.rankings import Rankings
+from gangsched.engine.volcano.search import Refused, Search
+from gangsched_framework.state.node_table import NodeTable
+from gangsched_framework.status import Status
+from gangsched_framework.volcano import JobInfo, NodeInfo, QueueInfo, Session, TaskInfo
+from gangsched_framework.volcano.reasons import FitErrors
+from gangsched_framework.volcano.tiers import VolcanoConfig
+
+_ABOUT_NODES = frozenset(("pre_predicate", "predicate", "node_order", "batch_node_order", "best_node"))
+_ORDERS = frozenset(("job_order", "task_order"))
+
+
+class FastSearch(Search):
+    """``third_party`` names the plugins about whose callbacks nothing can be assumed."""
+
+    def __init__(self, config: VolcanoConfig, table: NodeTable, third_party: Collection[str]) -> None:
+        self._config, self._table, self._third_party = config, table, third_party
+        self._hierarchical = any(option.hierarchy for option in config.plugins.values())
+
+    def reset(self) -> None:
+        self._amounts = NodeAmounts(self._table)
+        self._rankings = Rankings(self._amounts)
+        self._backlog = Backlog(self._config, self._amounts)
+
+    def add_waiting(self, job: JobInfo) -> None:
+        self._backlog.add(job)
+
+    def remove_waiting(self, job: JobInfo) -> None:
+        self._backlog.remove(job)
+
+    def begin_action(self, session: Session) -> None:
+        self.session = session
+        self._ranks, self._skips = True, not session.explaining
+        if self._third_party:
+            foreign = {name for name, calls in session.callbacks.items() for c in calls if c[0] in self._third_party}
+            self._ranks, self._skips = not foreign & _ABOUT_NODES, self._skips and foreign <= _ORDERS
+        self._backlog.begin_action(session)
+        self._errors: dict[Ranking, tuple[int, FitErrors]] = {}
+        self._failures: set[Hashable] = set()
+        self._uniform: dict[JobInfo, bool] = {}
+        self._hosts: dict[QueueInfo, list[int]] = {}
+
+    # --- jobs -------------------------------------------------------------------------------------------------------
+
+    def jobs(self, queue: QueueInfo) -> Iterable[JobInfo]:
+        # A hierarchical order is not transitive, so even a queue whose jobs all fail has a say in who comes next.
+        return self._backlog.jobs(queue) if self._skips and not self._hierarchical else queue.waiting.values()
+
+    def will_fail(self, job: JobInfo) -> bool:
+        if not self._skips or job in self.session.changed:
+            return False
+        return self._backlog.will_fail(job) or (bool(self._failures) and self._attempt(job) in self._failures)
+
+    def failed(self, job: JobInfo) -> None:
+        self._backlog.failed()
+        if self._skips and job not in self.session.changed and (attempt := self._attempt(job)) is not None:
+            self._failures.add(attempt)
+
+    def _attempt(self, job: JobInfo) -> Hashable:
+        """Equal for jobs that in-tree plugins cannot tell apart now: nothing placed, one kind of task. Else None."""
+        if not job.tasks or job.counts.pending < len(job.tasks) or "sla" in self._config.plugins:
+            return None
+        first = job.tasks[0]
+        spec, policy = first.pod.spec, first.pod.preemption_policy
+        for task in job.tasks:
+            pod = task.pod
+            if pod.spec is not spec or task.role != first.role or pod.preemption_policy != policy:
+                return None
+            if pod.status.nominated_node_name or pod.scheduling_gates:
+                return None
+        if not self._label_blind(first):
+            return None
+        minimums = job.min_available, tuple(job.group.min_task_member.items())
+        return self.session.version, job.queue, job.priority, minimums, len(job.tasks), spec, first.role, policy
+
+    def _label_blind(self, task: TaskInfo) -> bool:
+        """Whether the task's spec alone decides which nodes take it."""
+        spec = task.pod.spec
+        own = spec.has_affinity or spec.topology_spread_constraints or spec.claims or spec.resource_claims
+        return not own and not self._table.affinity_pods
+
+    # --- nodes ------------------------------------------------------------------------------------------------------
+
+    def best_node(self, task: TaskInfo, refused: Refused | None) -> NodeInfo | None:
+        session = self.session
+        ranking = self._rankings.of(session, task) if self._ranks else None
+        if ranking is None:
+            return super().best_node(task, refused)
+        if refused is not None and not ranking.domains and self._has_uniform_roles(task.job):
+            refused = None  # a node that refused one task of the role would refuse the next anyway
+        among = None
+        if refused is not None or task.pod.status.nominated_node_name:
+            among = ranking.feasible().copy()
+            among[list(refused or ())] = False
+            nominated = session.node(task.pod.status.nominated_node_name)
+            if nominated is not None and not task.best_effort and among[nominated.row]:
+                return nominated
+            if refused is not None:
+                self._remember_refusals(ranking, task, refused)
+        row = ranking.best(among)
+        return None if row is None else session.nodes[row]
+
+    def _has_uniform_roles(self, job: JobInfo) -> bool:
+        if job not in self._uniform:
+            specs = {task.role: task.pod.spec for task in job.tasks}
+            self._uniform[job] = all(task.pod.spec is specs[task.role] for task in job.tasks)
+        return self._uniform[job]
+
+    def _remember_refusals(self, ranking: Ranking, task: TaskInfo, refused: Refused) -> None:
+        new: Refused = {}
+        for status, rows in ranking.refusals(self.session, task):
+            for row in rows.tolist():
+                if row in new:
+                    new[row] = Status(status.code, (*new[row].reasons, *status.reasons), status.plugin)
+                elif row not in refused:
+                    new[row] = status
+        refused.update(new)
+
+    def fit_errors(self, task: TaskInfo, refused: Refused | None) -> FitErrors:
+        session = self.session
+        ranking = self._rankings.of(session, task) if self._ranks else None
+        if ranking is None:
+            return super().fit_errors(task, refused)
+        cached = [(refused[row], 1) for row in np.flatnonzero(ranking.feasible()).tolist()] if refused else []
+        version, errors = self._errors.get(ranking, (-1, None))
+        if errors is None or version != session.version or cached:
+            found = [(status, len(rows)) for status, rows in ranking.refusals(session, task)]
+            errors = FitErrors.of(len(session.nodes), found + cached)
+            self._errors[ranking] = -1 if cached else session.version, errors
+        return errors
+
+    def reclaim_nodes(self, task: TaskInfo) -> Iterable[NodeInfo]:
+        ranking = self._rankings.of(self.session, task) if self._ranks else None
+        if ranking is None:
+            return super().reclaim_nodes(task)
+        return map(self.session.nodes.__getitem__, np.flatnonzero(ranking.curable()).tolist())
+
+    def preempt_nodes(self, task: TaskInfo, *, inside_job: bool) -> Iterable[NodeInfo]:
+        """Leaves out the nodes that need a victim and have no candidate."""
+        session, queue = self.session, task.job.queue
+        if not inside_job and queue not in self._hosts:
+            self._hosts[queue] = self._rows_of(queue.jobs.values())
+        hosts = self._rows_of([task.job]) if inside_job else self._hosts[queue]
+        allocatable = session.refusal("allocatable", queue, task) is None
+        if not hosts and not allocatable:
+            return ()
+        self._amounts.refresh(session)
+        wanted = covers(self._amounts.future_idle, task.needs) & allocatable
+        wanted[hosts] = True
+        if not wanted.any():
+            return ()
+        ranking = self._rankings.of(session, task) if self._ranks else None
+        if ranking is None:
+            return super().preempt_nodes(task, inside_job=inside_job)
+        if session.pre_predicate(task) is not None:  # also prepares the checks that follow each eviction
+            return ()
+        curable = ranking.curable()
+        return map(session.nodes.__getitem__, ranking.by_score(session, task, curable, wanted & curable).tolist())
+
+    def _rows_of(self, jobs: Iterable[JobInfo]) -> list[int]:
+        row_of = self._table.row_of
+        return [row_of[t.node_name] for job in jobs if job.counts.ready for t in job.tasks if t.node_name in row_of]

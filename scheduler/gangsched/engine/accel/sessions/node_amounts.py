@@ -1,0 +1,49 @@
+"""The idle resources of all nodes as matrices, repaired from the node table's change log."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gangsched_framework.columns import Mask
+from gangsched_framework.state.node_table import NodeTable
+from gangsched_framework.volcano import Session
+
+Floats = NDArray[np.float64]
+Needs = Sequence[tuple[int, int]]
+
+
+class NodeAmounts:
+    """One line per resource, one column per node. Doubles, as in Volcano."""
+
+    idle: Floats
+    future_idle: Floats
+
+    def __init__(self, table: NodeTable) -> None:
+        self._rows = table.row_cursor()
+
+    def refresh(self, session: Session) -> None:
+        nodes = session.nodes
+        rows = self._rows.read()
+        if rows is None:
+            shape = len(nodes), len(session.resources)
+            self.idle = np.array([node.idle for node in nodes], np.float64).reshape(shape).T.copy()
+            self.future_idle = np.array([node.future_idle for node in nodes], np.float64).reshape(shape).T.copy()
+        for row in dict.fromkeys(rows or ()):
+            self.idle[:, row], self.future_idle[:, row] = nodes[row].idle, nodes[row].future_idle
+
+
+def covers(available: Floats, needs: Needs) -> Mask:
+    """``TaskInfo.fits`` for every node."""
+    mask = np.ones(available.shape[1], np.bool_)
+    for at, amount in needs:
+        mask &= available[at] >= amount
+    return mask
+
+
+def slots(available: Floats, needs: Needs) -> int:
+    """At most this many tasks with these needs fit on all nodes together."""
+    per_node = np.minimum.reduce([available[at] / amount for at, amount in needs if amount])
+    return int(np.floor(per_node[per_node >= 1]).sum())

@@ -1,0 +1,41 @@
+"""backfill: places the tasks that request nothing. Queue limits do not apply to them."""
+
+from __future__ import annotations
+
+from gangsched.engine.volcano.actions.allocate import record_fit_errors
+from gangsched.engine.volcano.actions.common import by_queue, in_order, in_task_order, is_schedulable
+from gangsched.engine.volcano.search import Search
+from gangsched_framework.volcano import JobInfo, Session, Statement, TaskInfo
+from gangsched_framework.volcano.infos import ALLOCATED, PIPELINED
+from gangsched_framework.volcano.statement import dispatch, unpipeline
+
+
+def backfill(session: Session, search: Search) -> None:
+    for job in session.changed:
+        for task in job.tasks if job.counts.pipelined else ():
+            if task.best_effort and task.status == PIPELINED and is_schedulable(session, job):
+                unpipeline(session, task)
+    waiting = by_queue(session, search, lambda job: job.counts.best_effort > 0 and is_schedulable(session, job))
+    tasks = [
+        task
+        for queue in in_order(session, waiting, session.queue_key)
+        for job in in_order(session, waiting[queue], session.job_key)
+        for task in in_task_order(session, [task for task in job.pending_tasks() if task.best_effort])
+    ]
+    unbound: dict[JobInfo, list[TaskInfo]] = {}
+    for task in tasks:
+        job, node = task.job, search.best_node(task, None)
+        if node is None:
+            record_fit_errors(session, search, task, None)
+            continue
+        if job not in unbound:
+            unbound[job] = [each for each in job.tasks if each.status == ALLOCATED]
+        statement = Statement(session)
+        statement.allocate(task, node)
+        if session.job_ready(job):
+            statement.commit()
+            while unbound[job]:
+                dispatch(session, unbound[job].pop(0))
+        else:
+            statement.keep()
+            unbound[job].append(task)

@@ -1,0 +1,80 @@
+"""What the actions share: which jobs they serve, and in which order."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator
+from typing import TypeVar
+
+from gangsched.engine.volcano.search import Search
+from gangsched_framework.volcano import JobInfo, QueueInfo, Session, TaskInfo
+from gangsched_framework.volcano.callbacks import Key
+from gangsched_framework.volcano.infos import PENDING
+
+Item = TypeVar("Item", JobInfo, QueueInfo)
+
+
+def by_queue(session: Session, search: Search, wanted: Callable[[JobInfo], bool]) -> dict[QueueInfo, list[JobInfo]]:
+    """The wanted jobs of each queue that has any."""
+    return {
+        queue: jobs
+        for queue in session.queues.values()
+        if queue.waiting and (jobs := list(filter(wanted, search.jobs(queue))))
+    }
+
+
+def is_schedulable(session: Session, job: JobInfo) -> bool:
+    """Whether the job is admitted and valid."""
+    if job.phase == PENDING:
+        return False
+    refusal = session.refusal("job_valid", job)
+    if refusal is not None:
+        session.refuse(job, refusal)
+    return refusal is None
+
+
+def is_starving(session: Session, job: JobInfo) -> bool:
+    return job.counts.pending > 0 and is_schedulable(session, job) and session.job_starving(job)
+
+
+def is_overused(session: Session, queue: QueueInfo, jobs: Iterable[JobInfo]) -> bool:
+    """Whether the action must pass over the queue; ``jobs`` are told why."""
+    refusal = session.refusal("overused", queue)
+    if refusal is not None:
+        for job in jobs:
+            session.refuse(job, refusal)
+    return refusal is not None
+
+
+def in_task_order(session: Session, tasks: list[TaskInfo]) -> list[TaskInfo]:
+    return sorted(tasks, key=session.task_key) if len(tasks) > 1 else tasks
+
+
+def in_order(session: Session, items: Iterable[Item], key: Callable[[Item], Key]) -> Iterator[Item]:
+    """The first of the remaining items each time. Evictions change others' shares, so they cause a new sort."""
+    rest, evictions = list(items), -1
+    while rest:
+        if len(rest) > 1 and evictions != len(session.evictions):
+            evictions = len(session.evictions)
+            rest.sort(key=key)
+            rest.reverse()
+        item = rest.pop()
+        if session.tracing:
+            trace_pick(session, item, rest[-1] if rest else None, key)
+        yield item
+
+
+def trace_pick(
+    session: Session, item: JobInfo | QueueInfo, runner_up: JobInfo | QueueInfo | None, key: Callable[..., Key]
+) -> None:
+    """Name the plugin that put ``item`` before the next in line."""
+    kind = "job" if isinstance(item, JobInfo) else "queue"
+    if runner_up is None:
+        session.trace(f"{kind} {_name(item)} picked: the only one")
+        return
+    deciders = [*(plugin for plugin, _, _ in session.callbacks[f"{kind}_order"]), "age"]
+    decider = next((name for name, a, b in zip(deciders, key(item), key(runner_up), strict=False) if a != b), "name")
+    session.trace(f"{kind} {_name(item)} picked by {decider}, before {_name(runner_up)}")
+
+
+def _name(item: JobInfo | QueueInfo) -> str:
+    return item.uid if isinstance(item, JobInfo) else item.name

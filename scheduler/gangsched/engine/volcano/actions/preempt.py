@@ -1,0 +1,67 @@
+"""preempt: a starving job evicts tasks of other jobs of its own queue, then less important tasks of its own."""
+
+from __future__ import annotations
+
+from gangsched.engine.volcano.actions.common import by_queue, in_order, in_task_order, is_starving
+from gangsched.engine.volcano.actions.eviction import NEVER, NO_VICTIMS, evict_for_job, evict_on_node
+from gangsched.engine.volcano.search import Search
+from gangsched_framework.status import Code
+from gangsched_framework.volcano import NodeInfo, Refusal, Session, Statement, TaskInfo
+from gangsched_framework.volcano.infos import BOUND, RUNNING
+
+
+def preempt(session: Session, search: Search) -> None:
+    starving = by_queue(session, search, lambda job: is_starving(session, job))
+    for queue in in_order(session, starving, session.queue_key):
+        for job in in_order(session, starving[queue], session.job_key):
+            evict_for_job(session, search, job, _preempt)
+        for job in sorted(starving[queue], key=lambda job: (job.uid, job.key)):
+            for task in in_task_order(session, job.pending_tasks()):
+                statement = Statement(session)
+                if _preempt(session, search, statement, task, inside_job=True) is not None:
+                    break
+                statement.commit()
+
+
+def _preempt(
+    session: Session, search: Search, statement: Statement, task: TaskInfo, inside_job: bool = False
+) -> Refusal | None:
+    """Pipeline the task on the best node where that is possible, with or without victims (normalPreempt)."""
+    if (refusal := _not_eligible(session, task)) is not None:
+        return refusal
+    job = task.job
+
+    def fits(node: NodeInfo) -> bool:
+        if not task.fits(node.future_idle) or session.refusal("allocatable", job.queue, task) is not None:
+            return False
+        return session.predicate(task, node) is None
+
+    for node in search.preempt_nodes(task, inside_job=inside_job):
+        candidates = [
+            other
+            for other in session.tasks_on(node)
+            if other.job.queue is job.queue
+            and (other.job is job) == inside_job
+            and other.status in (BOUND, RUNNING)
+            and other.preemptable
+            and (other.best_effort or not task.best_effort)
+        ]
+        if (found := evict_on_node(session, "preemptable", task, node, candidates, fits)) is not None:
+            statement.merge(found)
+            return None
+    return NO_VICTIMS
+
+
+def _not_eligible(session: Session, task: TaskInfo) -> Refusal | None:
+    """Volcano's taskEligibleToPreempt: a nominated pod waits for its node unless a predicate now refuses it."""
+    if task.pod.preemption_policy == "Never":
+        return NEVER
+    name = task.pod.status.nominated_node_name
+    if not name:
+        return None
+    node = session.node(name)
+    if node is not None and (status := session.pre_predicate(task) or session.predicate(task, node)) is not None:
+        leaving = any(other.pod.deleting and other.pod.priority < task.pod.priority for other in session.tasks_on(node))
+        if status.code is Code.UNSCHEDULABLE_AND_UNRESOLVABLE or not leaving:
+            return None
+    return Refusal("Nominated", f"the pod has preempted before and waits for node {name}")

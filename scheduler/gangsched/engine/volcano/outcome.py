@@ -1,0 +1,108 @@
+"""Turns a closed session into decisions and a report. Changes nothing."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from gangsched.engine.cluster.world import World
+from gangsched.engine.model.conditions import POD_SCHEDULED
+from gangsched.engine.model.decisions import Bind, Decision, Evict, SetCondition, SetGroupCondition
+from gangsched.engine.model.report import GroupVerdict, PodVerdict, Refused
+from gangsched_framework.objects import POD, Condition, EntityKey, Pod
+from gangsched_framework.status import SUCCESS, Status, unresolvable, unschedulable
+from gangsched_framework.volcano import Diagnosis, JobInfo, Refusal, Session, TaskInfo
+from gangsched_framework.volcano.infos import ALLOCATED, BINDING, PENDING, PIPELINED
+from gangsched_framework.volcano.job_status import SCHEDULABLE, UNSCHEDULABLE, fit_message
+
+
+class Outcome:
+    """Bindings and evictions in the order of their commits, then what ``add_job`` and ``add_left_out`` write.
+
+    ``jobs`` lists, for each job that has verdicts, its keys in ``pods``.
+    """
+
+    def __init__(self, session: Session, world: World, now: int) -> None:
+        self._session, self._world, self._now = session, world, now
+        binds = [Bind(task.pod.key, task.pod.uid, task.node_name) for task in session.binds]
+        self.decisions: list[Decision] = [*binds]
+        for victim, preemptor in session.evictions:
+            job = preemptor.job
+            self.decisions.append(Evict(victim.pod.key, victim.pod.uid, job.key, job.group.uid, victim.node_name))
+        self.pods: dict[str, PodVerdict] = {bind.pod: bind for bind in binds}
+        self.groups: dict[EntityKey, GroupVerdict] = {}
+        self.jobs: dict[EntityKey, tuple[str, ...]] = {}
+
+    def add_job(self, job: JobInfo, diagnosis: Diagnosis) -> None:
+        """The conditions of the job's PodGroup and waiting pods (Volcano's RecordJobStatusEvent)."""
+        waiting: Status | None = None
+        keys = []
+        for task in job.tasks:
+            if task.status in (PENDING, PIPELINED, ALLOCATED) and not task.pod.scheduling_gates:
+                waiting = waiting or _job_status(job, diagnosis)
+                self._add_task(task, diagnosis, waiting)
+                keys.append(task.pod.key)
+            elif task.status == BINDING and task.pod.key in self.pods:
+                keys.append(task.pod.key)
+        if keys:
+            self.jobs[job.key] = tuple(keys)
+        group = self._world.forest.group(job.key)
+        if group is None:
+            return
+        if keys:
+            started = job.is_ready and job.counts.ready > 0 and self._session.job_ready(job)
+            status = SUCCESS if waiting is None or started else waiting
+            self.groups[job.key] = GroupVerdict(status, job.counts.pipelined > 0)
+        for new in self._session.conditions.get(job, {}).values():
+            if (condition := _if_changed(group.condition(new.type), new)) is not None:
+                self.decisions.append(SetGroupCondition(job.key, condition))
+
+    def add_left_out(self, key: EntityKey, pods: Iterable[Pod], refusal: Refusal) -> None:
+        """Tell the waiting pods of a job why sessions do not see it."""
+        status = unresolvable(str(refusal))
+        if keys := tuple(pod.key for pod in pods if not pod.node_name and not pod.terminal):
+            self.jobs[key] = keys
+            if key.kind != POD:
+                self.groups[key] = GroupVerdict(status)
+        for pod in keys:
+            self._refuse(pod, UNSCHEDULABLE, Refused(status))
+
+    def _add_task(self, task: TaskInfo, diagnosis: Diagnosis, of_job: Status) -> None:
+        key = task.pod.key
+        node = task.node_name or diagnosis.discarded.get(key)
+        if task.status == PIPELINED:
+            text = (
+                f"Pod {key} can possibly be assigned to {node}, once resource is released and minAvailable is satisfied"
+            )
+            nominated = task.node_name if task in self._session.nominated else ""
+            self._refuse(key, UNSCHEDULABLE, Refused(unschedulable(text), nominated))
+        elif node:
+            text = f"Pod {key} can possibly be assigned to {node}, once minAvailable is satisfied"
+            self._refuse(key, SCHEDULABLE, Refused(unschedulable(text)))
+        elif (errors := diagnosis.fit_errors.get(key)) is not None:
+            self._refuse(key, UNSCHEDULABLE, Refused(unschedulable(str(errors)), "", errors.plugins))
+        else:
+            self._refuse(key, UNSCHEDULABLE, Refused(of_job, "", (of_job.plugin,) if of_job.plugin else ()))
+
+    def _refuse(self, key: str, reason: str, verdict: Refused) -> None:
+        self.pods[key], pod = verdict, self._world.pods[key]
+        new = Condition(POD_SCHEDULED, "False", reason, verdict.status.message, self._now)
+        condition = _if_changed(pod.condition(POD_SCHEDULED), new)
+        nominated = verdict.nominated if verdict.nominated not in ("", pod.status.nominated_node_name) else None
+        if condition is not None or nominated is not None:
+            self.decisions.append(SetCondition(key, condition, nominated))
+
+
+def _job_status(job: JobInfo, diagnosis: Diagnosis) -> Status:
+    """Volcano's message does not name a refusing queue, so such a refusal takes its place."""
+    cause = diagnosis.cause
+    return (
+        unschedulable(fit_message(job, diagnosis)) if cause is None else unschedulable(str(cause), plugin=cause.plugin)
+    )
+
+
+def _if_changed(old: Condition | None, new: Condition) -> Condition | None:
+    if old is None or old.status != new.status:
+        return new
+    if (old.reason, old.message) == (new.reason, new.message):
+        return None
+    return Condition(new.type, new.status, new.reason, new.message, old.last_transition_time)

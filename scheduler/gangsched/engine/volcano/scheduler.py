@@ -1,0 +1,279 @@
+"""Runs Volcano sessions: decides when one is due, opens it, runs the actions and hands its decisions over."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager
+from typing import Any
+
+from gangsched.engine.cluster.handle import EngineHandle
+from gangsched.engine.model.decisions import SetGroupPhase
+from gangsched.engine.model.report import SESSION, CycleReport
+from gangsched.engine.model.settings import SECOND
+from gangsched.engine.model.trace import TraceStep
+from gangsched.engine.volcano.actions.allocate import allocate
+from gangsched.engine.volcano.actions.backfill import backfill
+from gangsched.engine.volcano.actions.enqueue import enqueue
+from gangsched.engine.volcano.actions.preempt import preempt
+from gangsched.engine.volcano.actions.reclaim import reclaim
+from gangsched.engine.volcano.cache import Records, SessionCache, job_key
+from gangsched.engine.volcano.outcome import Outcome
+from gangsched.engine.volcano.plugins import SessionPlugins
+from gangsched.engine.volcano.search import Search
+from gangsched_framework.objects import POD, ClusterObject, EntityKey, Pod, PodGroup, PriorityClass, Queue
+from gangsched_framework.registry import Registry
+from gangsched_framework.saved_state import State
+from gangsched_framework.volcano import Diagnosis, JobInfo, Session
+from gangsched_framework.volcano.infos import ALLOCATED, INQUEUE, PENDING, PIPELINED, RUNNING
+from gangsched_framework.volcano.job_status import UNSCHEDULABLE, next_phase
+from gangsched_framework.volcano.tiers import VOLCANO, VolcanoConfig
+
+_ACTIONS = {action.__name__: action for action in (enqueue, allocate, backfill, preempt, reclaim)}
+
+
+class VolcanoScheduler:
+    """Schedules the pods whose ``schedulerName`` is ``volcano``. Raises ConfigurationError.
+
+    Volcano opens a session every second. A session is a function of the cluster, so after one that changed nothing the
+    following ones are skipped until an event arrives or a plugin's deadline passes. The oracle skips none, and reads
+    the whole cluster for each.
+    """
+
+    def __init__(self, config: VolcanoConfig, registry: Registry, handle: EngineHandle, search: Search) -> None:
+        self.config = config
+        self.plugins = SessionPlugins(config, registry, handle)
+        self.records = Records()
+        self.binding: dict[tuple[str, str], tuple[Pod, str]] = {}
+        """Pod and node of each unanswered Bind, by the pod's key and uid."""
+        self._registry, self.handle, self._world, self._search = registry, handle, handle.world, search
+        self._cache = SessionCache(handle.world, self.records, search, builtin_queues=config.builtin_queues)
+        self._changed = self._cache.job_keys()  # the jobs whose status the next session writes
+        self._queues_changed = False
+        self._due: int | None = None  # of the session that a change has called for
+        self._deadline: int | None = None  # of the session that a plugin has called for
+        self._earliest = 0
+
+    # --- events -----------------------------------------------------------------------------------------------------
+
+    def observe(self, obj: ClusterObject, *, deleted: bool = False) -> None:
+        """Called before the World takes in an added, updated or deleted object."""
+        self._wake()
+        if isinstance(obj, Pod):
+            self._observe_pod(obj, deleted)
+        elif isinstance(obj, PodGroup):
+            self._touch(obj.key)
+            if deleted:
+                self.records.finished.pop(obj.key, None)
+        elif isinstance(obj, Queue | PriorityClass):
+            self._cache.drop()
+            self._queues_changed = True
+
+    def _observe_pod(self, pod: Pod, deleted: bool) -> None:
+        known, finished = self._world.pods.get(pod.key), self.records.finished
+        for each in (known, pod):
+            if each is not None and (each.group_key is not None or each.scheduler_name == VOLCANO):
+                self._touch(job_key(each))
+        if known is not None and known.group_key is None and (deleted or pod.terminal or known.uid != pod.uid):
+            self.records.phases.pop(pod.entity_key, None)
+        if pod.group_key is None:
+            return
+        if pod.terminal and not deleted and pod.scheduler_name == VOLCANO:
+            finished.setdefault(pod.group_key, {})[pod.key] = pod
+        elif pod.group_key in finished:
+            finished[pod.group_key].pop(pod.key, None)
+
+    def answered(self, key: str, uid: str) -> tuple[Pod, str] | None:
+        """The host has answered a Bind. Returns its pod and node, or None if the kube cycle decided it."""
+        self._earliest = _whole_second(self.handle.clock.time + 1)  # kube cycles come after the second's session
+        self._wake()
+        uid = uid or next((each for name, each in self.binding if name == key), "")
+        found = self.binding.pop((key, uid), None)
+        if found is not None:
+            self._touch(job_key(found[0]))
+        return found
+
+    def _touch(self, key: EntityKey) -> None:
+        self._changed[key] = self._cache.stale[key] = None
+
+    def _wake(self) -> None:
+        if self._due is None:
+            self._due = _whole_second(self.handle.clock.time)
+
+    # --- time -------------------------------------------------------------------------------------------------------
+
+    @property
+    def has_work(self) -> bool:
+        """Whether the cluster has changed since the last session opened."""
+        return self._due is not None
+
+    def next_due(self) -> int | None:
+        """Engine time of the next session that is not skipped."""
+        due = self._due
+        if self._deadline is not None and (due is None or self._deadline < due):
+            due = self._deadline
+        return None if due is None else max(due, self._earliest, self.handle.clock.time)
+
+    def is_due(self) -> bool:
+        due = self.next_due()
+        return due is not None and due <= self.handle.clock.time
+
+    # --- one session ------------------------------------------------------------------------------------------------
+
+    def run_session(self, number: int) -> CycleReport:
+        session = self.open()
+        self.run_actions(session)
+        return self.close(session, number)
+
+    def open(self, *, explaining: bool = False) -> Session:
+        handle = self.handle
+        handle.snapshot.refresh()
+        if handle.oracle:
+            self._cache.drop()
+        cluster = self._cache.refresh()
+        if self._queues_changed:
+            self._changed, self._queues_changed = self._cache.job_keys(), False
+        keys: Iterable[EntityKey] = cluster.jobs if explaining else self._changed
+        changed = [cluster.jobs[key] for key in sorted(keys) if key in cluster.jobs]
+        session = Session(self.config, cluster, handle, self._kube_plugin, changed, explaining=explaining)
+        self.plugins.open(session)
+        return session
+
+    def _kube_plugin(self, name: str, args: Mapping[str, Any]) -> Any:
+        return self._registry.build(name, args, self.handle)
+
+    def run_actions(self, session: Session, actions: Iterable[str] | None = None) -> None:
+        if any(queue.waiting for queue in session.queues.values()):
+            for session.action in self.config.actions if actions is None else actions:
+                self._search.begin_action(session)
+                _ACTIONS[session.action](session, self._search)
+        session.action = "session"
+
+    def close(self, session: Session, number: int) -> CycleReport:
+        """Assume the bound pods and write the statuses. Pipelined tasks are pending again in the next session."""
+        self.plugins.close(session)
+        now, world = self.handle.clock.time, self._world
+        outcome = self._outcome(session, self._changed)
+        session.snapshot.rollback(0)
+        self._changed, self._due = {}, None
+        for task in session.binds:
+            world.assume(task.pod, task.node_name)
+            self.binding[task.pod.key, task.pod.uid] = task.pod, task.node_name
+            self._touch(task.job.key)
+        for victim, _ in session.evictions:
+            self._touch(victim.job.key)
+        for job in session.changed:
+            if any(task.status in (PIPELINED, ALLOCATED) for task in job.tasks):
+                self._touch(job.key)
+            self._write_phase(session, job, outcome)
+        if session.binds or session.evictions:
+            self._wake()
+        if outcome.decisions:
+            self._earliest = _whole_second(now + 1)
+        wake_at = now + 1 if self.handle.oracle else session.wake_at
+        self._deadline = None if wake_at is None else _whole_second(wake_at)
+        session.callbacks.clear()  # they refer to the session, and replays switch the garbage collector off
+        return self._report(outcome, number)
+
+    def _outcome(self, session: Session, changed: Iterable[EntityKey]) -> Outcome:
+        outcome, left_out = Outcome(session, self._world, self.handle.clock.time), self._cache.left_out
+        for job, diagnosis in session.changed.items():
+            outcome.add_job(job, diagnosis)
+        for key in sorted(left_out.keys() & changed) if left_out else ():
+            outcome.add_left_out(key, self._cache.pods_of(key), left_out[key])
+        return outcome
+
+    def _report(self, outcome: Outcome, number: int) -> CycleReport:
+        return CycleReport(
+            number,
+            self.handle.clock.time,
+            SESSION,
+            1,
+            groups=outcome.groups,
+            pods=outcome.pods,
+            decisions=tuple(outcome.decisions),
+            trace=self.handle.tracer.take(),
+            jobs=outcome.jobs,
+        )
+
+    def _write_phase(self, session: Session, job: JobInfo, outcome: Outcome) -> None:
+        before = self.phase_of(job.key)
+        job.phase = next_phase(job, unschedulable=UNSCHEDULABLE in session.conditions.get(job, ()))
+        if job.phase == before:
+            return
+        outcome.decisions.append(SetGroupPhase(job.key, job.phase))
+        if job.key.kind == POD:
+            self.records.phases[job.key] = job.phase
+        if job.phase == PENDING:
+            self._touch(job.key)
+        elif job.key not in self._cache.stale:
+            self._cache.phase_changed(job)
+        # In-tree plugins tell Inqueue from Running only to count minResources.
+        if (before, job.phase) != (INQUEUE, RUNNING) or job.min_resources is not None or self.plugins.guards:
+            self._wake()
+
+    # --- questions: none of them changes anything -------------------------------------------------------------------
+
+    def phase_of(self, key: EntityKey) -> str:
+        group = self._world.forest.group(key)
+        return (self.records.phases.get(key) if group is None else group.phase) or PENDING
+
+    @contextmanager
+    def dry_run(self, *, tracing: bool = False) -> Iterator[Session]:
+        """An open session whose decisions are dropped. Every job gets a diagnosis."""
+        tracer = self.handle.tracer
+        was_on, tracer.on = tracer.on, tracing
+        try:
+            yield self.open(explaining=True)
+        finally:
+            tracer.take()
+            tracer.on = was_on
+            self.handle.snapshot.rollback(0)
+            self._cache.drop()
+
+    def rehearse(self, *, tracing: bool = False) -> CycleReport:
+        """The report of a session held now, with a verdict for every waiting pod."""
+        with self.dry_run(tracing=tracing) as session:
+            self.run_actions(session)
+            return self._report(self._outcome(session, self._cache.left_out), 0)
+
+    def steps_of(self, key: EntityKey) -> tuple[TraceStep, ...]:
+        """The steps that a session held now would take for one job."""
+        if not any(not pod.node_name for pod in self._cache.pods_of(key)):
+            return ()
+        steps, own = [], False
+        for step in self.rehearse(tracing=True).trace:
+            if step.text.startswith(("job ", "queue ")):
+                own = step.text.startswith(f"job {key.full_name} ")
+            if own:
+                steps.append(step)
+        return tuple(steps)
+
+    def diagnose(self) -> dict[EntityKey, Diagnosis]:
+        """Why each waiting job waits, according to a session held now."""
+        with self.dry_run() as session:
+            self.run_actions(session)
+            found = {job.key: each for job, each in session.changed.items() if job.key in job.queue.waiting}
+            return found | {key: Diagnosis({"session": why}) for key, why in sorted(self._cache.left_out.items())}
+
+    # --- fork, save and load ----------------------------------------------------------------------------------------
+
+    def export_state(self) -> State:
+        return {
+            "finished": {key: dict(pods) for key, pods in self.records.finished.items()},
+            "phases": dict(self.records.phases),
+            "binding": dict(self.binding),
+            "changed": sorted(self._changed),
+            "queues_changed": self._queues_changed,
+            "times": (self._due, self._deadline, self._earliest),
+        }
+
+    def restore_state(self, state: State) -> None:
+        self.records.finished = {key: dict(pods) for key, pods in state["finished"].items()}
+        self.records.phases, self.binding = dict(state["phases"]), dict(state["binding"])
+        self._changed, self._queues_changed = dict.fromkeys(state["changed"]), state["queues_changed"]
+        self._due, self._deadline, self._earliest = state["times"]
+
+
+def _whole_second(time: int) -> int:
+    """The first whole second at or after ``time``."""
+    return -(-time // SECOND) * SECOND

@@ -1,0 +1,109 @@
+"""How actions find jobs and nodes, in the plain form: every waiting job, and every node one by one.
+
+This class is the seam of sessions. Wiring may choose a subclass that gives the same answers faster.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+from gangsched_framework.status import Code, Status, unschedulable
+from gangsched_framework.volcano import JobInfo, NodeInfo, QueueInfo, Session, TaskInfo
+from gangsched_framework.volcano.reasons import FitErrors
+
+Refused = dict[int, Status]
+"""Volcano's predicate error cache: the nodes, by row, that refused an earlier task of the same job and role."""
+
+
+def insufficient(resource: str) -> Status:
+    return unschedulable(f"Insufficient {resource}")
+
+
+def node_refusal(session: Session, task: TaskInfo, node: NodeInfo) -> Status | None:
+    """Why allocate, or backfill for a best-effort task, cannot use the node. Only the first shortage is named."""
+    for at, amount in () if task.best_effort else task.needs:
+        if amount > node.future_idle[at]:
+            return insufficient(session.resources[at])
+    return session.predicate(task, node)
+
+
+class Search:
+    session: Session
+
+    # --- notices ----------------------------------------------------------------------------------------------------
+
+    def reset(self) -> None:
+        """All jobs and nodes are about to be read anew."""
+
+    def add_waiting(self, job: JobInfo) -> None:
+        """Between sessions, a job has entered ``QueueInfo.waiting``."""
+
+    def remove_waiting(self, job: JobInfo) -> None:
+        """Between sessions, a job has left it."""
+
+    def begin_action(self, session: Session) -> None:
+        self.session = session
+
+    def failed(self, job: JobInfo) -> None:
+        """The running action tried the job and left everything as it was."""
+
+    # --- jobs -------------------------------------------------------------------------------------------------------
+
+    def jobs(self, queue: QueueInfo) -> Iterable[JobInfo]:
+        """The queue's jobs that the running action may be able to serve, in any order."""
+        return queue.waiting.values()
+
+    def will_fail(self, job: JobInfo) -> bool:
+        """True only if trying the job now would certainly leave everything as it is."""
+        return False
+
+    # --- nodes ------------------------------------------------------------------------------------------------------
+
+    def best_node(self, task: TaskInfo, refused: Refused | None) -> NodeInfo | None:
+        """The nominated node if it fits; else the best node with idle resources; else the best that releases enough."""
+        session = self.session
+        if session.pre_predicate(task) is not None:
+            return None
+        refused = {} if refused is None else refused
+        nominated = session.node(task.pod.status.nominated_node_name)
+        if nominated is not None and not task.best_effort and self._feasible(task, [nominated], refused):
+            return nominated
+        nodes = self._feasible(task, session.nodes, refused)
+        nodes = [node for node in nodes if task.best_effort or task.fits(node.idle)] or nodes
+        if len(nodes) < 2:
+            return nodes[0] if nodes else None
+        scores = session.total_scores(task, nodes)
+        for _, _, choose in session.callbacks["best_node"]:
+            chosen: NodeInfo | None = choose(task, scores)
+            if chosen is not None:
+                return chosen
+        return max(nodes, key=scores.__getitem__)
+
+    def _feasible(self, task: TaskInfo, nodes: Sequence[NodeInfo], refused: Refused) -> list[NodeInfo]:
+        for node in nodes:
+            if node.row not in refused and (status := node_refusal(self.session, task, node)) is not None:
+                refused[node.row] = status
+        return [node for node in nodes if node.row not in refused]
+
+    def fit_errors(self, task: TaskInfo, refused: Refused | None) -> FitErrors:
+        """Why ``best_node`` has just found nothing."""
+        session, cached = self.session, refused or {}
+        early = session.pre_predicate(task)
+        statuses = [early or node_refusal(session, task, node) or cached[node.row] for node in session.nodes]
+        return FitErrors.of(len(statuses), [(status, 1) for status in statuses])
+
+    def reclaim_nodes(self, task: TaskInfo) -> Iterable[NodeInfo]:
+        """The nodes that evictions could open to the task, in name order."""
+        return self._curable(task)
+
+    def preempt_nodes(self, task: TaskInfo, *, inside_job: bool) -> Iterable[NodeInfo]:
+        """The same nodes, best first. The victims will be of the task's own job, or else of others in its queue."""
+        nodes = self._curable(task)
+        return sorted(nodes, key=self.session.total_scores(task, nodes).__getitem__, reverse=True) if nodes else ()
+
+    def _curable(self, task: TaskInfo) -> list[NodeInfo]:
+        session = self.session
+        if session.pre_predicate(task) is not None:
+            return []
+        verdicts = ((node, session.predicate(task, node)) for node in session.nodes)
+        return [node for node, status in verdicts if status is None or status.code is Code.UNSCHEDULABLE]

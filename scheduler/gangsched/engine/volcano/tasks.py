@@ -1,0 +1,86 @@
+"""Turns pods into tasks, and API amounts into vectors over a fixed list of resources."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from functools import lru_cache
+
+from gangsched_framework.accounting.vectors import Vector, stored_amounts
+from gangsched_framework.objects import Pod, PodSpec
+from gangsched_framework.resources import PODS, Resources
+from gangsched_framework.volcano.infos import BINDING, BOUND, PENDING, RELEASING, RUNNING, JobInfo, TaskInfo
+
+_ROLE = "volcano.sh/task-spec"
+_PREEMPTABLE = "volcano.sh/preemptable"
+_PRIORITY = "volcano.sh/task-priority"
+_TRUE = ("1", "t", "T", "true", "True", "TRUE")  # Go's strconv.ParseBool
+_is_integer = re.compile(r"[-+]?[0-9]{1,10}").fullmatch
+
+Request = tuple[Vector, tuple[tuple[int, int], ...], bool]
+"""The ``request``, ``needs`` and ``best_effort`` of a task."""
+
+
+class NewResource(Exception):
+    """An amount names a resource that the vectors have no position for."""
+
+
+class TaskReader:
+    """Its methods raise NewResource."""
+
+    def __init__(self, resources: tuple[str, ...]) -> None:
+        self.nothing: Vector = (0,) * len(resources)
+        self._positions = {name: at for at, name in enumerate(resources)}
+        self._of_spec = lru_cache(1 << 12)(self._read_spec)
+
+    def vector(self, amounts: Mapping[str, int]) -> Vector:
+        if not amounts.keys() <= self._positions.keys():
+            raise NewResource
+        return tuple([amounts.get(name, 0) for name in self._positions])
+
+    def request(self, pod: Pod) -> Request:
+        return self._read(pod.usage.requested) if pod.status.allocated else self._of_spec(pod.spec)
+
+    def _read_spec(self, spec: PodSpec) -> Request:
+        return self._read(spec.requests.requested)
+
+    def _read(self, requested: Resources) -> Request:
+        amounts = stored_amounts(requested, pods=1)
+        vector = self.vector(amounts)
+        needs = tuple(sorted((self._positions[name], amount) for name, amount in amounts.items()))
+        return vector, needs, not any(amount for name, amount in amounts.items() if name != PODS)
+
+    def task(self, pod: Pod, job: JobInfo, assumed_on: str) -> TaskInfo:
+        """Volcano's NewTaskInfo. ``assumed_on`` is the node of a binding that is under way."""
+        annotations, labels = pod.annotations, pod.labels
+        priority, written = pod.priority, annotations.get(_PRIORITY)
+        if written and _is_integer(written) and -(2**31) <= int(written) < 2**31:
+            priority = int(written)
+        stem, _, number = pod.name.rpartition("-")
+        request, needs, best_effort = self.request(pod)
+        return TaskInfo(
+            pod,
+            job,
+            f"{pod.namespace}-{pod.name}",
+            _status(pod, assumed_on),
+            pod.node_name or assumed_on,
+            request,
+            needs,
+            best_effort,
+            priority,
+            annotations.get(_PREEMPTABLE, labels.get(_PREEMPTABLE, "true")) in _TRUE,
+            annotations.get(_ROLE) or labels.get(_ROLE, ""),
+            int(number) if "-" in stem and number.isdecimal() else None,
+        )
+
+
+def _status(pod: Pod, assumed_on: str) -> str:
+    """No kubelet runs here, so a pod with a node and a start time counts as Running even in phase Pending."""
+    phase = pod.status.phase
+    if phase != PENDING and phase != RUNNING:
+        return phase
+    if pod.deletion_timestamp is not None:
+        return RELEASING
+    if not pod.node_name:
+        return BINDING if assumed_on else PENDING
+    return RUNNING if phase == RUNNING or pod.status.start_time is not None else BOUND
