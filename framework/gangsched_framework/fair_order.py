@@ -105,6 +105,8 @@ class FairOrder:
 
     accounts: Accounts
     plugins: Sequence[DynamicSortPlugin]
+    preempts: bool = False
+    """Whether the profile preempts, and checks its limits at PreFilter, too."""
     _tenant_keys: list[Callable[[TenantAccount], Key]] = field(init=False)
     _keys_in_branch: list[Callable[[TenantAccount], Key]] = field(init=False)
     _job_keys: list[Callable[[Job], Key]] = field(init=False)
@@ -159,6 +161,17 @@ class FairOrder:
         for job_key in self._job_keys:
             key += job_key(entity)
         return (*key, entity.source.creation_timestamp)
+
+    def holds_back(self, tenant: TenantAccount, request: Vector, priority: int) -> str:
+        """Why a job may not be popped now; '' = it may.
+
+        A job that outranks a running job of its tenant is popped even at the limit: as in Volcano's preempt action, the
+        limit is checked once the victims are taken off.
+        """
+        reason = self.passes_over(tenant) or self.refuses(tenant, request)
+        if reason and self.preempts and priority > min(tenant.running, default=priority):
+            return queue_refusal(tenant.name, tenant.queue)
+        return reason
 
     def passes_over(self, tenant: TenantAccount) -> str:
         """Why nothing of a tenant may be popped now; '' = something may."""

@@ -59,7 +59,10 @@ class Framework:
         tiers = [plugin for plugin in sort if isinstance(plugin, DynamicSortPlugin)]
         if len(sort) != 1 and (not sort or len(tiers) < len(sort)):
             raise ConfigurationError(f"exactly one queueSort plugin is needed, the profile has {len(sort)}")
-        self.fair_order = FairOrder(handle.accounts, tiers) if tiers else None
+        checked = {plugin.name for plugin in self._at("preFilter")}
+        enforced = all(plugin.name in checked for plugin in tiers if hasattr(plugin, "refuses"))
+        preempts = enforced and bool(self._at("postFilter") or self._at("podGroupPostFilter"))
+        self.fair_order = FairOrder(handle.accounts, tiers, preempts) if tiers else None
         """The dynamic form of queueSort; None = the static one."""
         self.sort_key: Callable[[Sortable], tuple[int, ...]] = sort[0].sort_key if not tiers else _waits_longest
         """Static order of the active queue; without one, who waits longer comes first."""

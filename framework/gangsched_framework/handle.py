@@ -65,6 +65,14 @@ class PluginRunner(Protocol):
 
     @property
     def filter_plugins(self) -> Sequence[Any]: ...
+    def judges_clear(self, pod: Pod) -> bool:
+        """Whether the limits of the pod's queue are sure to admit its whole job."""
+        ...
+
+    def judges_refuse(self, state: CycleState, pod: Pod, nodes: Sequence[NodeInfo]) -> bool:
+        """Whether the pod would exceed a limit of its queue, tentative steps included."""
+        ...
+
     def prepare(self, state: CycleState, pod: Pod, nodes: Sequence[NodeInfo]) -> None:
         """Run PreFilter, unless it has run on this state."""
         ...

@@ -28,7 +28,7 @@ class Capacity:
 
     def __init__(self, args: Mapping[str, Any], handle: Handle) -> None:
         self.book = CapacityBook(handle.accounts, hierarchical=bool(args.get("hierarchical", False)))
-        self._gate = TenantGate(handle.accounts, self.book, self.book.refusal)
+        self._gate = TenantGate(handle.accounts, self.book, self.book.refusal, handle.nominations)
         self.settle = self.book.settle
         """Who may have another quota has moved."""
         self.refuses = self.book.beyond

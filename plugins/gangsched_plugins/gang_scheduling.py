@@ -18,8 +18,10 @@ from gangsched_framework.objects import CompositePodGroup, EntityKey, Pod, PodGr
 from gangsched_framework.placement import Progress
 from gangsched_framework.state.hierarchy import HierarchyError
 from gangsched_framework.status import Code, Status, unresolvable, unschedulable
+from gangsched_framework.task_minimums import missing_by_task
 from gangsched_plugins import names
 
+_TASKS_UNCOUNTED = Status(Code.WAIT, ("the minimum of each task is not yet checked",), names.GANG_SCHEDULING)
 _WAITING = unresolvable(
     "waiting for minCount pods from a gang to appear in scheduling queue", plugin=names.GANG_SCHEDULING
 )
@@ -47,6 +49,7 @@ class GangScheduling:
     pre_enqueue_scope = "tree"
 
     def __init__(self, args: Mapping[str, Any], handle: Handle) -> None:
+        self._handle = handle
         self._forest = handle.forest
         self._composite = handle.feature_gates.get("CompositePodGroup", False)
 
@@ -74,7 +77,22 @@ class GangScheduling:
     def placement_feasible(self, state: PlacementCycleState, group: PodGroupInfo, progress: Progress) -> Status | None:
         """Success once the minimum is placed, Wait while it can be, Unschedulable when it cannot any more."""
         minimum = group.group.required
-        return None if progress.scheduled >= minimum else _unmet(minimum, progress.scheduled, progress.remaining)
+        if progress.scheduled < minimum:
+            return _unmet(minimum, progress.scheduled, progress.remaining)
+        return self._unmet_task(group, progress) if group.group.min_task_member else None
+
+    def _unmet_task(self, group: PodGroupInfo, progress: Progress) -> Status | None:
+        """Tasks are counted once, after the last pod."""
+        if progress.remaining:
+            return _TASKS_UNCOUNTED
+        assumed = (pod for pod, _ in self._handle.snapshot.steps_since(0) if pod.group_key == group.key)
+        missing = missing_by_task(group.group, (*self._forest.scheduled_pods(group.key).values(), *assumed))
+        if not missing:
+            return None
+        task = min(missing)
+        minimum = group.group.min_task_member[task]
+        reason = f"the minimum of task {task} ({minimum}) cannot be satisfied: {minimum - missing[task]} scheduled"
+        return unschedulable(reason, plugin=names.GANG_SCHEDULING)
 
     # --- hints ------------------------------------------------------------------------------------------------------
 
@@ -99,6 +117,8 @@ class GangScheduling:
     def _after_group_updated(self, pod: Pod, old: object, new: object) -> Hint:
         assert isinstance(old, PodGroup | CompositePodGroup)
         assert isinstance(new, PodGroup | CompositePodGroup)
+        if old.min_task_member != new.min_task_member:
+            return self._same_tree(pod, new.key)
         if old.minimum is None or new.minimum is None or new.minimum >= old.minimum:
             return Hint.SKIP
         return self._same_tree(pod, new.key)

@@ -25,7 +25,7 @@ class Proportion:
 
     def __init__(self, args: Mapping[str, Any], handle: Handle) -> None:
         self.book = ProportionBook(handle.accounts)
-        self._gate = TenantGate(handle.accounts, self.book)
+        self._gate = TenantGate(handle.accounts, self.book, nominations=handle.nominations)
         self.settle = self.book.settle
         """Who deserves something else than before has moved."""
         self.overused = self.book.overused

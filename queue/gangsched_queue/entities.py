@@ -10,6 +10,7 @@ from attrs import define, field
 from gangsched_framework.infos import PodGroupInfo, PoppedPodGroupInfo, QueuedPodInfo, QueueingParams
 from gangsched_framework.objects import EntityKey, Group, Pod
 from gangsched_framework.state.hierarchy import Forest
+from gangsched_framework.task_minimums import missing_by_task, task_of
 from gangsched_queue.member_gates import Kind, MemberGates, member_order
 
 
@@ -221,6 +222,8 @@ class QueuedPodGroupInfo(QueueingParams):
             members = by_leaf.get(leaf.key)
             if members is not None:
                 leaves[leaf.key] = sorted(members.values(), key=member_order)
+                if leaf.group.min_task_member:
+                    leaves[leaf.key] = _minimums_first(leaf.group, leaves[leaf.key])
         return leaves
 
     def as_popped(self, forest: Forest) -> PoppedPodGroupInfo:
@@ -266,3 +269,15 @@ class QueuedPodGroupInfo(QueueingParams):
 
 Entity = QueuedPodInfo | QueuedPodGroupInfo
 """A waiting entity: what the containers hold."""
+
+
+def _minimums_first(group: Group, members: list[QueuedPodInfo]) -> list[QueuedPodInfo]:
+    """The optional pods of one task must not take the nodes that another task needs for its minimum."""
+    missing = missing_by_task(group, ())
+    required: list[QueuedPodInfo] = []
+    optional: list[QueuedPodInfo] = []
+    for info in members:
+        task = task_of(info.pod)
+        (required if missing[task] > 0 else optional).append(info)
+        missing[task] -= 1
+    return required + optional

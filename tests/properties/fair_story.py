@@ -158,7 +158,7 @@ class FairStory(Story):
         handle._accounts = fresh
         registry = default_registry()
         args = framework.profile.args
-        order = FairOrder(fresh, [registry.build(n, args.get(n, {}), handle) for n in TIERS[self.name]])  # type: ignore[misc]
+        order = FairOrder(fresh, [registry.build(n, args.get(n, {}), handle) for n in TIERS[self.name]], live.preempts)
         active = self.core.queue.waiting.active
         assert isinstance(active, FairTenants)
         for tenant in accounts.tenants:
@@ -222,7 +222,7 @@ def _naive_head(order: FairOrder, active: FairTenants, core: Scheduler) -> Entit
     best: list[tuple[Key, Key, EntityKey]] = []
     for entity in active:
         tenant = order.account(order.tenant_of(entity))
-        if not order.passes_over(tenant) and not order.refuses(tenant, _next_request(order, entity, core)):
+        if not order.holds_back(tenant, _next_request(order, entity, core), entity.priority):
             best.append((order.tenant_key(tenant.name), order.job_key(entity), entity.key))
     return min(best)[2] if best else None
 

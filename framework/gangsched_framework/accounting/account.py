@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from attrs import define
+from attrs import define, field
 
 from gangsched_framework.accounting.vectors import Vector
 from gangsched_framework.objects import EntityKey, Pod, PodSpec, Queue
@@ -19,6 +19,8 @@ class TenantAccount:
     pods: int = 0
     request: Vector = ()
     allocated: Vector = ()
+    running: dict[int, int] = field(factory=dict)
+    """Priority -> the number of jobs that hold something."""
 
 
 @define(eq=False)
@@ -30,6 +32,9 @@ class JobAccount:
     pods: int = 0
     request: Vector = ()
     allocated: Vector = ()
+    priority: int = 0
+    running: bool = False
+    """Whether it is counted in its tenant's ``running``."""
 
 
 @define(eq=False)

@@ -12,6 +12,7 @@ sums are made when somebody reads them: O(resources) a kind of pods that changed
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from functools import reduce
 
@@ -60,6 +61,8 @@ class Accounts:
         """Those that are not in the sums as they are."""
         self._left = False
         """Whether some of them have gone."""
+        self._highest = 0
+        """No job has had a higher priority."""
         self._nodes: dict[str, Vector] = {}
         self._vectors: dict[PodSpec, Vector] = {}
 
@@ -148,7 +151,7 @@ class Accounts:
         like = self._waiting.get(pod.key) or self._placed.get(pod.key)
         if like is None:
             self.add(pod)
-        elif regrouped or not like.has(pod):
+        elif regrouped or not like.has(pod) or (like.annotations is not None and pod.priority != like.job.priority):
             self._recount(like, pod)
         if placed or like is not None:
             self.place(pod.key, placed)
@@ -180,7 +183,7 @@ class Accounts:
         if name is None:
             return None
         request = self.vector(pod)  # a new resource is told of before the job is there
-        like = Like(self._job(key, name), pod.spec, pod.group_key, None if of_group else pod.annotations, request)
+        like = Like(self._job(key, name, pod), pod.spec, pod.group_key, None if of_group else pod.annotations, request)
         self._latest = like if of_group else None
         return like
 
@@ -192,7 +195,7 @@ class Accounts:
             self.drop(pod.key)
             self.add(pod)
             return
-        job = self._job(key, name)
+        job = self._job(key, name, pod)
         if not like.has(pod):
             here = self._waiting if pod.key in self._waiting else self._placed
             here[pod.key] = Like(job, pod.spec, pod.group_key, None if of_group else pod.annotations, request)
@@ -226,8 +229,8 @@ class Accounts:
             return pod.entity_key, pod.annotations.get(QUEUE_NAME) or None, False
         return root, group.annotations.get(QUEUE_NAME) or DEFAULT_QUEUE, True
 
-    def _job(self, key: EntityKey, tenant: str) -> JobAccount:
-        """The job, which is of this tenant from now on."""
+    def _job(self, key: EntityKey, tenant: str, pod: Pod) -> JobAccount:
+        """The job of ``pod``, which is of this tenant from now on."""
         job = self._jobs.get(key)
         if job is not None and job.tenant.name != tenant:
             self._sum()  # it may have lost its last pod, and its tenant with it
@@ -236,11 +239,32 @@ class Accounts:
                 self._move(job, tenant)
         if job is None:
             job = self._jobs[key] = JobAccount(key, self._tenant(tenant))
+        root = None if pod.group_key is None else self._forest.group(key)
+        priority = pod.priority if root is None else root.effective_priority
+        if priority != job.priority:
+            running = job.running
+            self._set_running(job, False)
+            job.priority = priority
+            self._highest = max(self._highest, priority)
+            self._set_running(job, running)
+            self.version += running
         return job
+
+    def _set_running(self, job: JobAccount, running: bool) -> None:
+        if running == job.running:
+            return
+        job.running = running
+        counts = job.tenant.running
+        before = counts.pop(job.priority, 0)
+        if count := before + (1 if running else -1):
+            counts[job.priority] = count
+        if not before and job.priority < self._highest:  # a waiting job of the tenant may preempt this one
+            self.moved.note(job.tenant.name, grew=True)
 
     def _move(self, job: JobAccount, tenant: str) -> None:
         """A job changes its tenant, with all its pods, which are in the sums."""
-        old = job.tenant
+        old, running = job.tenant, job.running
+        self._set_running(job, False)
         for account, change, grew in ((old, minus, False), (self._tenant(tenant), plus, True)):
             account.pods += job.pods if grew else -job.pods
             account.request = change(account.request, job.request)
@@ -248,6 +272,7 @@ class Accounts:
             job.tenant = account
             self._tell_requested(job)
             self._tell_allocated(job, grew)
+        self._set_running(job, running)
         self._forget_tenant(old)
 
     def _tenant(self, name: str) -> TenantAccount:
@@ -291,6 +316,7 @@ class Accounts:
                 change = like.request if settled == 1 else times(like.request, settled)
                 job.allocated = plus(job.allocated, change) if job.allocated else change
                 tenant.allocated = plus(tenant.allocated, change)
+                self._set_running(job, any(job.allocated))
         if self._left:
             self._left = False
             for like in changed:
@@ -359,6 +385,11 @@ class Accounts:
                 assert account.pods == len(own), f"{key}: pods"
                 assert not any(minus(account.request, asked)), f"{key}: request"
                 assert not any(minus(account.allocated, held)), f"{key}: allocated"
+        for tenant in self._tenants.values():
+            running = Counter(
+                job.priority for job in self._jobs.values() if job.tenant is tenant and any(job.allocated)
+            )
+            assert tenant.running == running, f"{tenant.name}: running"
         total: Vector = reduce(plus, self._nodes.values(), ())
         assert not any(minus(self.total, total))
         assert all(self._jobs[like.job.key] is like.job for _, like in pods)

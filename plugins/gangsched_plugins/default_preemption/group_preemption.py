@@ -110,7 +110,10 @@ class GroupPreemption:
     def _reprieve(self, emptied: Emptied, seats: Sequence[Seat]) -> list[Unit] | Status:
         """The units the assignment cannot live with, after all others got their places back."""
         budgets = compile_budgets(tuple(self._handle.disruption_budgets))
-        local = all(is_local(self._framework, seat.state) for seat in seats)
+        self._trial.checks_queue = bool(seats) and not self._framework.judges_clear(seats[0].pod)
+        if self._trial.checks_queue and self._trial.refusal(seats) is not None:
+            self._trial.checks_queue = False  # the seats of failed leaves exceed the limit whoever is evicted
+        local = not self._trial.checks_queue and all(is_local(self._framework, seat.state) for seat in seats)
         if local and self._trial.refusal(seats) is not None:
             # pods of a leaf that failed may have been promised the same room (spec §5.7): beside them nobody fits
             return list(emptied.units())

@@ -87,7 +87,7 @@ class PodPreemption:
     @cached_property
     def _local(self) -> bool:
         """Whether a dry run reads the node alone."""
-        return is_local(self._framework, self._state)
+        return is_local(self._framework, self._state) and self._framework.judges_clear(self._pod)
 
     def _remember(self) -> None:
         """Take up what earlier dry runs came to; these are kept for later ones."""
@@ -161,6 +161,7 @@ class PodPreemption:
             return _NO_VICTIMS
         seats = [Seat(self._pod, node, self._state.clone())]
         trial = Trial(self._framework, self._handle)
+        trial.checks_queue = not self._framework.judges_clear(self._pod)
         begun = self._snapshot.begin_trial()
         try:
             return self._empty(trial, node, units, seats)

@@ -10,11 +10,13 @@ from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.handle import Handle, PluginRunner
 from gangsched_framework.objects import Pod
 from gangsched_framework.state.node_info import NodeInfo
-from gangsched_framework.status import Status, error
+from gangsched_framework.status import Status, error, unschedulable
 from gangsched_plugins.default_preemption.units import Unit
 
 SUBJECT = "preemption"
 """Of the steps told to a trace."""
+
+_OVER_LIMIT = unschedulable("the queue would exceed its limit")
 
 
 @frozen(eq=False)
@@ -55,6 +57,8 @@ class Trial:
         self._framework = framework
         self._handle = handle
         self.snapshot = handle.snapshot
+        self.checks_queue = False
+        """Whether the preemptor's queue is at its limit, so that victims on any node may be needed to get below it."""
         self._kept: dict[str, None] = {}  # nodes whose order of pods the undo log has
 
     def mark(self) -> int:
@@ -94,7 +98,7 @@ class Trial:
 
         ``anywhere``: some of them may be on the node of no seat.
         """
-        local = anywhere and all(is_local(self._framework, seat.state) for seat in seats)
+        local = anywhere and not self.checks_queue and all(is_local(self._framework, seat.state) for seat in seats)
         victims: list[Unit] = []
         for unit in units:
             concerned = _beside(unit, seats) if local else seats
@@ -121,6 +125,8 @@ class Trial:
         mark = self.snapshot.mark()
         try:
             for seat in seats:
+                if self.checks_queue and self._framework.judges_refuse(seat.state, seat.pod, (seat.node,)):
+                    return Refused(seat, _OVER_LIMIT)
                 status = self._framework.run_filter_with_nominated_pods(seat.state, seat.pod, seat.node)
                 if status is not None:
                     return Refused(seat, status)

@@ -12,6 +12,7 @@ from gangsched_framework.accounting.accounts import Accounts
 from gangsched_framework.accounting.vectors import Vector, minus, plus
 from gangsched_framework.events import Action, ClusterEvent, ClusterEventWithHint, Hint, Resource
 from gangsched_framework.fair_order import queue_refusal
+from gangsched_framework.handle import Nominations
 from gangsched_framework.objects import Pod
 from gangsched_framework.status import Status, unschedulable
 
@@ -42,6 +43,7 @@ class TenantGate:
     accounts: Accounts
     limits: Limits
     unsound: Callable[[str], str] | None = None
+    nominations: Nominations | None = None
     _asked: JobAccount | None = None
     """The job last asked about, as the accounts stood at ``_version``."""
     _version: int = -1
@@ -61,7 +63,23 @@ class TenantGate:
         if self._asked is not job or self._version != accounts.version:
             self._asked, self._version = job, accounts.version
             self._clear = job is None or self._may_take_all(job)
+        if self._clear and job is not None and (reserved := self._reserved(job)):
+            return not self.limits.beyond(job.tenant, plus(minus(job.request, job.allocated), reserved))
         return self._clear
+
+    def _reserved(self, job: JobAccount) -> Vector:
+        """What nominated pods of the tenant's more important jobs request.
+
+        Their victims have freed that part of the limit. If ``job`` took it, they would have to preempt again.
+        """
+        reserved: Vector = ()
+        if self.nominations is not None:
+            for node in self.nominations.nodes():
+                for pod in self.nominations.nominated_pods(node):
+                    other = self.accounts.job_of(pod.key)
+                    if other is not None and other.tenant is job.tenant and other.priority > job.priority:
+                        reserved = plus(reserved, self.accounts.vector(pod))
+        return reserved
 
     def _may_take_all(self, job: JobAccount) -> bool:
         """Whether all waiting pods of a job may be placed, and so each of them, whichever stand somewhere in thought.
@@ -101,6 +119,8 @@ class TenantGate:
         if job is None:
             return ""  # an orphan counts for nobody (P18r)
         tenant, vector = job.tenant, self.accounts.vector(pod)
+        if tentative and (reserved := self._reserved(job)):
+            vector = tuple(total if own else 0 for own, total in zip(vector, plus(vector, reserved), strict=False))
         return self._shut(tenant) or self.limits.beyond(tenant, vector, tentative=tentative)
 
     def _shut(self, tenant: TenantAccount) -> str:

@@ -1,7 +1,7 @@
 """Waiting entities on two levels, tenant then job, re-keyed only where something changed (architecture.md §6).
 
-Inside a tenant, entities stand in classes by the request of their next pod: whether the tenant could take a pod is
-asked once a class, not once an entity. A tenant, or a class of it, that is passed over is put aside until there may be
+Inside a tenant, entities stand in classes by priority and the request of their next pod: whether the tenant could take
+a pod is asked once a class, not once an entity. A class that is passed over is put aside until there may be
 more room. So the head costs O(log n) beside what changed since it was last looked at, whatever the number of entities.
 """
 
@@ -23,16 +23,19 @@ from gangsched_queue.fair.standing import standing_of
 from gangsched_queue.member_gates import member_order
 from gangsched_queue.stores.entity_heap import EntityHeap, HeapEntry
 
+_Request = tuple[Vector, int]
+"""The request of the next pod, and the priority of its entity."""
+
 
 @define(eq=False)
 class _Class:
-    """Entities of one tenant whose next pods request the same.
+    """Entities of one tenant and priority whose next pods request the same.
 
     ``head``: its first entity as it stands among the tenant's heads; None when the class is ``refused``.
     """
 
     tenant: _Tenant
-    requested: Vector
+    requested: _Request
     entities: EntityHeap
     head: _Head | None = None
     refused: bool = False
@@ -43,16 +46,12 @@ _Head = tuple[HeapEntry, _Class]
 
 @define(eq=False)
 class _Tenant:
-    """``heads``: the first entity of each class that is not put aside, in order; ``refused``: the classes that are.
-
-    ``aside``: the whole tenant is put aside.
-    """
+    """``heads``: the first entity of each class that is not put aside, in order; ``refused``: the classes that are."""
 
     name: str
-    classes: dict[Vector, _Class] = field(factory=dict)
+    classes: dict[_Request, _Class] = field(factory=dict)
     heads: list[_Head] = field(factory=list)
-    refused: dict[Vector, _Class] = field(factory=dict)
-    aside: bool = False
+    refused: dict[_Request, _Class] = field(factory=dict)
 
     def sync(self, cls: _Class) -> None:
         """The first entity of a class may be another, or the class be refused now."""
@@ -78,7 +77,6 @@ class _Tenant:
 
     def recall(self) -> None:
         """There may be more room: whoever was put aside may be asked again."""
-        self.aside = False
         refused, self.refused = self.refused, {}
         for cls in refused.values():
             cls.refused = False
@@ -169,9 +167,9 @@ class FairTenants:
         for name, grew in moved.tenants.items():
             tenant = self._tenants.get(name)
             if tenant is not None:
-                if grew and (tenant.aside or tenant.refused):
+                if grew and tenant.refused:
                     tenant.recall()
-                if tenant.heads and not tenant.aside:
+                if tenant.heads:
                     self._standing.put(name)
         for branch in moved.branches:
             self._standing.shift(branch)
@@ -199,7 +197,7 @@ class FairTenants:
         self._settle()
         order = self._order
         tenant = order.account(order.tenant_of(entity))
-        return order.passes_over(tenant) or order.refuses(tenant, self._requested(entity))
+        return order.holds_back(tenant, self._requested(entity), entity.priority)
 
     def in_order(self) -> list[Entity]:
         """As pops would come if shares stayed as they are, passed over ones in their places."""
@@ -212,14 +210,11 @@ class FairTenants:
         order, standing = self._order, self._standing
         while (name := standing.first) is not None:
             tenant, account = self._tenants[name], order.account(name)
-            if order.passes_over(account):
-                tenant.aside = True
-            else:
-                while heads := tenant.heads:
-                    head = heads[0]
-                    if not order.refuses(account, head[1].requested):
-                        return head
-                    tenant.refuse(head[1])
+            while heads := tenant.heads:
+                head = heads[0]
+                if not order.holds_back(account, *head[1].requested):
+                    return head
+                tenant.refuse(head[1])
             standing.take(name)
         return None
 
@@ -233,7 +228,7 @@ class FairTenants:
                 self._place(self.entities[key])
 
     def _place(self, entity: Entity) -> None:
-        key, name, requested = entity.key, self._order.tenant_of(entity), self._requested(entity)
+        key, name, requested = entity.key, self._order.tenant_of(entity), (self._requested(entity), entity.priority)
         cls = self._class_of.get(key)
         if cls is not None:
             stays = cls.requested == requested and cls.tenant.name == name
@@ -250,7 +245,7 @@ class FairTenants:
         cls.entities.enter(entity)
         if cls.head is None or (cls.entities.order_of(key), key) < cls.head[0]:
             tenant.sync(cls)
-            if tenant.heads and not tenant.aside and name not in self._standing:
+            if tenant.heads and name not in self._standing:
                 self._standing.put(name)
 
     def _leave(self, key: EntityKey, cls: _Class) -> None:
@@ -286,7 +281,7 @@ class FairTenants:
         for key, cls in self._class_of.items():
             entity = self.entities[key]
             assert cls.tenant is self._tenants[self._order.tenant_of(entity)], f"{key}: tenant"
-            assert cls is cls.tenant.classes[self._requested(entity)], f"{key}: next pod"
+            assert cls is cls.tenant.classes[self._requested(entity), entity.priority], f"{key}: next pod"
             assert cls.entities.order_of(key) == self._job_key(entity), f"{key}: order"
         for tenant in self._tenants.values():
             self._check_tenant(tenant)
@@ -295,13 +290,12 @@ class FairTenants:
 
     def _check_tenant(self, tenant: _Tenant) -> None:
         account = self._order.account(tenant.name)
-        assert not tenant.aside or self._order.passes_over(account), f"{tenant.name} is put aside, and may go on"
-        assert (tenant.name in self._standing) == (bool(tenant.heads) and not tenant.aside), tenant.name
+        assert (tenant.name in self._standing) == bool(tenant.heads), tenant.name
         heads = []
         for requested, cls in tenant.classes.items():
             cls.entities._check()
             assert cls.refused == (requested in tenant.refused)
-            assert not cls.refused or self._order.refuses(account, requested), f"{tenant.name}: class put aside"
+            assert not cls.refused or self._order.holds_back(account, *requested), f"{tenant.name}: class put aside"
             entry = cls.entities.first()
             assert entry is not None
             assert cls.requested == requested

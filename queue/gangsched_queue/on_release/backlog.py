@@ -231,7 +231,7 @@ class Backlog:
         if self._fair is None:
             return ""
         account = self._fair.account(traits.tenant)
-        return self._fair.passes_over(account) or self._fair.refuses(account, traits.minimum_request)
+        return self._fair.holds_back(account, traits.minimum_request, traits.shape.priority)
 
     # --- views --------------------------------------------------------------------------------------------------------
 

@@ -101,7 +101,13 @@ class PodCycle:
     def _post_filter(self, outcome: PodOutcome, fit_error: FitError) -> tuple[PostFilterResult | None, str]:
         if not self._framework.has_post_filter:
             return None, ""
-        result, answer = self._framework.run_post_filter(outcome.state, self.entity.pod, fit_error.node_statuses)
+        statuses, refusal = fit_error.node_statuses, fit_error.pre_filter
+        if refusal is not None and any(
+            judge.name == refusal.plugin for judge in self._framework.capabilities.pod_judges
+        ):
+            # The pod's queue is at its limit, and victims on any node may change that.
+            statuses = dict.fromkeys(self.tools.snapshot.table.names, refusal)
+        result, answer = self._framework.run_post_filter(outcome.state, self.entity.pod, statuses)
         message = answer.message if answer is not None else ""
         if message:
             self.tools.trace.add("post-filter", self.entity.key, message)

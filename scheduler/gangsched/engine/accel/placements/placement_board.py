@@ -265,7 +265,7 @@ class PlacementBoards:
         if info.is_leaf:
             scheduled = self.snapshot.scheduled(info.key)
             runs = self._runs(framework, [queued.pod for queued in leaves.get(info.key, ())])
-            if runs is None or (scheduled and inside):
+            if runs is None or (scheduled and inside) or group.min_task_member:
                 return None
             return (group.required, inside, scheduled, *runs)
         children = [self._kind(framework, child, leaves, False) for child in info.children]

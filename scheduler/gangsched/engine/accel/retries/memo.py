@@ -24,6 +24,7 @@ from gangsched_framework.infos import PodGroupInfo, QueuedPodInfo
 from gangsched_framework.objects import EntityKey, Pod
 from gangsched_framework.runtime.capabilities import alike
 from gangsched_framework.state.node_classes import NodeClasses
+from gangsched_framework.task_minimums import task_of
 
 
 @frozen(cache_hash=True)
@@ -89,9 +90,11 @@ class Memo:
         for info in tree.walk():
             group, queue = info.group, leaves.get(info.key, ())
             scheduled = self.world.forest.scheduled_count(info.key) if info.is_leaf else 0
-            if scheduled and (group.topology_key or info is not tree):
+            if scheduled and (group.topology_key or group.min_task_member or info is not tree):
                 return None
             shape.append((info.is_leaf, group.minimum, len(info.children), group.topology_key, scheduled, len(queue)))
+            if group.min_task_member:
+                shape.append((*group.min_task_member.items(), *(task_of(queued.pod) for queued in queue)))
             bound = bound or bool(group.topology_key)
             for queued in queue:
                 pod = queued.pod
