@@ -12,6 +12,7 @@ from typing import Any
 
 import click
 
+from gangsched.collector import calm_collector
 from gangsched_framework.errors import GangschedError, GangschedWarning, on_one_line
 
 VERBS = {
@@ -45,7 +46,8 @@ class Gangsched(click.Group):
         if cmd_name not in VERBS:
             return None
         module, _, name = VERBS[cmd_name].partition(":")
-        command: click.Command = getattr(importlib.import_module(module), name)
+        with calm_collector():  # importing creates many objects and almost no garbage
+            command: click.Command = getattr(importlib.import_module(module), name)
         return command
 
     def main(  # type: ignore[override]
