@@ -15,6 +15,7 @@ import subprocess
 import sys
 import sysconfig
 from collections.abc import Callable, Iterator
+from functools import cache
 from operator import attrgetter
 from pathlib import Path
 
@@ -57,10 +58,22 @@ def room_files(root: Path) -> list[Path]:
     return [path for room in PACKAGES for path in python_files(root / room)]
 
 
+@cache
+def nodes_of(text: str) -> list[ast.AST]:
+    """Every node of a source text. The guards share one parse."""
+    return list(ast.walk(ast.parse(text)))
+
+
+@pytest.fixture(scope="module", autouse=True)
+def free_the_parsed_sources() -> Iterator[None]:
+    yield
+    nodes_of.cache_clear()
+
+
 def imported_modules(path: Path) -> list[tuple[int, str]]:
     """(line, dotted name) of every import; `from a import b` gives `a.b`. Relative imports are banned by ruff."""
     found = []
-    for node in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
+    for node in nodes_of(path.read_text(encoding="utf-8")):
         if isinstance(node, ast.Import):
             found += [(node.lineno, alias.name) for alias in node.names]
         elif isinstance(node, ast.ImportFrom) and node.level == 0 and node.module:
@@ -72,7 +85,7 @@ def code_lines(path: Path) -> set[int]:
     """The numbers of the lines that hold code. Docstrings, comments and blank lines are free."""
     text = path.read_text(encoding="utf-8")
     lines = {number for number, line in enumerate(text.splitlines(), 1) if line.strip()[:1] not in ("", "#")}
-    for node in ast.walk(ast.parse(text)):
+    for node in nodes_of(text):
         if isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant) and isinstance(node.value.value, str):
             lines -= set(range(node.lineno, (node.end_lineno or node.lineno) + 1))
     return lines
@@ -106,7 +119,7 @@ def functions_are_short(root: Path) -> list[str]:
     """Lines of code from `def` to the last line; decorators are not counted."""
     complaints = []
     for path in room_files(root):
-        for node in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
+        for node in nodes_of(path.read_text(encoding="utf-8")):
             if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
                 span = range(node.lineno, (node.end_lineno or node.lineno) + 1)
                 length = len(code_lines(path).intersection(span)) if len(span) > MAX_FUNCTION_LINES else len(span)
@@ -174,7 +187,7 @@ def decisions_come_from_inputs_alone(root: Path) -> list[str]:
             dice = module.startswith("random.") and module != "random.Random"
             if dice or module.split(".")[0] in WORLD:
                 complaints.append(f"{name}:{line}: imports {module}")
-        for node in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
+        for node in nodes_of(path.read_text(encoding="utf-8")):
             if isinstance(node, ast.Attribute) and isinstance(node.value, ast.Name) and node.value.id == "random":
                 if node.attr != "Random":
                     complaints.append(f"{name}:{node.lineno}: uses random.{node.attr}")
@@ -277,6 +290,10 @@ SOUND = {
     "scheduler/gangsched/replay/__init__.py": DOC,
     "scheduler/gangsched/replay/clock.py": "import gangsched.api\n",
     "scheduler/gangsched/engine/__init__.py": DOC,
+    **{
+        f"scheduler/gangsched/engine/{layer}.py": ""
+        for layer in ("scheduler", "wiring", "accel", "kube", "placing", "cluster", "model")
+    },
     "scheduler/gangsched/engine/core.py": "import gangsched_queue.active\nfrom gangsched_framework import status\n",
 }
 

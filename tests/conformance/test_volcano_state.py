@@ -33,6 +33,7 @@ def test_recorded_sessions(name: str) -> None:
 @pytest.mark.slow
 @pytest.mark.skipif(not SHARED.exists(), reason="the recordings are not here")
 @pytest.mark.parametrize("oracle", [False, True])
+@pytest.mark.slow
 def test_the_whole_set(oracle) -> None:
     outcomes = [volcano.play(scenario, oracle=oracle) for scenario in read_scenarios([SHARED])]
     assert [outcome.name for outcome in outcomes if outcome.verdict != "passed"] == []

@@ -132,6 +132,7 @@ def test_planned_gangs_go_where_the_oracle_sends_them(seed: int, early_plans: li
     live(seed)
 
 
+@pytest.mark.slow
 def test_runs_go_on_and_break_off_here(early_plans: list[int]) -> None:
     for seed in range(10):
         live(seed)

@@ -14,7 +14,7 @@ from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, 
 from gangsched_framework.objects import COMPOSITE_POD_GROUP, POD_GROUP, EntityKey, Group, Pod, PodGroup
 from gangsched_framework.state.hierarchy import Forest, HierarchyError
 from gangsched_framework.testing import make_composite_pod_group, make_pod, make_pod_group
-from tests.budget import examples
+from tests.budget import examples, first
 
 
 def leaf(name: str, minimum: int | None = None, parent: str = "", namespace: str = "default") -> PodGroup:
@@ -317,17 +317,18 @@ def test_a_deep_branch_does_not_spoil_its_shallow_cousin() -> None:
     assert world.quorum(key("cousin"))[0].key == key("R")
 
 
-def test_thousands_of_parent_links_neither_overflow_nor_take_long() -> None:
+@pytest.mark.parametrize("depth", first(1, [1200, 5000]))  # both exceed the recursion limit
+def test_thousands_of_parent_links_neither_overflow_nor_take_long(depth: int) -> None:
     forest = Forest()
-    for i in range(5000):
+    for i in range(depth):
         forest.add_group(inner(f"N{i}", 1, f"N{i + 1}"))
     forest.add_group(leaf("g", 1, "N0"))
     forest.add_pod(pod("p", "g"))
-    forest.add_group(inner("N5000", 1))
-    root = EntityKey.of(COMPOSITE_POD_GROUP, "default", "N5000")
+    forest.add_group(inner(f"N{depth}", 1))
+    root = EntityKey.of(COMPOSITE_POD_GROUP, "default", f"N{depth}")
     assert forest.root(key("g")) == root
     assert forest.ready(root)
-    assert sum(1 for _ in forest.tree(root).walk()) == 5002
+    assert sum(1 for _ in forest.tree(root).walk()) == depth + 2
     assert list(forest.leaves_below(root)) == [key("g")]
 
 

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.budget import first
 from tests.scheduler.cli.command import gangsched, gangsched_json
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -23,9 +24,7 @@ def test_every_choice_has_its_row() -> None:
     assert len({row[-1] for row in ROWS}) == len(ROWS) == 8
 
 
-@pytest.mark.parametrize(
-    "row", [row if i < 2 else pytest.param(row, marks=pytest.mark.slow) for i, row in enumerate(ROWS)]
-)
+@pytest.mark.parametrize("row", first(1, ROWS))
 def test_a_row(row: list[str]) -> None:
     choice, placed, finished, waiting, completion, utilisation, cycles, victims, lost, digest = row
     document = gangsched_json("replay", TRACE, "--group-scheduling", choice.strip("`").replace("(none)", ""))
@@ -43,7 +42,8 @@ def test_a_row(row: list[str]) -> None:
     ] == [placed, finished, waiting, completion, utilisation, cycles, victims, lost, digest]
 
 
-@pytest.mark.parametrize("choice", [pytest.param("preCheck=false", marks=pytest.mark.slow), ""])
+@pytest.mark.parametrize("choice", ["preCheck=false", ""])
+@pytest.mark.slow
 def test_the_attempts_at_pods(choice: str) -> None:
     counts = re.search(r"pre-check (\S+) attempts at pods are made instead of (\S+)", PAGE)
     assert counts is not None

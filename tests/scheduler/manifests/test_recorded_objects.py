@@ -44,6 +44,7 @@ def lines(path: Path) -> Iterator[Any]:
 
 
 @pytest.mark.skipif(not CONFORMANCE.is_dir(), reason="the recorded scenarios are not here")
+@pytest.mark.slow
 class TestRecordedScenarios:
     def test_every_object_of_the_group_scenarios_decodes(self) -> None:
         documents = [json.loads(path.read_text()) for path in sorted((CONFORMANCE / "kube/cases").glob("*.json"))]

@@ -17,16 +17,16 @@ from gangsched.replay.decision_log import OutcomeLog
 from gangsched.replay.formats import open_trace
 from gangsched.replay.nodes import nodes_of
 from gangsched.replay.player import Player
-from tests.budget import examples
+from tests.budget import examples, first
 from tests.scheduler.replay.traces import add, composite, delete, group, pod, update, write
 
 
-def _trace(path: Path, seed: int) -> str:
-    """A few dozen gangs that compete for a few nodes, with bursts and long silences."""
+def _trace(path: Path, seed: int, gangs: int = 40) -> str:
+    """Gangs that compete for a few nodes, with bursts and long silences."""
     rng = Random(seed)
     lines = ["submit_s,duration_s,num_gpus,vc"]
     time = 0
-    for _ in range(40):
+    for _ in range(gangs):
         time += rng.choice((0, 0, 1, 3, 17, 100, 700))
         lines.append(f"{time},{rng.choice((5, 60, 900, 2500))},{rng.choice((1, 2, 4, 8, 12, 16))},a")
     file = path / f"trace-{seed}.csv"
@@ -54,9 +54,11 @@ def _play(trace: str, *, idle: bool, nodes: str = "2x8gpu", **choices: bool) -> 
     }
 
 
-@pytest.mark.parametrize("seed", range(4))
-def test_a_replay_that_skips_idle_retries_ends_like_one_that_carries_them_out(tmp_path: Path, seed: int) -> None:
-    trace = _trace(tmp_path, seed)
+@pytest.mark.parametrize("shape", first(2, [(0, 10), (1, 10), *((seed, 40) for seed in range(4))]))
+def test_a_replay_that_skips_idle_retries_ends_like_one_that_carries_them_out(
+    tmp_path: Path, shape: tuple[int, int]
+) -> None:
+    trace = _trace(tmp_path, *shape)
 
     skipped, carried_out = _play(trace, idle=True), _play(trace, idle=False)
 
@@ -65,6 +67,7 @@ def test_a_replay_that_skips_idle_retries_ends_like_one_that_carries_them_out(tm
 
 
 @pytest.mark.parametrize("pre_check", [True, False], ids=["the pre-check", "no pre-check"])
+@pytest.mark.slow
 def test_trees_of_several_shapes_whose_gpus_no_score_looks_at_end_alike_with(pre_check: bool) -> None:
     trace = str(Path(__file__).parents[3] / "examples" / "debated-choices.jsonl.gz")
 
