@@ -27,7 +27,7 @@ from gangsched.host import Host
 from gangsched.manifests import Decoder, read_files
 from gangsched.manifests.context import GROUPS
 from gangsched.manifests.decoder_state import export_context, restore_context
-from gangsched.updates import merged
+from gangsched.updates import merged, sharing_equal_parts
 from gangsched_framework.accounting.shares import SharesView
 from gangsched_framework.errors import GangschedError, GangschedWarning, did_you_mean, whole
 from gangsched_framework.objects import ClusterObject, CompositePodGroup, EntityKey, Pod, PodGroup
@@ -128,6 +128,8 @@ class Engine:
         for source, objects in [(source, self._read("apply", source)) for source in sources]:
             replaces = isinstance(source, _OBJECTS)
             for obj in objects:
+                if isinstance(obj, Pod) and (pod := self.core.pod(obj.key)) is not None:
+                    obj = sharing_equal_parts(pod, obj)
                 known = None if replaces else self.core.known(obj)
                 self.core.add(obj if known is None else merged(known, obj))
 

@@ -95,6 +95,16 @@ def test_the_search_goes_on_at_the_same_node(clone):
     assert clone(engine).step().pods["default/pod-1"].node == "n100"
 
 
+def test_applying_an_unchanged_pod_is_no_change_to_a_copy_either(clone):
+    first, second = make_pods(2).host_port(80).obj()
+    parent = Engine(retry="on-release")
+    parent.apply(node("n1"), first, second)
+    parent.run()
+    for engine in (clone(parent), parent):
+        engine.apply(second)
+        assert engine.step() is None
+
+
 class LastInFirstOut:
     def __init__(self):
         self.seen = []
