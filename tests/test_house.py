@@ -292,7 +292,7 @@ SOUND = {
     "scheduler/gangsched/engine/__init__.py": DOC,
     **{
         f"scheduler/gangsched/engine/{layer}.py": ""
-        for layer in ("scheduler", "wiring", "accel", "kube", "placing", "cluster", "model")
+        for layer in ("scheduler", "wiring", "accel", "kube", "volcano", "placing", "cluster", "model")
     },
     "scheduler/gangsched/engine/core.py": "import gangsched_queue.active\nfrom gangsched_framework import status\n",
 }
