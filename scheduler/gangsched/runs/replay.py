@@ -145,13 +145,9 @@ def replay_trace(
                 "nodes": _path(nodes),
                 "queues": _path(queues),
                 "config": [*map(_path, config)] if isinstance(config, list | tuple) else _path(config),
-                "until_nanoseconds": end,
-                "lenient": lenient,
                 "pod_per_gpu": pod_per_gpu,
-                "evicted": evicted,
-                "grace_nanoseconds": grace_period,
             }
-            _publish(folder, replay, engine, source, options | _recorded(engine_options))
+            _publish(folder, replay, engine, source, options | _recorded(player, engine_options))
     return replay
 
 
@@ -256,10 +252,14 @@ def _publish(folder: RunFolder, replay: Replay, engine: Engine, source: EventSou
     folder.publish({"config.json": config, "summary.json": replay.summary, "run.json": run}, csvs)
 
 
-def _recorded(engine_options: Mapping[str, Any]) -> dict[str, Any]:
-    """The engine's options for run.json, as the command line spells them."""
+def _recorded(player: Player, engine_options: Mapping[str, Any]) -> dict[str, Any]:
+    """The options of the player and the engine, for run.json."""
     plugins = engine_options["plugins"]
     return {
+        "until_nanoseconds": player.until,
+        "lenient": player.complaints.lenient,
+        "evicted": player.evicted,
+        "grace_nanoseconds": player.grace,
         **{name: _as_flag(engine_options.get(name) or "") for name in ("feature_gates", "group_scheduling")},
         **{name: engine_options.get(name) for name in ("policy", "retry")},
         "plugins": [_path(plugin) or getattr(plugin, "__name__", type(plugin).__name__) for plugin in plugins],
