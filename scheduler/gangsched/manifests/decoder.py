@@ -14,7 +14,7 @@ from gangsched.manifests.marks import warn_of_marks
 from gangsched.manifests.metadata import Metadata, read_metadata
 from gangsched.manifests.own_annotations import warn_of_unread
 from gangsched.manifests.pods import PodReader
-from gangsched.manifests.server import is_from_server, trimmed_pod
+from gangsched.manifests.server import is_from_server, trimmed_pod, wants_pods
 from gangsched.manifests.templates import Templates
 from gangsched.manifests.workloads.workload import Workload
 from gangsched_framework.errors import path_text
@@ -102,7 +102,7 @@ class Decoder:
             self._context.forget_priority_class(name)
 
     def _decode(self, manifest: Raw, now: int, current: ClusterObject | None) -> list[ClusterObject]:
-        if not isinstance(manifest, Mapping):
+        if manifest.__class__ is not dict and not isinstance(manifest, Mapping):
             raise found(describe(manifest), "an object with apiVersion and kind")
         context = self._context
         context.begin(is_from_server(manifest))
@@ -123,7 +123,7 @@ class Decoder:
     def _pod(self, kind: Kind, manifest: Raw, now: int, current: ClusterObject | None) -> Pod:
         context = self._context
         if context.from_server:
-            manifest = trimmed_pod(manifest)
+            manifest, context.has_cluster_pods = trimmed_pod(manifest), True
         meta = read_metadata(context, kind.scope, manifest, now, current)
         context.label = f"Pod/{meta.name}"
         if meta.annotations:
@@ -173,7 +173,7 @@ class Decoder:
         """Whether the object's pods are to be made: not when a controller has made them already."""
         context = self._context
         if manifest["metadata"].get("uid") or meta.owner or (context.from_server and context.has_cluster_pods):
-            if not context.has_cluster_pods:
+            if not context.has_cluster_pods and wants_pods(manifest):
                 context.skip_workload(
                     manifest, "it was read from a cluster; add the pods, or remove its uid and owner to expand it"
                 )

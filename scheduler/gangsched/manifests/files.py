@@ -114,14 +114,13 @@ class _Reading:
             if piece.content is None and piece.item is None:
                 continue  # an empty document between two separators
             self.has_documents = True
-            place = _Place(source, piece.document)
             try:
                 if piece.item is None:
                     members = self._members(source, piece.content)
                 else:
                     members = [(("items", piece.item), list_item(piece.header, piece.item, piece.content), "")]
             except InputError as error:
-                raise place.of(error, piece.header or piece.content) from None
+                raise _Place(source, piece.document).of(error, piece.header or piece.content) from None
             for steps, manifest, event in members:
                 self._add(_Place(source, piece.document, steps), manifest, event)
                 if self._progress and not len(self._entries) % _PROGRESS_STEP:
@@ -188,7 +187,7 @@ class _Reading:
                 decoded: list[ClusterObject] = [content]
             else:
                 decoded = classes[index] if index in classes else self._decode(place, content)
-                links.add(content, decoded)
+                links.add(content, decoded, place.source.name)
             for obj in decoded:
                 doubts.add(obj, place.source.name, place.line)
             objects += decoded

@@ -126,6 +126,9 @@ KIND_NAMES = tuple(dict.fromkeys(kind.scope.kind for kind in KINDS))
 
 _BY_API = {(api, kind.scope.kind): kind for kind in KINDS for api in kind.api_versions}
 
+WORKLOAD_KINDS = frozenset(key for key, kind in _BY_API.items() if kind.expand)
+"""(apiVersion, kind) of what is expanded to pods."""
+
 CLASS_KINDS = frozenset({"PriorityClass", "RuntimeClass", "TrainingRuntime", "ClusterTrainingRuntime"})
 """Kinds that other objects refer to; they are made known before the objects of the same read."""
 

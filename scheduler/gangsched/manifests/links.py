@@ -11,9 +11,13 @@ from gangsched.manifests.cluster import budget_subject
 from gangsched.manifests.context import Context
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.groups import COSCHEDULING_API
+from gangsched.manifests.kinds import WORKLOAD_KINDS
+from gangsched.manifests.server import is_from_server, wants_pods
 from gangsched_framework.objects import ClusterObject, CompositePodGroup, Pod, PodDisruptionBudget, PodGroup
 from gangsched_framework.pod_spec import LabelSelector
 
+_KEPT_OF_NAME = 40
+"""Characters of a workload's name that remain when a controller shortens the name of a pod."""
 _MOST_OWNERS = 8
 """Steps up a chain of owners; it ends a circle."""
 
@@ -27,8 +31,11 @@ class Links:
     """(namespace, kind, name) -> (kind, name) of the controller."""
     _budgets: dict[tuple[str, str], Raw] = field(factory=dict)
     """The specs of the budgets without status."""
+    _expected: dict[tuple[str, str, str], str] = field(factory=dict)
+    """(namespace, kind, name) of the workloads whose pods the dump should hold -> their file."""
+    _has_coscheduling: bool = False
 
-    def add(self, manifest: Raw, decoded: Sequence[ClusterObject]) -> None:
+    def add(self, manifest: Raw, decoded: Sequence[ClusterObject], where: str) -> None:
         """The next manifest and its objects. That of a skipped kind is unchecked and may have any shape."""
         meta = manifest.get("metadata")
         if isinstance(meta, dict) and isinstance(meta.get("ownerReferences"), list):
@@ -36,6 +43,11 @@ class Links:
                 if isinstance(owner, dict) and owner.get("controller"):
                     key = (str(meta.get("namespace") or "default"), manifest["kind"], str(meta.get("name")))
                     self._owners[key] = (str(owner.get("kind")), str(owner.get("name")))
+        elif meta and self._context.has_cluster_pods and (manifest["apiVersion"], manifest["kind"]) in WORKLOAD_KINDS:
+            if (meta.get("uid") or is_from_server(manifest)) and wants_pods(manifest):
+                self._expected[meta.get("namespace") or "default", manifest["kind"], meta.get("name") or ""] = where
+        if decoded and isinstance(decoded[0], PodGroup):
+            self._has_coscheduling |= decoded[0].api_group == COSCHEDULING_API
         if decoded and isinstance(decoded[0], PodDisruptionBudget):
             status = manifest.get("status") or {}
             # kubectl create --dry-run prints a status of zeros that no controller has written.
@@ -45,6 +57,8 @@ class Links:
 
     def resolved(self, objects: list[ClusterObject]) -> list[ClusterObject]:
         """Complete ``objects`` in place."""
+        if not (self._owners or self._budgets or self._expected or self._has_coscheduling):
+            return objects
         pods: defaultdict[str, dict[str, Pod]] = defaultdict(dict)
         priorities: dict[object, int] = {}
         for obj in objects:
@@ -55,6 +69,8 @@ class Links:
         for index, obj in enumerate(objects):
             if isinstance(obj, (Pod, PodGroup, CompositePodGroup)) and obj.workload:
                 top = self._top_owner(obj.namespace, obj.workload, pods[obj.namespace])
+                if isinstance(obj, Pod):
+                    self._expected.pop((obj.namespace, *top), None)
                 if top != obj.workload:
                     objects[index] = obj = evolve(obj, workload=top)
             if isinstance(obj, PodGroup) and obj.api_group == COSCHEDULING_API and not obj.priority_class_name:
@@ -65,7 +81,17 @@ class Links:
                     allowed = _disruptions_allowed(self._budgets[obj.namespace, obj.name], selected)
                     objects[index] = evolve(obj, disruptions_allowed=allowed)
                     self._context.withdraw(budget_subject(obj.namespace, obj.name))
+        self._name_workloads_without_pods(pods)
         return objects
+
+    def _name_workloads_without_pods(self, pods: Mapping[str, Mapping[str, Pod]]) -> None:
+        """Kueue and Volcano hold a job back before its pods are created, so a dump shows no pending pod for it."""
+        for (namespace, kind, name), where in self._expected.items():
+            # The dump may lack the owners in between; controllers begin the name of a pod with that of its workload.
+            if not any(pod.startswith(f"{name}-"[:_KEPT_OF_NAME]) for pod in pods.get(namespace, ())):
+                self._context.where = where
+                reason = "the dump holds none; remove its uid and resourceVersion to expand it"
+                self._context.skip_workload({"kind": kind, "metadata": {"namespace": namespace, "name": name}}, reason)
 
     def _top_owner(self, namespace: str, owner: tuple[str, str], pods: Mapping[str, Pod]) -> tuple[str, str]:
         for _ in range(_MOST_OWNERS):

@@ -108,7 +108,7 @@ class PodReader:
 
     def _per_pod(self, raw: Raw) -> tuple[dict[str, Any], str, str]:
         """(the rest of the spec, nodeName, podGroupName)."""
-        if not isinstance(raw, Mapping):
+        if raw.__class__ is not dict and not isinstance(raw, Mapping):
             raise found(describe(raw), "an object")
         bare = dict(raw)
         own = {name: bare.pop(name) for name in _PER_POD if name in bare}

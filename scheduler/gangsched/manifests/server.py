@@ -12,6 +12,8 @@ _CONTAINER = (
 )
 _STATUS = ("ephemeralContainerStatuses", "hostIPs", "podIPs")
 _CONTAINER_STATUS = ("name", "allocatedResources", "resources")
+_STARTUP_CONDITIONS = ("ContainersReady", "Initialized", "PodReadyToStartContainers")
+_FINISHED = ("Aborted", "Complete", "Completed", "Failed", "Succeeded", "Terminated")
 _LOCAL_VOLUMES = frozenset({"configMap", "downwardAPI", "emptyDir", "hostPath", "projected", "secret"})
 
 
@@ -19,6 +21,20 @@ def is_from_server(manifest: Raw) -> bool:
     """Whether the metadata has what only a server writes."""
     meta = manifest.get("metadata")
     return isinstance(meta, dict) and bool(meta.get("resourceVersion") or meta.get("managedFields"))
+
+
+def wants_pods(manifest: Raw) -> bool:
+    """False for a workload that has finished or is scaled to zero. Each project has its own way to say so."""
+    status = manifest.get("status")
+    if (manifest.get("spec") or {}).get("replicas") == 0:
+        return False
+    if not isinstance(status, dict):
+        return True
+    state, conditions = status.get("state"), status.get("conditions")
+    words = [status.get("jobDeploymentStatus"), state.get("phase") if isinstance(state, dict) else state]
+    if isinstance(conditions, list):
+        words += [each.get("type") for each in conditions if isinstance(each, dict) and each.get("status") == "True"]
+    return not status.get("completionTime") and not any(word in _FINISHED for word in words)
 
 
 def trimmed_pod(manifest: Raw) -> Raw:
@@ -37,6 +53,10 @@ def trimmed_pod(manifest: Raw) -> Raw:
         for name in ("containerStatuses", "initContainerStatuses"):
             if status.get(name):
                 status[name] = [{key: each.get(key) for key in _CONTAINER_STATUS} for each in status[name]]
+        if status.get("conditions"):
+            status["conditions"] = [
+                each for each in status["conditions"] if each.get("type") not in _STARTUP_CONDITIONS
+            ]
     except (AttributeError, KeyError, TypeError):
         return manifest  # the shape check names the fault
     return {**manifest, "metadata": _without(manifest["metadata"], ("managedFields",)), "spec": spec, "status": status}

@@ -28,16 +28,20 @@ def dump_summary(loaded: Loaded) -> str:
 
 
 def unheeded_queues(engine: Engine, objects: Sequence[ClusterObject]) -> Iterator[str]:
-    """Warnings about Queues whose waiting pods go to a kube profile that does not enforce them."""
+    """Warnings about Queues and minResources whose waiting pods go to a kube profile that does not enforce them."""
     queues = {obj.name: obj for obj in objects if isinstance(obj, Queue)}
-    if not queues:
-        return
     groups = {obj.key: obj for obj in objects if isinstance(obj, PodGroup)}
+    minimums = {key for key, group in groups.items() if group.min_resources and group.workload is None}
+    if not queues and not minimums:
+        return
     frameworks = engine.core.frameworks
     used: dict[str, dict[str, Queue]] = {}
     for pod in objects:
         if isinstance(pod, Pod) and not pod.node_name and pod.scheduler_name in frameworks:
             job = groups.get(pod.group_key, pod) if pod.group_key else pod
+            if pod.group_key in minimums:
+                minimums.clear()
+                yield f"PodGroup/{job.name}: spec.minResources: is not heeded by the kube profile {pod.scheduler_name}"
             # An ordinary pod of the default scheduler is not meant for Volcano's default queue.
             name = job.annotations.get(QUEUE_NAME) or (DEFAULT_QUEUE if pod.scheduler_name == "volcano" else "")
             if name in queues:
@@ -50,6 +54,8 @@ def unheeded_queues(engine: Engine, objects: Sequence[ClusterObject]) -> Iterato
             yield f"Queue/{next(iter(own))}: is not heeded, as {cause}{more}"
             continue
         enabled = {plugin.name for plugin in order.plugins}
+        if len({queue.weight for queue in own.values()}) > 1 and enabled.isdisjoint(("Proportion", "Capacity", "HDRF")):
+            yield f"Queue/{next(iter(own))}: spec.weight: is not heeded, as profile {profile} lacks Proportion"
         for field, plugins in _READ_BY.items():
             first = next((name for name, queue in own.items() if getattr(queue, field)), None)
             if first and enabled.isdisjoint(plugins):
