@@ -443,8 +443,8 @@ MUTATIONS: tuple[Mutation, ...] = (
     _queue(
         "stores/entity_heap",
         "ties go by time of entry",
-        "entry = (self._order(entity), key, entity)",
-        'entry = (self._order(entity), EntityKey(""), entity)',
+        "else order, key, entity)",
+        'else order, EntityKey(""), entity)',
     ),
     # --- the world --------------------------------------------------------------------------------------------------
     _engine(
@@ -462,8 +462,8 @@ MUTATIONS: tuple[Mutation, ...] = (
     _engine(
         "cluster/world",
         "a deleted pod keeps its place",
-        "        if node_name:\n            self._on_table(self.table.remove_pod, pod, node_name)",
-        "        if False:\n            self._on_table(self.table.remove_pod, pod, node_name)",
+        "        if node_name:\n            self._leave(pod, node_name)",
+        "        if False:\n            self._leave(pod, node_name)",
     ),
     _engine("cluster/world", "a failed binding still counts for its gang", "            self.forest.forget(pod)\n", ""),
     _engine(
