@@ -79,6 +79,11 @@ def test_each_gang_of_a_file_lands_in_one_rack(file):
     assert [racks[bindings[f"team-0/p{i}"]] for i in range(6)] == list("aaabbb")
 
 
+def test_every_node_has_its_own_hostname_label(file):
+    nodes = find_in_file(file, ["short"])[0].load().plan.phases[0].add
+    assert len({node.labels["kubernetes.io/hostname"] for node in nodes}) == 6
+
+
 def test_setup_is_not_timed_and_deletions_free_capacity(file):
     (case,) = find_in_file(file, ["Plain"])
     trial = case.load().trial()

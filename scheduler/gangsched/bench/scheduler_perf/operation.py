@@ -6,6 +6,9 @@ import json
 from collections.abc import Mapping
 from typing import Any
 
+from attrs import evolve
+
+from gangsched.bench.nodes import HOSTNAME
 from gangsched.bench.scheduler_perf.document import OPCODES, Document
 from gangsched.bench.scheduler_perf.template import render
 from gangsched.bench.sizes import MAX_PODS
@@ -15,7 +18,7 @@ from gangsched.documents.yaml_lines import ValuePath
 from gangsched.manifests import Decoder
 from gangsched.replay.nodes import MOST_NODES
 from gangsched_framework.errors import InputError, did_you_mean
-from gangsched_framework.objects import ClusterObject
+from gangsched_framework.objects import ClusterObject, Node
 
 _CONTAINER = {"name": "pause", "image": "pause", "resources": {"requests": {"cpu": "100m", "memory": "500Mi"}}}
 _CAPACITY = {"cpu": "4", "memory": "32Gi", "pods": "110"}
@@ -88,7 +91,7 @@ class Operation:
                 raise InputError(source, None, f"{self.opcode} needs a {kind}, found {manifest['kind']}")
             manifest = {"apiVersion": "v1", **manifest, "metadata": self._metadata(manifest, index)}
             objects += decoder.decode(manifest, where=source)
-        return objects
+        return [_with_hostname(obj) if isinstance(obj, Node) else obj for obj in objects]
 
     def _metadata(self, manifest: dict[str, Any], index: int) -> Any:
         """The template's metadata plus what the operation sets. The decoder reports wrong types."""
@@ -105,6 +108,11 @@ class Operation:
         elif strategy := self.fields.get("uniqueNodeLabelStrategy"):
             labels = {**labels, strategy.get("labelKey", ""): f"{self._path[-1]}-{index}"}
         return {**metadata, "labels": labels}
+
+
+def _with_hostname(node: Node) -> Node:
+    """Upstream's PrepareNodes sets this label on every node, whatever the template says."""
+    return evolve(node, labels={**node.labels, HOSTNAME: node.name})
 
 
 def _one_manifest(text: str, source: str) -> dict[str, Any]:
