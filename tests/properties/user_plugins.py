@@ -96,6 +96,8 @@ class Licences(Ledger):
     """Fails at Reserve now and then, depending on what is assumed."""
 
     def reserve(self, state, pod, node_name):
+        if pod.group_key and state.placement is None:  # at submit, a refusal would leave a gang below its minimum
+            return None
         node = self.snapshot.node(node_name)
         roll = dice(pod.name, node_name, node and node.pod_count) % 90
         return error("broken") if roll == 0 else unschedulable("no licence") if roll < 3 else None
