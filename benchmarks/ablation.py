@@ -13,7 +13,7 @@ from collections.abc import Sequence
 from functools import cache
 from typing import Any
 
-from attrs import evolve, frozen
+from attrs import evolve, field, frozen
 
 from gangsched import Engine, Host, Scheduler, Settings
 from gangsched.bench import workloads
@@ -62,7 +62,7 @@ class FallibleReserve(Reserve):
 
 @frozen
 class Setup:
-    settings: Settings = Settings()
+    settings: Settings = field(factory=Settings)
     plugins: Sequence[type[Any]] = ()
     percentage: int = 100
 

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 
 from gangsched_framework.entity_key import key_of_pod
 from gangsched_framework.errors import InvariantError
-from gangsched_framework.events import WILDCARD_EVENT, ClusterEvent
+from gangsched_framework.events import WILDCARD_EVENT
 from gangsched_framework.handle import Clock
 from gangsched_framework.infos import PoppedPodGroupInfo, QueuedPodInfo
 from gangsched_framework.objects import EntityKey, Group, Pod
@@ -18,7 +18,7 @@ from gangsched_queue.entities import Entity, QueuedPodGroupInfo
 from gangsched_queue.member_gates import Kind
 from gangsched_queue.nominations import PodNominator
 from gangsched_queue.settings import QueueSettings
-from gangsched_queue.stores.in_flight import EventObject, InFlight
+from gangsched_queue.stores.in_flight import InFlight
 from gangsched_queue.stores.incomplete_pods import IncompletePods
 from gangsched_queue.stores.pending_pods import PendingPods
 from gangsched_queue.waiting import ACTIVE, BACKOFF, PARKED, Place, WaitingEntities
@@ -29,7 +29,7 @@ from gangsched_queue.wakeup.requeue import (
     IMMEDIATELY,
     strategy_of_missed,
 )
-from gangsched_queue.wakeup.wake import PreCheck, Waker
+from gangsched_queue.wakeup.wake import Waker
 
 
 class SchedulingQueue:
@@ -52,6 +52,8 @@ class SchedulingQueue:
         self.pending = PendingPods()
         self.in_flight = InFlight()
         self._waker = Waker(forest, clock, settings, self.registrations, self.waiting, self.in_flight)
+        self.move_all = self._waker.move_all
+        """Requeue the parked entities that an event may help."""
         self.arrivals = 0
         """How many pods have entered the queue."""
         self.last_popped: EntityKey | None = None
@@ -263,12 +265,6 @@ class SchedulingQueue:
         self.waiting.requeue(entity, place.value, place)  # a waiting tree may become gated
 
     # --- events and time ----------------------------------------------------------------------------------------------
-
-    def move_all(
-        self, event: ClusterEvent, old: EventObject = None, new: EventObject = None, pre_check: PreCheck | None = None
-    ) -> None:
-        """Requeue the parked entities that an event may help, and of which some pod passes ``pre_check``."""
-        self._waker.move_all(event, old, new, pre_check)
 
     def flush_backoff(self) -> None:
         """Activate every entity whose backoff has expired; due every whole second."""

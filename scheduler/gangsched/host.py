@@ -7,7 +7,7 @@ other writes, pods first, each object by name, its writes in their order, each d
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Sequence
 from operator import attrgetter
 
 from gangsched.engine.model.decisions import (
@@ -110,7 +110,7 @@ class Host:
             if pod is not None and pod.uid == lone.uid:  # one binding that succeeds: nothing to sort
                 self.bindings[lone.pod] = lone.node
                 event = self.core.bound(lone.pod, lone.uid)
-                self._confirm((lone,))
+                self._confirm(lone)
                 return lone, event
         binds: list[Bind] = []
         evictions: list[Evict] = []
@@ -157,7 +157,8 @@ class Host:
             writes[:0] = bound
             self._write_pods(writes)
         else:
-            self._confirm(bound)
+            for bind in bound:
+                self._confirm(bind)
         if group_writes:
             self._write_groups(group_writes)
 
@@ -180,18 +181,14 @@ class Host:
             added += core.bind_failed(pod, failure, bind.uid)
         return bound, added
 
-    def _confirm(self, bound: Iterable[Bind]) -> None:
+    def _confirm(self, bind: Bind) -> None:
         """Show node and PodScheduled=True since now. Pods of equal status bound at one instant share the new status."""
-        now, pods, update_status = self._clock.time, self._pods, self._update_status
-        before, since, status = self._shared
-        for bind in bound:
-            pod = pods.get(bind.pod)
-            if pod is None:  # evicted meanwhile
-                continue
-            old = pod.status
-            if old is not before or since != now:
-                before, since, status = old, now, self._scheduled(old, now)
-            update_status(pod, bind.node, status)
+        pod = self._pods.get(bind.pod)
+        if pod is not None:  # else it was evicted meanwhile
+            before, since, status = self._shared
+            if pod.status is not before or since != self._clock.time:
+                status = self._scheduled(pod.status, self._clock.time)
+            self._update_status(pod, bind.node, status)
 
     def _scheduled(self, old: PodStatus, now: int) -> PodStatus:
         """What a pod of status ``old`` shows that is bound now."""
@@ -211,7 +208,7 @@ class Host:
         before, wrote, named, status = self._patched
         for write in writes:
             if isinstance(write, Bind):
-                self._confirm((write,))
+                self._confirm(write)
                 continue
             pod = pods.get(write.pod)
             if pod is None:

@@ -12,7 +12,7 @@ import inspect
 import math
 import sys
 import traceback
-from collections.abc import Callable, Hashable, Iterator, Mapping
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from itertools import pairwise
 from numbers import Real
@@ -280,6 +280,22 @@ class Guard:
                 return found
             raise self._broken(f"{method} returned {_kind(found)}, allowed {contract.allowed}")
 
+        def for_nodes(plugin: object, state: object, pod: object, nodes: Iterable[object]) -> list[Any]:
+            with self.blaming(method):
+                answers = [call(plugin, state, pod, node) for node in nodes]
+            last, said = None, None
+            for at, found in enumerate(answers):
+                if type(found) is usual:
+                    continue
+                says = (found.code, found.reasons, found.plugin) if type(found) is Status else None
+                if says is None or says != said:  # equal refusals in a row are checked once and share one Status
+                    last, said = contract.convert(found), says
+                    if not contract.fits(last):
+                        raise self._broken(f"{method} returned {_kind(last)}, allowed {contract.allowed}")
+                answers[at] = last
+            return answers
+
+        guard.__dict__["for_nodes"] = for_nodes
         return guard
 
     def _columnar(self, part: Any) -> Any:
@@ -319,6 +335,13 @@ class _OfColumns:
     def __call__(self, *arguments: Any) -> Any:
         with self._guard.blaming("columns"):
             return self._call(*arguments)
+
+
+def call_for_nodes(method: Any, state: object, pod: Pod, nodes: Iterable[object]) -> list[Any]:
+    """A plugin's bound ``filter`` or ``score`` for each node. A guarded one is guarded once for all of them."""
+    if hasattr(method, "for_nodes"):
+        return cast("list[Any]", method.for_nodes(method.__self__, state, pod, nodes))
+    return [method(state, pod, node) for node in nodes]
 
 
 def _returns_only_none(function: object) -> bool:

@@ -86,8 +86,11 @@ class Cursor(Generic[T]):
         entries = self._log.entries
         return len(entries) - self._position if entries is self._entries else None
 
-    def skip(self) -> None:
-        """Move to the end without reading. Triggers no deferred work."""
-        log = self._log
-        self._entries = log.entries
-        self._position = log._furthest = len(log.entries)
+    def skip(self) -> int | None:
+        """Move to the end without reading, and return what ``unread`` was. Triggers no deferred work."""
+        entries, start = self._log.entries, self._position
+        self._position = self._log._furthest = end = len(entries)
+        if entries is self._entries:
+            return end - start
+        self._entries = entries
+        return None

@@ -198,7 +198,7 @@ class GroupCycle:
         ends = complete_pods(tree, evaluated, self._leaves, groups)
         if tools.log.on:
             self._log("completed", groups=len(groups.after), pods=len(ends))
-        raw = {info.key: evaluated[info.key].status.code for info in tree.walk() if info.key in evaluated}
+        raw = {key: each.status.code for key, each in evaluated.items()}
         if root_status.rejected and found is None:
             keys = [info.key for info in tree.walk()]
             statuses, codes = tuple(groups.after[key] for key in keys), tuple(raw.get(key) for key in keys)

@@ -61,7 +61,7 @@ class Accelerator(Protocol):
         """What ``PodAlgorithm.schedule`` returns for the first pod, whose cycle state is ``state``.
 
         A list answers for one or more leading pods, which are identical: it holds the node table row that each gets
-        if the ones before it are assumed. PreFilter may not have run.
+        if the ones before it are assumed, and leaves ``state`` empty. With any answer, PreFilter may not have run.
         """
         ...
 

@@ -35,6 +35,8 @@ class Transaction:
     accelerator: Accelerator = ORACLE
     prepare: bool = False
     _reserved: list[tuple[int, PodOutcome]] = field(factory=list, init=False)
+    _state: CycleState = field(factory=CycleState, init=False)
+    """The empty cycle state for the next pod. It is replaced once a plugin may have written to it."""
 
     def place(self, pods: Sequence[QueuedPodInfo], placement: PlacementCycleState | None = None) -> list[PodOutcome]:
         """Find a node for the first pod, assume the pod there and run Reserve.
@@ -42,25 +44,28 @@ class Transaction:
         If the accelerator also knows the nodes of the next pods, they are assumed too. So the result is one failure,
         or one or more successes.
         """
-        framework, snapshot, info = self.framework, self.snapshot, pods[0]
-        pod, state = info.pod, CycleState(placement)
+        framework, snapshot, info, state = self.framework, self.snapshot, pods[0], self._state
+        pod, state.placement = info.pod, placement
         reserves = framework.capabilities.for_spec[pod.spec].reserves
         singly = reserves or self.prepare or self.trace.on
         answer: str | list[int] | FitError | Status | None
         answer = self.accelerator.nodes_for(framework, state, pods[:1] if singly else pods)
-        if answer is None:
-            answer = self.algorithm.schedule(framework, state, pod)
-        elif self.prepare:
-            framework.prepare(state, pod, snapshot.all_nodes)
-        row = None
         if isinstance(answer, list):
             if len(answer) > 1:
                 return self._assume_all(pods[: len(answer)], answer)
             row = answer[0]
             answer = snapshot.table.names[row]
-        elif not isinstance(answer, str):
+            if not singly:
+                snapshot.assume(pod, answer, row)
+                return [PodOutcome(info, answer)]
+        self._state = CycleState()
+        if answer is None:
+            answer = self.algorithm.schedule(framework, state, pod)
+        elif self.prepare:
+            framework.prepare(state, pod, snapshot.all_nodes)
+        if not isinstance(answer, str):
             return [self._without_node(info, state, answer)]
-        snapshot.assume(pod, answer, row)
+        snapshot.assume(pod, answer)
         outcome = PodOutcome(info, answer, None, None, False, state)
         if reserves and (status := self._reserve(outcome)) is not None:
             snapshot.rollback(snapshot.mark() - 1)

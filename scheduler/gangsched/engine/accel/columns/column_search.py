@@ -82,7 +82,6 @@ class ColumnSearch:
             return self._answer(framework, state, pod, column, self._best(column))
         if not run.plan and self.plans:
             run.replan(column)
-        self._cursor.skip()
         if run.plan:
             count = 1 if len(pods) == 1 or self._like is None else _identical(pods[: len(run.plan)])
             given = run.take(count)
@@ -99,7 +98,7 @@ class ColumnSearch:
 
     def _column_of(self, framework: Framework, pod: Pod) -> SignatureColumn | None:
         """The pod's column. The run restarts unless the pod continues it."""
-        continues = self.run.follow(self._cursor.unread()) and self._world.listed == self._listed
+        continues = self.run.follow(self._cursor.skip()) and self._world.listed == self._listed
         if continues and self._like is not None and alike(pod, self._like):
             return self._column
         column = self.cache.of(framework, pod)

@@ -66,6 +66,8 @@ class Run:
     def take(self, count: int) -> list[int]:
         """Remove and return the next ``count`` rows of the plan."""
         self.planned += count
+        if count == 1:
+            return [self.plan.pop()]
         given = self.plan[: -count - 1 : -1]
         del self.plan[-count:]
         return given

@@ -13,6 +13,7 @@ from gangsched.engine.cluster.world import World
 from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.objects import Pod
 from gangsched_framework.runtime.capabilities import NodePlugin
+from gangsched_framework.runtime.guards import call_for_nodes
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.state.node_table import NodeTable
 from gangsched_framework.status import Code, Rows, Status
@@ -51,15 +52,14 @@ class Answers:
         verdicts = self._verdicts[rows]
         unknown = (verdicts == _UNKNOWN).nonzero()[0]
         if len(unknown):
-            ask, number, asked = self._plugin.filter, self._number, rows[unknown]
-            verdicts[unknown] = [
-                _PASSES if (status := ask(state, pod, node)) is None else number(status) for node in self._nodes(asked)
-            ]
-            self._verdicts[asked] = verdicts[unknown]
+            asked = rows[unknown]
+            statuses = call_for_nodes(self._plugin.filter, state, pod, self._nodes(asked))
+            numbers = {status: self._number(status) for status in dict.fromkeys(statuses)}
+            self._verdicts[asked] = verdicts[unknown] = np.fromiter(map(numbers.get, statuses), np.int32, len(asked))
         return rows.compress(verdicts == _PASSES)
 
-    def _number(self, status: Status) -> int:
-        if status.ok:
+    def _number(self, status: Status | None) -> int:
+        if status is None or status.ok:
             return _PASSES
         if not status.rejected:
             raise NeedsPlainSearch
@@ -75,8 +75,7 @@ class Answers:
         """The plugin's scores of ``rows``, before NormalizeScore."""
         unknown = rows[self._unscored[rows]]
         if len(unknown):
-            ask = self._plugin.score
-            self._scores[unknown] = as_scores([ask(state, pod, node) for node in self._nodes(unknown)])
+            self._scores[unknown] = as_scores(call_for_nodes(self._plugin.score, state, pod, self._nodes(unknown)))
             self._unscored[unknown] = False
         return self._scores[rows]
 
