@@ -841,4 +841,13 @@ MUTATIONS: tuple[Mutation, ...] = (
         "        self.backoff_expiration = None\n",
         "",
     ),
+    _engine("accel/scan/scanner", "a scan does not rotate the search", "next_start + visited)", "next_start)"),
+    _engine("accel/scan/answers", "cached answers miss an annotated pod", " + [move[1] for move in moves]", ""),
+    _engine("accel/scan/answers", "a board trusts a plugin that reads pods", "readers.add(plugin)", "pass"),
+    _engine(
+        "accel/placements/board_search",
+        "Reserve cannot fail on a board",
+        "if may_fail and not all(",
+        "if False and not all(",
+    ),
 )

@@ -66,7 +66,7 @@ POINTS = ("preEnqueue", "filter", "reserve", "postBind")
 def engine(monkeypatch: pytest.MonkeyPatch) -> Engine:
     """An engine whose profile has ``Picky``; a node, and a pod that it has refused."""
 
-    def registry() -> Registry:
+    def registry(_plugins=()) -> Registry:
         made = default_registry()
         made.register("Picky", Picky)
         return made

@@ -270,7 +270,7 @@ def test_planned_or_searched_the_bindings_are_the_same(seed: int, start: int, lo
                     pod = cluster.core.pod(rng.choice(sorted(cluster.host.bindings)))
                     assert pod is not None
                     cluster.core.delete(pod)
-                    del cluster.host.bindings[pod.key]
+                    cluster.host.bindings.pop(pod.key, None)
     finally:
         runs.START, runs.LONGEST = before
     assert clusters[0].host.bindings == clusters[1].host.bindings
