@@ -59,6 +59,8 @@ def unreadable(problem: Exception) -> str:
 
 def whole(what: str, found: object, unit: str) -> int:
     """A whole number of units, not negative. Raises GangschedError, beginning with ``what``, for anything else."""
+    if type(found) is int and found >= 0:  # a check against a Protocol is slow, and a replay asks at every instant
+        return found
     if not isinstance(found, SupportsIndex) and isinstance(found, Real) and float(found).is_integer():
         found = int(float(found))
     if not isinstance(found, SupportsIndex) or index(found) < 0:

@@ -182,12 +182,16 @@ class Engine:
             listener(report)
         return report
 
-    def run_until(self, time: int, events: Callable[[], object] | None = None) -> list[SkippedRetries]:
-        """Move the clock to ``time`` (nanoseconds) and run the retries on the way, then all that is ready.
+    def run_until(
+        self, time: int, events: Callable[[], object] | None = None, *, jump: bool = False
+    ) -> list[SkippedRetries]:
+        """Move the clock to ``time`` (nanoseconds) and run what is ready now, on the way, and then.
 
         ``events`` is called at ``time``, before timers fire and cycles run, to add and delete objects. With ``idle``,
         retries that are known to fail are skipped. A job's skipped retries are returned by the call in which it is next
         tried or changed; ``on_skipped`` hears of them at that moment, before the job's next report.
+
+        ``jump`` runs nothing before ``time``. It is for a caller that stops at each ``core.next_due()`` itself.
         """
         time = whole("run_until", time, "nanoseconds")
         if time < self.now:
@@ -195,7 +199,9 @@ class Engine:
         skipped: list[SkippedRetries] = []
         self.on_skipped.append(skipped.append)
         try:
-            while (due := self.core.next_due()) is not None and due < time:
+            if not jump and self.now < time:
+                self.run_ready()
+            while not jump and (due := self.core.next_due()) is not None and due < time:
                 self._instant(due, None)
             self._instant(time, events)
         finally:

@@ -20,6 +20,7 @@ from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.state.node_table import NodeTable
 from gangsched_framework.status import Rows, Status
 from gangsched_plugins.common.by_nodes import ByNodes
+from gangsched_plugins.common.free_space import FreeSpace
 from gangsched_plugins.names import NODE_RESOURCES_FIT
 from gangsched_plugins.node_resources_fit.arguments import read_arguments
 from gangsched_plugins.node_resources_fit.columnar import Room, filter_column
@@ -72,6 +73,10 @@ class NodeResourcesFit:
     def filter(self, state: CycleState, pod: Pod, node: NodeInfo) -> Status | None:
         """Refuse a node with a reason for every resource it lacks; unresolvable when one lacks even if empty."""
         return refusal(state.read(_FILTER_STATE), node)
+
+    def free_space(self, scheduler_name: str) -> FreeSpace:
+        """Lets the engine count whether a whole job could pass this filter, before it spends a cycle on the job."""
+        return FreeSpace(self._handle, scheduler_name)
 
     def _demand(self, pod: Pod) -> Demand:
         return Demand.of(pod.incoming.requested, self._arguments.ignores)

@@ -230,6 +230,10 @@ class Scheduler:
         idle = self._skipper.next_due() if self._skipper is not None else None
         return due if idle is None else idle if due is None else min(due, idle)
 
+    def next_skipped(self, earliest: int) -> int | None:
+        """The first time from ``earliest`` on when the backoff of a suspended tree expires, if nothing changes."""
+        return None if self._skipper is None else self._skipper.next_expiry(earliest)
+
     @property
     def idle_retries(self) -> int:
         """Attempts that passed without being carried out, because they would have been refused again."""

@@ -89,6 +89,7 @@ class Player:
     events: int = 0
     tries: int = 0
     arrived: int = 0
+    before_instant: Callable[[int], None] | None = None  # told the next time before the clock moves
     _stream: Iterator[TraceEvent] = field(init=False)
     _next_event: TraceEvent | None = None
     _end: int = 0
@@ -110,10 +111,7 @@ class Player:
         self._stream = stream
         self._next_event = next(stream, None)
         while (time := self._next_instant()) is not None:
-            self.ledger.advance(time)
-            self.engine.run_until(time, self._apply_events)
-            if self.watch is not None:
-                self.watch(self)
+            self._instant(time)
         return self._result()
 
     # --- time -------------------------------------------------------------------------------------------------------
@@ -128,6 +126,14 @@ class Player:
             coming.append(due)
         time = min(coming, default=None)
         return None if time is None or (self.until is not None and time > self.until) else time
+
+    def _instant(self, time: int) -> None:
+        if self.before_instant is not None:
+            self.before_instant(time)
+        self.ledger.advance(time)
+        self.engine.run_until(time, self._apply_events, jump=True)
+        if self.watch is not None:
+            self.watch(self)
 
     def _apply_events(self) -> None:
         time = self.engine.now
@@ -330,10 +336,8 @@ class Player:
         end = self._end
         if self.until is not None and (self._next_event is not None or self._departures):
             end = self.until
-            self.ledger.advance(end)
-            self.engine.run_until(end)  # counts the retries that are skipped up to the cut
-            if self.watch is not None:
-                self.watch(self)
+            if self.engine.now < end:
+                self._instant(end)  # counts the skipped retries and the shares up to the cut
         waiting = self.engine.queue_state()
         if self.log is not None:
             self.log.close()

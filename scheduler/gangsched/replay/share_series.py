@@ -58,6 +58,7 @@ class ShareSeries:
     def __init__(self, engine: Engine) -> None:
         self.histories: dict[str, QueueHistory] = {}
         self._watch = engine.share_watch()
+        self._core = engine.core
         self._now = 0
         self._standing: dict[str, _Standing] = {}
         self._samples: list[tuple[int, list[Row]]] = []
@@ -68,6 +69,7 @@ class ShareSeries:
 
     def __call__(self, player: Player) -> None:
         now = player.ledger.now
+        player.before_instant = self._sample_skipped_retries
         self._integrate(now)
         self._now = now
         for name, tenant in self._watch.accounts.tenants.items():
@@ -136,6 +138,14 @@ class ShareSeries:
                 self.histories.setdefault(tenant, QueueHistory(tenant)).waits.append(start - arrived)
 
     # --- samples ------------------------------------------------------------------------------------------------------
+
+    def _sample_skipped_retries(self, until: int) -> None:
+        """Sample the instants of skipped retries too, so that the series does not depend on which retries ran."""
+        while (earliest := max(self._now + 1, self._samples[-1][0] + max(1, self._distance))) < until:
+            time = self._core.next_skipped(earliest)
+            if time is None or time >= until:
+                return
+            self._sample(time)
 
     def _sample(self, now: int) -> None:
         self._samples.append((now, list(self._rows(now))))

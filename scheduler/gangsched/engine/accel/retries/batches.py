@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from bisect import bisect_left, insort
 from collections.abc import Callable
+from operator import attrgetter
 from typing import Generic, TypeVar
 
 from attrs import define, field
@@ -18,6 +19,7 @@ Member = tuple[Key, EntityKey]
 """A suspended tree. The trees of a batch are popped in the order of these pairs."""
 
 NEVER = 1 << 80
+_DUE = attrgetter("due")
 
 
 @define(eq=False)
@@ -36,26 +38,26 @@ class Batch(Generic[F]):
     rounds: int = 0
     serial: int = 0
 
-    def skip(self, now: int, until: int) -> int:
-        """Skip the retry that is due, but not before ``now``, and the later ones before ``until``. Returns how many."""
-        delays, due, rounds = self.delays, max(self.due, now), 0
-        while True:
-            last, rounds, delays = due, rounds + 1, delays[1:] or delays
+    def after_retries(self, now: int, until: int) -> tuple[int, int, tuple[int, ...], int]:
+        """How many retries fall from ``now`` to before ``until``, and ``last``, ``delays`` and ``due`` after them.
+
+        The batch must be due before ``until``.
+        """
+        delays, due, rounds = self.delays, self.due, 0
+        while len(delays) > 1 or due < now:  # the backoff still grows, or the first retry is late
+            last, rounds, delays = max(due, now), rounds + 1, delays[1:] or delays
             due = release_time(last + delays[0])
             if due >= until:
-                break
-            if len(delays) == 1:  # the backoff has reached its maximum: go straight to the last retry
-                period = release_time(delays[0])
-                more = (until - 1 - due) // period
-                rounds, due = rounds + more, due + more * period
-        self.last, self.delays, self.due = last, delays, due
-        self.rounds += rounds
-        return rounds
+                return rounds, last, delays, due
+        period = release_time(delays[0])
+        more = (until - 1 - due) // period
+        last = due + more * period
+        return rounds + more + 1, last, delays, last + period
 
 
 @define(eq=False)
 class Batches(Generic[F]):
-    """The batches of one class of equal trees. ``due`` is the time of the earliest retry."""
+    """The batches of one class of equal trees, in order of their next retry. ``due`` is the earliest."""
 
     batches: list[Batch[F]] = field(factory=list)
     due: int = NEVER
@@ -67,7 +69,7 @@ class Batches(Generic[F]):
         batch = next((each for each in self.batches if each.last == last and each.delays == delays), None)
         if batch is None:
             batch = Batch([], last, delays, release_time(last + delays[0]), failure)
-            self.batches.append(batch)
+            insort(self.batches, batch, key=_DUE)
             self.due = min(self.due, batch.due)
         insort(batch.members, member)
         self._joined[member[1]] = batch.rounds
@@ -81,32 +83,38 @@ class Batches(Generic[F]):
         del batch.members[at]
         if not batch.members:
             self.batches.remove(batch)
-            self.due = min((each.due for each in self.batches), default=NEVER)
+            self.due = self.batches[0].due if self.batches else NEVER
         return batch, batch.rounds - self._joined.pop(member[1])
+
+    def due_before(self, time: int) -> list[Batch[F]]:
+        return self.batches[: bisect_left(self.batches, time, key=_DUE)]
 
     def skip(self, now: int, until: int, failure: F, serial: int, take: Callable[[Batch[F]], int] | None = None) -> int:
         """Skip every retry before ``until``, and return how many those are over all trees.
 
         With ``take``, only that many leading trees of each batch are retried; the others stay due.
         """
-        waiting: list[Batch[F]] = []
+        due = self.due_before(until)
+        waiting = self.batches[len(due) :]
         retried: dict[tuple[int, int], Batch[F]] = {}
         total = 0
-        for batch in self.batches:
+        for batch in due:
             size = len(batch.members)
-            count = 0 if batch.due >= until else size if take is None else take(batch)
+            count = size if take is None else take(batch)
             if count < size:
                 waiting.append(batch)
                 if not count:
                     continue
                 front, batch.members = batch.members[:count], batch.members[count:]
                 batch = Batch(front, batch.last, batch.delays, batch.due, failure, batch.rounds)
-            total += count * batch.skip(now, until)
+            rounds, batch.last, batch.delays, batch.due = batch.after_retries(now, until)
+            batch.rounds += rounds
+            total += count * rounds
             batch.failure, batch.serial = failure, serial
             timer = batch.last, batch.delays[0]
             retried[timer] = self._merge(retried[timer], batch) if timer in retried else batch
-        self.batches = [*waiting, *retried.values()]
-        self.due = min([batch.due for batch in self.batches])
+        self.batches = sorted([*waiting, *retried.values()], key=_DUE)
+        self.due = self.batches[0].due
         return total
 
     def _merge(self, one: Batch[F], other: Batch[F]) -> Batch[F]:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from gangsched.engine.cluster.handle import EngineHandle
 from gangsched_framework.backfill import JobShape
-from gangsched_plugins.common.free_space import FreeSpace
 
 
 class NoSpace:
@@ -12,7 +11,12 @@ class NoSpace:
 
     def __init__(self, handle: EngineHandle) -> None:
         self._world = handle.world
-        self._spaces = {name: FreeSpace(handle, name) for name in handle.frameworks}
+        self._spaces = {
+            name: plugin.free_space(name)
+            for name, framework in handle.frameworks.items()
+            for plugin in framework.filter_plugins
+            if plugin.name == "NodeResourcesFit" and hasattr(plugin, "free_space")
+        }
         self._post_filters = {
             name: [
                 framework.plugins[ref.name]
@@ -25,7 +29,9 @@ class NoSpace:
     def __call__(self, shape: JobShape) -> bool:
         if self._world.held is not None:  # an open cycle's assumed pods may yet be reverted
             return False
-        space = self._spaces[shape.scheduler_name]
+        space = self._spaces.get(shape.scheduler_name)
+        if space is None:
+            return False
         space.refresh()
         if space.fits_now(shape):
             return False

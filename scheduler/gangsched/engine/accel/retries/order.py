@@ -9,7 +9,6 @@ from __future__ import annotations
 from gangsched.engine.accel.retries.batches import Member
 from gangsched_framework.fair_order import Key
 from gangsched_framework.framework import Framework
-from gangsched_plugins.priority_sort import PrioritySort
 from gangsched_queue.entities import Entity
 
 
@@ -22,7 +21,7 @@ class RetryOrder:
     def __init__(self, framework: Framework) -> None:
         plugins = [framework.plugins[ref.name] for ref in framework.profile.points["queueSort"]]
         self._fair = fair = framework.fair_order
-        self._by_last_attempt = type(plugins[0]) is PrioritySort
+        self._by_last_attempt = plugins[0].name == "PrioritySort"
         of_jobs = [plugin for plugin in plugins if fair is None or hasattr(plugin, "job_key")]
         self._stable = all(getattr(plugin, "stable_key", False) for plugin in of_jobs)
         self._key = framework.sort_key if fair is None else fair.job_key

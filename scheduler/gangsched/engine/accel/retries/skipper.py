@@ -96,6 +96,17 @@ class RetrySkipper:
         due = [cls.timers.due for cls in self._due_before(NEVER) if not self._fails(cls)]
         return max(min(due), self._queue.clock.time) if due else None
 
+    def next_expiry(self, earliest: int) -> int | None:
+        """The first time from ``earliest`` on when a timer expires. That of a passed-over tree does not start again."""
+        now, retried = self._queue.clock.time, self._due_before(earliest)
+        times = [
+            batch.due if batch.due >= earliest else batch.after_retries(now, earliest)[3]
+            for cls in self._classes.values()
+            for batch in cls.timers.batches
+            if batch.due >= earliest or cls in retried
+        ]
+        return min(times, default=None)
+
     def pass_time(self, time: int) -> None:
         """Skip every retry before ``time``, which is at most ``next_due``. Call it before the clock moves."""
         now = self._queue.clock.time
@@ -113,10 +124,10 @@ class RetrySkipper:
         positions = [] if head is None else [(order.rank(head[1], head[1].timestamp), order.member(head[1]))]
         for cls in due:
             if not self._fails(cls):
-                positions += [(self._rank(each), each.members[0]) for each in cls.timers.batches if each.due <= now]
+                positions += [(self._rank(each), each.members[0]) for each in cls.timers.due_before(now + 1)]
         first = min(positions, default=None)
         if first is not None and not order.known:  # let the queue sort all that are due
-            for _, key in [m for cls in due for each in cls.timers.batches if each.due <= now for m in each.members]:
+            for _, key in [m for cls in due for each in cls.timers.due_before(now + 1) for m in each.members]:
                 self._queue.resume(key)
             return
         take = None if first is None else partial(self._ahead_of, first)

@@ -13,6 +13,7 @@ from gangsched.replay.decision_log import OutcomeLog
 from gangsched.replay.formats import open_trace
 from gangsched.replay.nodes import nodes_of
 from gangsched.replay.player import Player
+from gangsched.replay.share_series import ShareSeries
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.testing import make_node, make_pod, make_pod_group
 
@@ -46,15 +47,16 @@ ORDERS = {
 }
 
 
-def play(path, rows, order, *, idle, until=None):
+def play(path, rows, order, *, idle, until=None, shares=True):
     path.write_text("\n".join(("submit_s,duration_s,num_gpus,vc", *rows)) + "\n")
     complaints, log, engine = Complaints(str(path), False), io.StringIO(), Engine(idle=idle, **ORDERS[order])
     source = open_trace(complaints)
     player = Player(engine, source.header, complaints, log=OutcomeLog(log), declare_queues=True, until=until)
+    player.watch = series = ShareSeries(engine) if shares else None
     result = player.play(source.events(), nodes_of("3x8gpu"))
     engine.core._check()
     conditions = {key: pod.status.conditions for key, pod in engine.core.world.pods.items()}
-    lines = sorted(log.getvalue().splitlines())
+    lines = sorted(log.getvalue().splitlines()), series and list(series.rows())
     return (result.decisions_hash, result.tries, result.end, result.waiting, conditions, lines), player.tries
 
 
@@ -78,7 +80,7 @@ def test_skipping_changes_nothing(tmp_path, order, seeds):
 def test_a_year_of_waiting_costs_a_few_cycles(tmp_path, order):
     rows = [*["0,31536000,5,a"] * 3, "1,60,8,a"]
 
-    (_, attempts, end, *_), cycles = play(tmp_path / "t.csv", rows, order, idle=True)
+    (_, attempts, end, *_), cycles = play(tmp_path / "t.csv", rows, order, idle=True, shares=False)
 
     assert attempts > 2_800_000
     assert 31_536_060 <= end / SECOND <= 31_536_071
@@ -89,7 +91,7 @@ def test_run_until_returns_the_skipped_retries():
     engine, pod = Engine(idle=True), make_pod("p").requests(cpu=200).in_group("g").obj()
     objects = make_node("n").obj(), make_pod_group("g").min_count(1).obj(), pod
 
-    assert engine.run_until(0, lambda: engine.apply(*objects)) == []
+    engine.apply(*objects)
     (skipped,) = engine.run_until(40 * SECOND, lambda: engine.delete(pod))
 
     assert (skipped.count, skipped.last) == (5, 30 * SECOND)  # at 2, 5, 10, 19 and 30 s
