@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import re
+from pathlib import Path
 from random import Random
 
 import pytest
+import yaml
 
 from gangsched import Engine, replay_trace
 from gangsched_framework.errors import GangschedError
@@ -105,6 +108,19 @@ def test_a_release_costs_no_cycle_for_the_jobs_that_keep_waiting(policy):
 
     assert all(job["finished"] for job in played.jobs)
     assert played.summary["cycles"] <= 2 * len(jobs)
+
+
+def test_the_examples_in_the_docs_decide_like_the_presets(tmp_path):
+    docs = Path(__file__).parents[3] / "docs"
+    plugin = re.search(r"class ShortestFirst.*?(?=```)", (docs / "plugins.md").read_text("utf-8"), re.DOTALL)[0]
+    config = re.search(r"apiVersion.*?(?=```)", (docs / "policies.md").read_text("utf-8"), re.DOTALL)[0]
+    (tmp_path / "sjf.py").write_text(plugin)
+    jobs = table((0, 100, 4), (1, 300, 8), (2, 200, 4), (3, 50, 4), (4, 20, 8))
+
+    own = starts(jobs, policy="fifo", plugins=[f"{tmp_path / 'sjf.py'}:ShortestFirst"])
+
+    assert own == starts(jobs, policy="sjf") != starts(jobs, policy="fifo")
+    assert starts(jobs, config=yaml.safe_load(config)) == starts(jobs, policy="easy") != own
 
 
 def test_a_users_order_sees_the_job_and_combines_with_backfill():

@@ -80,6 +80,8 @@ class Batches(Generic[F]):
             at = bisect_left(batch.members, member)
             if at < len(batch.members) and batch.members[at] == member:
                 break
+        else:
+            raise KeyError(member)
         del batch.members[at]
         if not batch.members:
             self.batches.remove(batch)
