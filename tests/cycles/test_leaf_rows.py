@@ -213,7 +213,7 @@ def test_a_profile_may_answer_by_another_table_than_that_of_gang_scheduling(
     # DIV-6: the three states of the code by default; the point is disabled there and another plugin enabled
     registry = default_registry()
     registry.register(FourStates.name, FourStates)
-    monkeypatch.setattr("gangsched.api.plugin_registry", lambda: registry)
+    monkeypatch.setattr("gangsched.api.plugin_registry", lambda plugins: registry)
     point = {"disabled": [{"name": "GangScheduling"}], "enabled": [{"name": table}]}
     config = {
         "apiVersion": "kubescheduler.config.k8s.io/v1",
