@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Collection, Container, Iterable, Mapping, Sequence
 from itertools import takewhile
-from typing import Any, Literal, Self, get_args
+from typing import TYPE_CHECKING, Any, Literal, Self, get_args, overload
 from warnings import warn
 
 from attrs import evolve
@@ -38,6 +38,9 @@ from gangsched_framework.saved_state import State
 from gangsched_framework.volcano.tiers import VOLCANO
 from gangsched_plugins.fairshare.view import ShareWatch
 from gangsched_plugins.volcano.shares import session_shares
+
+if TYPE_CHECKING:
+    from gangsched.why.model import Answer
 
 Source = str | os.PathLike[str] | Mapping[str, Any] | ClusterObject
 """A file or directory name, a manifest as a dict, or a framework object."""
@@ -408,6 +411,19 @@ class Engine:
             self.core.require_closed("explain")
             return explain_in_session(self.core.volcano, known)
         return explain(self.core, known)
+
+    @overload
+    def why(self, name: str, *, namespace: str | None = None) -> Answer: ...
+    @overload
+    def why(self, name: None = None, *, namespace: str | None = None) -> list[Answer]: ...
+    def why(self, name: str | None = None, *, namespace: str | None = None) -> Answer | list[Answer]:
+        """Why a pod, group or workload would still wait after ``run``, and what would start it. Changes nothing.
+
+        ``name`` is ``[KIND/][NAMESPACE/]NAME``. Without it: an answer without remedies for each waiting job.
+        """
+        from gangsched.why.ask import why  # imported on use, to keep the start of other commands short
+
+        return why(self, name, namespace)
 
     def shares(self) -> SharesView:
         """What every queue and job deserves, holds and asks for now.

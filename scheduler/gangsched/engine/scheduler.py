@@ -9,6 +9,7 @@ from attrs import evolve
 
 from gangsched.engine.given_up import give_up
 from gangsched.engine.kube.cycle import CYCLES, AnyCycle, Cycle, rehearse
+from gangsched.engine.kube.evaluate import Evaluation, evaluate
 from gangsched.engine.model.decisions import Decision, RecordEvent, event_note
 from gangsched.engine.model.report import SESSION, CycleReport, SkippedRetries
 from gangsched.engine.model.results import NOMINATION_CLEARED, Failure
@@ -327,6 +328,11 @@ class Scheduler:
         tools = evolve(self._tools, log=StageLog(False))
         cycle = CYCLES[entity.__class__](tools, entity, self._popped, self.clock.time)
         return rehearse(cycle, self.tracer, self._handle, self.algorithm)
+
+    def evaluate(self, key: EntityKey) -> Evaluation:
+        """The algorithm's result for a waiting entity of the kube cycle, without preemption. Nothing changes."""
+        self.require_closed("evaluate")
+        return evaluate(self._tools, key)
 
     def queue_state(self) -> QueueState:
         """Every waiting entity and where it stands."""

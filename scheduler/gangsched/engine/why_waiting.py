@@ -40,9 +40,9 @@ def entity_of(core: Scheduler, pod: Pod) -> EntityKey:
     return core.world.forest.root(pod.group_key) or pod.group_key
 
 
-def waiting(core: Scheduler, pod: Pod, entity: EntityKey) -> Waiting:
+def waiting(core: Scheduler, pod: Pod, entity: EntityKey, queue: QueueState | None = None) -> Waiting:
     """Why ``pod``, which has no node, waits; ``entity`` is what ``entity_of`` says of it."""
-    queue = core.queue_state()
+    queue = queue or core.queue_state()
     message, outside = _last_message(core, pod, entity), why_not_queued(core, queue, pod)
     container, state = _container(queue, pod, entity)
     if state is None or (outside and not _member(state, pod)):

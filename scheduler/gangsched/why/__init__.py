@@ -1,0 +1,1 @@
+"""Why a job waits, and what would start it (docs/why.md). Start reading at ``ask``."""

@@ -1,0 +1,87 @@
+"""The causes that keep a job from being tried at all: ``no-scheduler``, ``invalid``, ``quorum`` and ``gated``."""
+
+from __future__ import annotations
+
+from gangsched.engine.why_waiting import waiting
+from gangsched.why.cluster import Cluster, Finding
+from gangsched.why.jobs import Goal, Jobs, is_ungated
+from gangsched.why.wording import counted, listed
+from gangsched_framework.objects import POD_GROUP, EntityKey
+from gangsched_framework.volcano.tiers import VOLCANO
+
+
+def not_admitted(cluster: Cluster, goal: Goal) -> Finding | None:
+    return (
+        _no_scheduler(cluster, goal) or _broken(cluster, goal) or _quorum(cluster.jobs, goal) or _gated(cluster, goal)
+    )
+
+
+def _no_scheduler(cluster: Cluster, goal: Goal) -> Finding | None:
+    served = dict.fromkeys((*cluster.core.frameworks, VOLCANO))
+    pods = [pod for pod in goal.pending if pod.scheduler_name not in served]
+    if not pods or (goal.group and not cluster.jobs.missing(goal.group, lambda pod: pod.scheduler_name in served)):
+        return None
+    summary = f"no scheduler is named {pods[0].scheduler_name}, the schedulerName of {counted(len(pods), 'pod')}."
+    hint = f"The schedulers are {listed(served)}. A configuration (-c) can add a profile of that name."
+    return Finding("no-scheduler", summary, [hint], left=pods)
+
+
+def _broken(cluster: Cluster, goal: Goal) -> Finding | None:
+    root, jobs = goal.job.root, cluster.jobs
+    if root is None:
+        return None
+    if len(schedulers := sorted({pod.scheduler_name for pod in goal.pending})) > 1:
+        return Finding("invalid", f"its pods name different schedulers: {listed(schedulers)}. Give them all the same.")
+    in_sessions = any(map(jobs.in_sessions, goal.pending))
+    if jobs.forest.group(root) is not None and (in_sessions or jobs.forest.root(root) is not None):
+        return None
+    if in_sessions:
+        reason = f"{root} is not there"
+    elif goal.pending:
+        reason = waiting(cluster.core, goal.pending[0], root, cluster.queue_state).reason
+    else:
+        reason = "a group above it is not there, or is its own ancestor"
+    fix = "Create the missing group, or correct the name that refers to it."
+    return Finding("invalid", reason if reason.endswith("?") else f"{reason}.", [fix])
+
+
+def _quorum(jobs: Jobs, goal: Goal) -> Finding | None:
+    def missing(key: EntityKey) -> int:
+        return jobs.missing(key, lambda _: True)
+
+    leaves = [goal.group] if goal.group else list(dict.fromkeys(pod.group_key for pod in goal.pending if pod.group_key))
+    key = next(filter(missing, leaves), None)
+    if key is None:
+        return None
+    while (group := jobs.forest.group(key)) is not None and key.kind != POD_GROUP:
+        children = jobs.forest.children(key)
+        if len(children) < group.required:
+            break
+        key = min(filter(missing, children), key=missing)
+    assert group is not None
+    if key.kind == POD_GROUP:
+        noun, lacks = "pod", missing(key)
+        tasks = jobs.missing_tasks(group, jobs.members.get(key, ()))
+        details = [f"Missing by task: {listed(f'{count} {task}' for task, count in tasks.items())}."] if tasks else []
+    else:
+        noun, lacks, details = "child group", group.required - len(jobs.forest.children(key)), []
+    who = "" if key == goal.job.root else f"child {key.name} "
+    summary = f"{who}needs {counted(group.required, noun)} and has {group.required - lacks:,}; {lacks:,} missing."
+    return Finding("quorum", summary, details, group=key)
+
+
+def _gated(cluster: Cluster, goal: Goal) -> Finding | None:
+    pods = [pod for pod in goal.pending if pod.scheduling_gates]
+    state = cluster.entities.get(cluster.entity_of(goal))
+    held = state is not None and bool(state.gated_by)
+    if pods and (held or goal.group is None or cluster.jobs.missing(goal.group, is_ungated)):
+        gates = listed(sorted({gate for pod in pods for gate in pod.scheduling_gates}))
+        summary = f"scheduling gates hold {len(pods):,} of its {counted(len(goal.job.pods), 'pod')}: {gates}."
+        return Finding("gated", summary, left=pods)
+    if state is None or not held:
+        return None
+    if state.gated_by == "DynamicResources":
+        return Finding("constraint", f"{state.reason}.")
+    if state.gated_by == "GangScheduling":  # the quorum is there, so it objects to the tree itself
+        return Finding("invalid", f"{state.reason}.")
+    return Finding("gated", f"plugin {state.gated_by} holds it: {state.reason}.")

@@ -1,0 +1,97 @@
+"""What the scheduler itself finds when it tries a job now, in one form for the kube cycle and for Volcano."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Container
+
+from attrs import define, field
+
+from gangsched.engine.kube.evaluate import Evaluation
+from gangsched.engine.kube.reconcile import TreeError
+from gangsched.engine.model.results import GroupResult, PodOutcome
+from gangsched.why.jobs import Goal
+from gangsched_framework.objects import EntityKey, Pod
+from gangsched_framework.status import Code, GroupedRefusals
+from gangsched_framework.volcano import Diagnosis, Limit
+
+_QUEUE_PLUGINS = ("Proportion", "Capacity")
+
+
+@define(eq=False)
+class Attempt:
+    """``pod`` is the first that found no node, ``group`` its group, and ``placed`` how many of that group found one.
+
+    ``reasons`` counts the nodes that refused ``pod``. ``refusal`` is one that looked at no node, such as PreFilter's.
+    ``queue`` is what the job's queue, or the order of jobs, has against it. ``rolled_back`` counts pods by group.
+    """
+
+    fits: bool = False
+    error: str = ""
+    pod: Pod | None = None
+    group: EntityKey | None = None
+    placed: int = 0
+    reasons: dict[str, int] = field(factory=dict)
+    refusal: str = ""
+    queue: str = ""
+    limit: Limit | None = None
+    rolled_back: dict[EntityKey, int] = field(factory=dict)
+
+
+def of_cycle(evaluation: Evaluation, goal: Goal) -> Attempt:
+    if evaluation is None or isinstance(evaluation, TreeError):
+        return Attempt(error=str(evaluation or ""))
+    if isinstance(evaluation, PodOutcome):
+        return Attempt(fits=True) if evaluation.placed else _refused(evaluation)
+    if evaluation.status.code is Code.ERROR:
+        return Attempt(error=evaluation.status.message)
+    wanted = {pod.key for pod in goal.pending}
+    if any(outcome.info.pod.key in wanted for outcome in evaluation.placed()):
+        return Attempt(fits=True)
+    results = evaluation.by_key()
+    failed = _failed(results.get(goal.group or evaluation.info.key, evaluation), {p.group_key for p in goal.pending})
+    outcome = next((each for each in failed.pods if not each.placed), None)
+    attempt = Attempt(refusal=failed.status.message) if outcome is None else _refused(outcome)
+    placed = {key: sum(each.placed for each in result.pods) for key, result in results.items()}
+    attempt.group, attempt.placed = failed.info.key, placed.pop(failed.info.key)
+    attempt.rolled_back = {key: count for key, count in placed.items() if count and results[key].ok}
+    return attempt
+
+
+def _failed(result: GroupResult, leaves: Container[EntityKey | None]) -> GroupResult:
+    """Descend to the group to blame: a child that failed on a pod comes before one that was never tried."""
+    children = [child for child in result.children if any(leaf.key in leaves for leaf in child.info.leaves())]
+    if not children:
+        return result
+    return _failed(min(children, key=lambda child: (child.ok, not (child.pods or child.children))), leaves)
+
+
+def _refused(outcome: PodOutcome) -> Attempt:
+    assert outcome.status is not None
+    pod, error = outcome.info.pod, outcome.fit_error
+    if outcome.status.code is Code.ERROR:
+        return Attempt(error=outcome.status.message)
+    if error is None or error.pre_filter is not None:
+        status = (error.pre_filter if error else None) or outcome.status
+        if status.plugin in _QUEUE_PLUGINS:
+            return Attempt(pod=pod, queue=status.message)
+        return Attempt(pod=pod, refusal=status.message)
+    statuses = error.node_statuses
+    if isinstance(statuses, GroupedRefusals):
+        reasons = statuses.reason_counts()
+    else:
+        reasons = Counter(reason for status in statuses.values() for reason in status.reasons)
+    if error.excluded is not None and error.excluded_count:
+        reasons[error.excluded.message] = error.excluded_count
+    return Attempt(pod=pod, reasons=reasons)
+
+
+def of_session(diagnosis: Diagnosis, goal: Goal) -> Attempt:
+    attempt = Attempt(group=goal.job.root, placed=len(diagnosis.discarded))
+    attempt.pod = next((pod for pod in goal.pending if pod.key in diagnosis.fit_errors), None)
+    if attempt.pod is not None:
+        attempt.reasons = dict(diagnosis.fit_errors[attempt.pod.key].reasons)
+    if (cause := diagnosis.cause) is not None:
+        attempt.queue, attempt.limit = str(cause), cause.limit
+    attempt.fits = not (cause or diagnosis.fit_errors or diagnosis.discarded)
+    return attempt

@@ -1,0 +1,94 @@
+"""Everything that a diagnosis reads of an engine, computed on first use and shared between jobs."""
+
+from __future__ import annotations
+
+from collections import Counter
+from functools import cached_property
+
+from attrs import define, field
+
+from gangsched.why.attempt import Attempt, of_cycle, of_session
+from gangsched.why.jobs import Goal, Jobs
+from gangsched.why.model import Cause, Simulator
+from gangsched.why.nodes import Exclusion, Nodes
+from gangsched_framework.accounting.shares import QueueShare
+from gangsched_framework.objects import DEFAULT_QUEUE, QUEUE_NAME, EntityKey, Group, Pod
+from gangsched_framework.queue_state import EntityState, QueueState
+from gangsched_framework.volcano import Diagnosis
+
+
+@define(eq=False)
+class Finding:
+    """A diagnosis, with what the search for remedies starts from. ``cause`` is None if the job could start now.
+
+    ``needed`` are the pods that must be bound, and ``left`` those of them that do not fit. ``group`` is the group that
+    failed. ``domain`` holds the nodes of the best topology domain.
+    """
+
+    cause: Cause | None
+    summary: str
+    details: list[str] = field(factory=list)
+    group: EntityKey | None = None
+    needed: list[Pod] = field(factory=list)
+    left: list[Pod] = field(factory=list)
+    attempt: Attempt = field(factory=Attempt)
+    exclusions: list[Exclusion] = field(factory=list)
+    domain: list[int] | None = None
+
+
+class Cluster:
+    """Valid until the engine changes."""
+
+    def __init__(self, engine: Simulator) -> None:
+        self.engine, self.core = engine, engine.core
+        self.jobs = Jobs(engine.core)
+        self.nodes = Nodes(engine.core)
+
+    @cached_property
+    def queue_state(self) -> QueueState:
+        return self.core.queue_state()
+
+    @cached_property
+    def entities(self) -> dict[EntityKey, EntityState]:
+        state = self.queue_state
+        return {entity.key: entity for entity in (*state.active, *state.backoff, *state.parked)}
+
+    @cached_property
+    def session(self) -> dict[EntityKey, Diagnosis]:
+        return {} if self.core.volcano is None else self.core.volcano.diagnose()
+
+    @cached_property
+    def shares(self) -> dict[str, QueueShare]:
+        """Empty if no plugin limits queues."""
+        plugins = {name.lower() for framework in self.core.frameworks.values() for name in framework.plugins}
+        plugins.update(self.core.volcano.config.plugins if self.core.volcano else ())
+        if plugins.isdisjoint(("proportion", "capacity")):
+            return {}
+        return {queue.name: queue for queue in self.engine.shares().queues}
+
+    @cached_property
+    def priorities(self) -> Counter[int]:
+        """The number of bound pods of each priority."""
+        return Counter(pod.priority for pod in self.core.world.pods.values() if pod.node_name)
+
+    def root_of(self, pod: Pod) -> Group | None:
+        root = self.jobs.of_pod(pod).root
+        return None if root is None else self.jobs.forest.group(root)
+
+    def queue_of(self, pod: Pod) -> str:
+        own = pod.annotations.get(QUEUE_NAME) if self.jobs.in_sessions(pod) else ""
+        return (self.root_of(pod) or pod).annotations.get(QUEUE_NAME) or own or DEFAULT_QUEUE
+
+    def entity_of(self, goal: Goal) -> EntityKey:
+        """What the scheduler tries: the tree, or the first of a workload's ungrouped pods."""
+        return goal.job.root or goal.pending[0].entity_key
+
+    def attempt(self, goal: Goal) -> Attempt:
+        key = self.entity_of(goal)
+        if self.jobs.in_sessions(goal.pending[0]):
+            return of_session(self.session.get(key) or Diagnosis(), goal)
+        state = self.entities.get(key)
+        attempt = of_cycle(self.core.evaluate(key), goal)
+        if state is not None and state.reason:
+            attempt.queue = attempt.queue or state.reason
+        return attempt

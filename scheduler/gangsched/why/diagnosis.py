@@ -1,0 +1,272 @@
+"""Finds the main cause. The scheduler's own attempt says that a job fails, and arithmetic on the nodes says why.
+
+The attempt alone would mislead: it stops at the first refusal, so a queue's limit hides a cluster that is too small.
+"""
+
+from __future__ import annotations
+
+from gangsched.why.admission import not_admitted
+from gangsched.why.attempt import Attempt
+from gangsched.why.cluster import Cluster, Finding
+from gangsched.why.jobs import Goal, size_of
+from gangsched.why.model import Cause
+from gangsched.why.nodes import Exclusion, requests_of, shapes_of, total_of
+from gangsched.why.queues import borrowers, is_entitled, own_limit
+from gangsched.why.wording import amount, counted, listed, number, per_unit
+from gangsched_framework.objects import Group, Pod
+from gangsched_framework.pod_spec import LabelSelector, PodAffinityTerm
+from gangsched_framework.resources import PODS
+
+_COUNTED_HERE = (
+    "Insufficient ",
+    "Too many pods",
+    "node(s) pod number exceeded",
+    "node(s) had untolerated taint",
+    "node(s) were unschedulable",
+    "node(s) didn't match Pod's node affinity",
+    "node(s) didn't satisfy plugin(s) [NodeAffinity]",
+)
+"""Reasons of Filter plugins that ``Nodes`` reports in more detail."""
+
+Verdict = tuple[Cause, str]
+
+
+def diagnose(cluster: Cluster, goal: Goal) -> Finding:
+    """Changes no later decision of the engine."""
+    if (finding := not_admitted(cluster, goal)) is not None:
+        return finding
+    attempt = cluster.attempt(goal)
+    if attempt.error:
+        return Finding("invalid", f"{attempt.error}.")
+    if attempt.fits and not attempt.queue:
+        return Finding(None, "nothing refuses it; it waits for its next attempt, or for evicted pods to end.")
+    return _Shortage(cluster, goal, attempt).finding()
+
+
+class _Shortage:
+    """The diagnosis of a job that was tried and refused. ``pod`` stands for the pods that do not fit."""
+
+    def __init__(self, cluster: Cluster, goal: Goal, attempt: Attempt) -> None:
+        self.cluster, self.nodes, self.goal, self.attempt = cluster, cluster.nodes, goal, attempt
+        self.needed = (cluster.jobs.needed(goal.group) if goal.group else []) or goal.pending
+        self.shapes = self._hardest_first(self.needed)
+        self.total = total_of(self.needed)
+        self.left = self.nodes.pack(self.shapes, rules=True)
+        self.pod = self.left[0] if self.left else attempt.pod or self.shapes[0][0]
+        self.short = [name for name, value in self.total.items() if value > self.nodes.free(name).sum()]
+        self.short.sort(key=lambda name: self.nodes.free(name).sum() / self.total[name])
+        self.resource = self.short[0] if self.short else self._scarcest()
+        self.filtered = {text: n for text, n in attempt.reasons.items() if not text.startswith(_COUNTED_HERE)}
+        self.domain: list[int] | None = None
+        self.outside_domain: list[Pod] = []
+
+    def _hardest_first(self, pods: list[Pod]) -> list[list[Pod]]:
+        shapes = sorted(shapes_of(pods), key=lambda shape: size_of(shape[:1]), reverse=True)
+        return sorted(shapes, key=lambda shape: int(self.nodes.allowed(shape[0]).sum()))
+
+    def _scarcest(self) -> str:
+        requests = requests_of(self.pod.spec)
+        slots = {name: (self.nodes.free(name) // value).sum() for name, value in requests.items()}
+        if slots[PODS] >= len(self.needed) and len(slots) > 1:
+            del slots[PODS]
+        return min(slots, key=slots.__getitem__)
+
+    def finding(self) -> Finding:
+        topology = self._topology()
+        cause, summary = (
+            self._impossible() or self._queue() or self._resources() or self._excluded() or topology or self._refused()
+        )
+        exclusions, attempt = self._exclusions(), self.attempt
+        details = [self._tree()]
+        if cause != "pod-too-large":
+            details += [self._exclusions_text(), self._filtered_text(), topology[1] if topology else ""]
+        if cause in ("queue", "capacity"):
+            details.append(
+                borrowers(self.cluster, self.pod, attempt.limit.resource if attempt.limit else self.resource)
+            )
+        if cause != "queue" and (limit := own_limit(self.cluster, self.needed, attempt)):
+            details.append(f"Also, {limit}.")
+        details = [line[0].upper() + line[1:] for line in details if line and line not in summary]
+        left = self.outside_domain or self.left
+        return Finding(cause, summary, details, attempt.group, self.needed, left, attempt, [*exclusions], self.domain)
+
+    # --- the causes, in the order they are looked for ---------------------------------------------------------------
+
+    def _impossible(self) -> Verdict | None:
+        """Causes that would remain if every other job ended."""
+        nodes = self.nodes
+        if not nodes.infos:
+            return "capacity", f"{self._needs()}, and the cluster has no nodes."
+        for pod, *_ in self.shapes:
+            if not nodes.slots(pod, empty=True).any():
+                return "pod-too-large", self._too_large(pod)
+        if self.attempt.refusal and self.attempt.pod is not None:
+            return "constraint", f"pod {self.attempt.pod.name}: {self.attempt.refusal}."
+        for pod, *_ in self.shapes:
+            if not nodes.slots(pod, empty=True)[nodes.allowed(pod)].any():
+                self.pod = pod
+                return self._excluded()
+        for name in self.short:
+            if self.total[name] > nodes.allocatable(name).sum():
+                self.resource = name
+                return self._resources()
+        return None
+
+    def _too_large(self, pod: Pod) -> str:
+        requests = requests_of(pod.spec)
+        for name, value in requests.items():
+            if value > (most := self.nodes.allocatable(name).max()):
+                largest = f"the largest node has {number(name, most)}" if most else "no node has any"
+                return f"pod {pod.name} needs {amount(name, value)}; {largest}."
+        wanted = " and ".join(amount(name, value) for name, value in requests.items() if name != PODS)
+        return f"pod {pod.name} needs {wanted}; no node has all of that, even when empty."
+
+    def _queue(self) -> Verdict | None:
+        cluster, attempt, limit = self.cluster, self.attempt, self.attempt.limit
+        if text := own_limit(cluster, self.needed, attempt):
+            return "queue", f"{self._needs()}, but {text}."
+        if self.short and borrowers(cluster, self.pod, self.resource) and is_entitled(cluster, self.needed):
+            queue = cluster.queue_of(self.pod)
+            return "queue", f"{self._needs()}. Queue {queue} deserves that much, but other queues hold it."
+        if not attempt.queue or self.left:
+            return None
+        if limit is not None and limit.name != "capability":
+            # minResources may ask for more than the pods do. A limit that is the cluster's size is not the queue's.
+            size = self.nodes.allocatable(limit.resource).sum() / per_unit(limit.resource)
+            if max(limit.allowed, limit.requested) >= size:
+                return "capacity", f"the cluster is too small to admit it ({attempt.queue})."
+        return "queue", f"{self._needs()}, which the nodes have free, but {attempt.queue}."
+
+    def _resources(self) -> Verdict | None:
+        name, nodes = self.resource, self.nodes
+        free = nodes.free(name).sum()
+        if self.short:
+            whole, lacks = amount(name, nodes.allocatable(name).sum()), number(name, self.total[name] - free)
+            return "capacity", f"{self._fit()} The cluster has {number(name, free)} of {whole} free, {lacks} too few."
+        if not self.left or not nodes.pack(self.shapes, rules=False):
+            return None
+        each, slots = requests_of(self.pod.spec)[name], nodes.slots(self.pod)
+        count = int((slots > 0).sum())
+        who = {0: "no node has", 1: "only 1 node has"}.get(count, f"only {count:,} nodes have")
+        if slots.sum() >= sum(len(shape) for shape in self.shapes if self.pod in shape):
+            but = f"its other pods leave no node with {number(name, each)}"
+        elif count < (nodes.free(name) >= each).sum():
+            but = f"{who} {number(name, each)} together with the pod's other requests"
+        elif slots.max() > 1:
+            but = f"they are split over nodes so that only {int(slots.sum()):,} pods get {number(name, each)}"
+        else:
+            but = f"{who} {number(name, each)}"
+        return "fragmentation", f"{self._fit()} {amount(name, free)} are free, but {but}."
+
+    def _excluded(self) -> Verdict | None:
+        return ("constraint", f"{self._fit()} {self._exclusions_text()}".strip()) if self.left else None
+
+    def _topology(self) -> Verdict | None:
+        """The outermost group around the failure whose pods no single domain holds."""
+        jobs, key = self.cluster.jobs, self.attempt.group
+        framework = self.cluster.core.frameworks.get(self.pod.scheduler_name)
+        if key is None or framework is None or not framework.generates_placements:
+            return None
+        groups = [group for group in reversed(jobs.forest.chain(key)) if group.topology_key]
+        for group in groups:
+            if text := self._best_domain(group):
+                return "topology", text
+        if groups and not self.filtered and not self.left and not self.attempt.queue:
+            name, label = groups[-1].name, groups[-1].topology_key
+            return "topology", f"group {name} needs one {label} domain, and none holds it beside the job's other pods."
+        return None
+
+    def _best_domain(self, group: Group) -> str:
+        """Notes the domain that holds most of the group. Returns '' if it holds all."""
+        jobs, label = self.cluster.jobs, group.topology_key
+        members, domains = jobs.below(group.key), self.nodes.domains(label)
+        pods = jobs.needed(group.key) or jobs.pending(members)
+        who = "" if group.key == self.goal.job.root else f"group {group.name} "
+        needs = f"{who}{self._needs(pods)} in one {label} domain"
+        if not domains:
+            return f"{needs}, and no node has that label."
+        used = {node.labels.get(label) for pod in members if (node := self.cluster.core.node(pod.node_name))}
+        candidates, shapes = [name for name in domains if name in used] or domains, self._hardest_first(pods)
+        left = {name: self.nodes.pack(shapes, rules=True, rows=domains[name]) for name in candidates}
+        best = min(left, key=lambda name: len(left[name]))
+        self.domain, self.outside_domain = domains[best], left[best]
+        which = f"its bound pods tie it to {best}, which" if used else f"the best of {len(domains):,}, {best},"
+        return f"{needs}; {which} fits {len(pods) - len(left[best]):,}." if left[best] else ""
+
+    def _refused(self) -> Verdict:
+        """The resources are there, so a plugin objects, or the scheduler's own choices leave too little."""
+        placed = self.attempt.placed + sum(self.attempt.rolled_back.values())
+        self.left = [self.pod] * max(1, len(self.needed) - placed)
+        if self.filtered:
+            return "constraint", f"{self._fit()} {self._filtered_text()}"
+        if self.attempt.refusal:
+            return "constraint", f"{self.attempt.refusal}."
+        if not placed:
+            return "capacity", f"{self._fit()} What is free is kept for nominated pods, or for jobs ahead of it."
+        return "fragmentation", f"{self._fit()} The pods that are placed first leave no node for {self.pod.name}."
+
+    # --- sentences --------------------------------------------------------------------------------------------------
+
+    def _needs(self, pods: list[Pod] | None = None) -> str:
+        pods, name = pods or self.needed, self.resource
+        more = len(self.goal.pending) < len(self.goal.job.pods) and self.goal.group in (None, self.goal.job.root)
+        needs = f"needs {counted(len(pods), 'more pod' if more else 'pod')}"
+        sizes = [pod.incoming.requested.get(name) for pod in pods]
+        if not any(sizes):
+            return needs
+        if len(set(sizes)) == 1:
+            return f"{needs} of {amount(name, sizes[0])}"
+        return f"{needs} with {amount(name, sum(sizes))} in all"
+
+    def _fit(self) -> str:
+        count = len(self.needed) - len(self.left)
+        return f"{self._needs()}; {count:,} {'fits' if count == 1 else 'fit'}."
+
+    def _exclusions(self) -> dict[Exclusion, int]:
+        """The rules that keep the pod off nodes that are large enough; the one that costs most free slots first."""
+        large, slots = self.nodes.slots(self.pod, empty=True) > 0, self.nodes.slots(self.pod)
+        rules = sorted(self.nodes.exclusions(self.pod).items(), key=lambda item: -slots[item[1]].sum())
+        return {rule: count for rule, mask in rules if (count := int((mask & large).sum()))}
+
+    def _exclusions_text(self) -> str:
+        rules = [f"{counted(count, 'node')} by {rule.text}" for rule, count in self._exclusions().items()]
+        return f"Ruled out: {listed(rules)}." if rules else ""
+
+    def _filtered_text(self) -> str:
+        pod = self.attempt.pod or self.pod
+        reasons = sorted(self.filtered.items(), key=lambda item: (-item[1], item[0]))
+        texts = [f"{count:,} {reason}{_rule_behind(reason, pod)}" for reason, count in reasons]
+        return f"For {pod.name}, {listed(texts)}." if texts else ""
+
+    def _tree(self) -> str:
+        failed, undone = self.attempt.group, self.attempt.rolled_back
+        if failed is None or failed == self.goal.job.root:
+            return ""
+        if self.cluster.jobs.started(failed):
+            return f"Child {failed.name} has its minimum; its other pods wait."
+        text = f"Child {failed.name} failed after placing {counted(self.attempt.placed, 'pod')}."
+        groups = listed(f"{key.name} ({counted(count, 'pod')})" for key, count in undone.items())
+        return f"{text} Rolled back with it: {groups}." if undone else text
+
+
+def _rule_behind(reason: str, pod: Pod) -> str:
+    """The part of the pod's spec that an upstream message leaves unnamed."""
+    spec = pod.spec
+    spread = (each for each in spec.topology_spread_constraints if each.when_unsatisfiable == "DoNotSchedule")
+    rules = {
+        "pod anti-affinity": map(_term_text, spec.pod_anti_affinity.required),
+        "pod affinity": map(_term_text, spec.pod_affinity.required),
+        "topology spread": (f"maxSkew {each.max_skew} over {each.topology_key}" for each in spread),
+        "free ports": (f"{port}/{protocol}" for _, protocol, port in spec.host_ports),
+        "volume": spec.claims,
+        "claim": spec.resource_claims,
+    }
+    named = next((listed(names) for words, names in rules.items() if words in reason.lower()), "")
+    return f" ({named})" if named else ""
+
+
+def _term_text(term: PodAffinityTerm) -> str:
+    selector = term.label_selector or LabelSelector()
+    parts = [f"{key}={value}" for key, value in selector.match_labels]
+    parts += [f"{each.key} {each.operator} {','.join(each.values)}".strip() for each in selector.match_expressions]
+    return f"{' and '.join(parts) or 'any pod'} per {term.topology_key}"

@@ -1,0 +1,53 @@
+"""The objects of a remedy as JSON."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from attrs import asdict
+
+from gangsched.why.wording import BINARY_UNITS, in_bytes
+from gangsched_framework.objects import ClusterObject, Node, Pod, Queue, Taint
+from gangsched_framework.pod_spec import Toleration
+from gangsched_framework.resources import CPU, PODS, REQUESTED, Resources
+
+
+def amounts_of(resources: Resources) -> dict[str, int]:
+    """The amounts that are not zero, extended resources first."""
+    return {name: value for name in (*resources.scalars, *REQUESTED, PODS) if (value := resources.get(name))}
+
+
+def quantity(resource: str, stored: int) -> str:
+    """An exact Kubernetes quantity."""
+    if resource == CPU:
+        return f"{stored}m" if stored % 1000 else str(stored // 1000)
+    units = BINARY_UNITS if stored and in_bytes(resource) else ()
+    return next((f"{stored // size}{suffix}" for suffix, size in units if stored % size == 0), str(stored))
+
+
+def fields_of(obj: Taint | Toleration) -> dict[str, str]:
+    return {name: value for name, value in asdict(obj).items() if value}
+
+
+def reference(obj: ClusterObject) -> dict[str, str]:
+    """Names an object, and the workload to edit if a controller creates it."""
+    found = {"kind": type(obj).__name__, "namespace": getattr(obj, "namespace", ""), "name": obj.name}
+    found["workload"] = "/".join(getattr(obj, "workload", None) or ())
+    return {key: value for key, value in found.items() if value}
+
+
+def manifest_of(obj: ClusterObject) -> dict[str, Any]:
+    """A new Node or Queue as a manifest. A new pod is only named: it is a copy of a member of its group."""
+    if isinstance(obj, Queue):
+        head = {"apiVersion": "scheduling.volcano.sh/v1beta1", "kind": "Queue"}
+        return {**head, "metadata": {"name": obj.name}, "spec": {"weight": obj.weight}}
+    if isinstance(obj, Pod):
+        return {**reference(obj), "podGroup": obj.group_name}
+    assert isinstance(obj, Node)
+    return {
+        "apiVersion": "v1",
+        "kind": "Node",
+        "metadata": {"name": obj.name, "labels": dict(obj.labels)},
+        "spec": {"taints": [fields_of(taint) for taint in obj.taints]} if obj.taints else {},
+        "status": {"allocatable": {name: quantity(name, value) for name, value in amounts_of(obj.allocatable).items()}},
+    }

@@ -1,0 +1,176 @@
+"""The jobs of a cluster: which pods belong together, what users call them, and which pods they need to start."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Iterable, Sequence
+
+from attrs import define, field
+
+from gangsched.engine.scheduler import Scheduler
+from gangsched.why.names import Name, names_of, select
+from gangsched_framework.objects import POD_GROUP, EntityKey, Group, Pod
+from gangsched_framework.task_minimums import missing_by_task, task_of
+from gangsched_framework.volcano.tiers import VOLCANO
+
+RUNNING, PARTLY_RUNNING, WAITING = "running", "partly running", "waiting"
+
+
+def state_of(bound: int, pods: int) -> str:
+    return WAITING if not bound else RUNNING if bound == pods else PARTLY_RUNNING
+
+
+def size_of(pods: Iterable[Pod]) -> tuple[int, ...]:
+    """A sort key: devices, then CPU, then memory."""
+    requests = (pod.incoming.requested for pod in pods)
+    return tuple(map(sum, zip(*((sum(r.scalars.values()), r.milli_cpu, r.memory) for r in requests), strict=True)))
+
+
+@define(eq=False)
+class Job:
+    """A tree of groups, or the ungrouped pods of one workload, or a lone pod. ``root`` is None without a group."""
+
+    name: str
+    root: EntityKey | None
+    pods: list[Pod] = field(factory=list)
+    groups: list[Group] = field(factory=list)
+
+    def names(self) -> set[Name]:
+        objects: list[Pod | Group] = [*self.pods, *self.groups]
+        return {name for obj in objects for name in names_of(obj)}
+
+
+class Jobs:
+    """An index of a core's jobs. It is valid until the core changes."""
+
+    def __init__(self, core: Scheduler) -> None:
+        self.core, self.forest = core, core.world.forest
+        self.by_name: dict[str, Job] = {}
+        self.members: dict[EntityKey, list[Pod]] = {}  # unlike the forest's, with the pods of unknown schedulers
+        self._of_group: dict[EntityKey, Job] = {}
+        for pod in core.world.pods.values():
+            if pod.group_key is not None:
+                self.members.setdefault(pod.group_key, []).append(pod)
+            self.of_pod(pod).pods.append(pod)
+        for group in self.forest.groups():
+            self.of_group(group.key).groups.append(group)
+
+    def of_pod(self, pod: Pod) -> Job:
+        if pod.group_key is not None:
+            return self.of_group(pod.group_key)
+        kind, name = pod.workload or ("pod", pod.name)
+        return self._job(f"{kind.lower()}/{pod.namespace}/{name}", None)
+
+    def of_group(self, key: EntityKey) -> Job:
+        if key not in self._of_group:
+            flat = key in self.members and self.in_sessions(self.members[key][0])  # Volcano knows no parent groups
+            root = key if flat else self.forest.root(key) or key
+            self._of_group[key] = self._job(str(root), root)
+        return self._of_group[key]
+
+    def _job(self, name: str, root: EntityKey | None) -> Job:
+        return self.by_name.get(name) or self.by_name.setdefault(name, Job(name, root))
+
+    def find(self, text: str, namespace: str | None) -> tuple[Name, list[Job]]:
+        """What ``[KIND/][NAMESPACE/]NAME`` means, and its jobs: a workload may have several. Raises GangschedError."""
+        index: dict[Name, list[Job]] = {}
+        for job in self.by_name.values():
+            for name in job.names():
+                index.setdefault(name, []).append(job)
+        found = select(text, namespace, index)
+        return found, index[found]
+
+    def in_sessions(self, pod: Pod) -> bool:
+        return pod.scheduler_name == VOLCANO and self.core.volcano is not None
+
+    def is_bound(self, pod: Pod) -> bool:
+        return bool(pod.node_name) or self.core.world.is_assumed(pod)
+
+    def pending(self, pods: Iterable[Pod]) -> list[Pod]:
+        return [pod for pod in pods if not self.is_bound(pod) and not pod.deleting]
+
+    def waits(self, job: Job) -> bool:
+        """Whether a pod has no node, or a group that never ran has no pods yet."""
+        if job.pods or job.root is None:
+            return bool(self.pending(job.pods))
+        ran = any(
+            group.phase in ("Running", "Completed")
+            or any(each.status == "True" and each.type.endswith("Scheduled") for each in group.conditions)
+            for group in job.groups
+        )
+        return not ran and not self.started(job.root)
+
+    def below(self, key: EntityKey) -> list[Pod]:
+        return [pod for leaf in self.forest.leaves_below(key) for pod in self.members.get(leaf, ())]
+
+    # --- minimums ---------------------------------------------------------------------------------------------------
+
+    def _done(self, leaf: EntityKey) -> list[Pod]:
+        """The members that already count towards the minimum. Volcano also counts those that have succeeded."""
+        finished = self.core.volcano.records.finished.get(leaf, {}) if self.core.volcano else {}
+        succeeded = (pod for pod in finished.values() if pod.status.phase == "Succeeded")
+        return [*filter(self.is_bound, self.members.get(leaf, ())), *succeeded]
+
+    def missing(self, key: EntityKey, counts: Callable[[Pod], bool]) -> int:
+        """How many pods or child groups the minimum lacks, if of the pending pods only those that ``counts`` run."""
+        group = self.forest.group(key)
+        if group is None or (key.kind != POD_GROUP and self.forest.root(key) is None):
+            return 1
+        if key.kind != POD_GROUP:
+            return max(0, group.required - sum(not self.missing(child, counts) for child in self.forest.children(key)))
+        pods = [*self._done(key), *filter(counts, self.pending(self.members.get(key, ())))]
+        return max(group.required - len(pods), self.missing_tasks(group, pods).total())
+
+    @staticmethod
+    def missing_tasks(group: Group, pods: Sequence[Pod]) -> Counter[str]:
+        return missing_by_task(group, pods) if group.min_task_member else Counter()
+
+    def started(self, key: EntityKey) -> bool:
+        return not self.missing(key, lambda _: False)
+
+    def needed(self, key: EntityKey) -> list[Pod]:
+        """The smallest pending pods that would give the group its minimum."""
+        group = self.forest.group(key)
+        assert group is not None
+        if key.kind != POD_GROUP:
+            able = (child for child in self.forest.children(key) if not self.missing(child, is_ungated))
+            return [pod for pods in sorted(map(self.needed, able), key=size_of)[: group.required] for pod in pods]
+        done, of_tasks, others = self._done(key), [], []
+        tasks = self.missing_tasks(group, done)
+        for pod in sorted(filter(is_ungated, self.pending(self.members.get(key, ()))), key=lambda p: size_of([p])):
+            if tasks[task_of(pod)] > 0:
+                tasks[task_of(pod)] -= 1
+                of_tasks.append(pod)
+            else:
+                others.append(pod)
+        return of_tasks + others[: max(0, group.required - len(done) - len(of_tasks))]
+
+    def goal(self, job: Job, part: EntityKey | None = None) -> Goal:
+        """The job's minimum; once it has that, the minimum of ``part`` (a pod or group in it), or all pending pods."""
+        if job.root is not None and not self.started(job.root):
+            return Goal(job, job.root, self.pending(job.pods))
+        if part is None or part == job.root:
+            return Goal(job, None, self.pending(job.pods))
+        if part.kind == "pod":
+            pod = self.core.world.pods[part.full_name]
+            if pod.group_key is None or self.started(pod.group_key):
+                return Goal(job, None, self.pending([pod]))
+            part = pod.group_key
+        return Goal(job, None if self.started(part) else part, self.pending(self.below(part)))
+
+
+def is_ungated(pod: Pod) -> bool:
+    return not pod.scheduling_gates
+
+
+@define(eq=False)
+class Goal:
+    """What it means to start: ``group`` reaches its minimum or, without one, all ``pending`` pods are bound."""
+
+    job: Job
+    group: EntityKey | None
+    pending: list[Pod]
+
+    def is_met(self, core: Scheduler) -> bool:
+        bound = ((now := core.pod(pod.key)) is not None and bool(now.node_name) for pod in self.pending)
+        return all(bound) if self.group is None else any(bound) and Jobs(core).started(self.group)

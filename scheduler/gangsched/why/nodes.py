@@ -1,0 +1,153 @@
+"""What the nodes have free, how many pods that would hold, and which nodes a pod's own rules exclude."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Hashable, Iterable, Sequence
+
+import numpy as np
+from attrs import frozen
+from numpy.typing import NDArray
+
+from gangsched.engine.scheduler import Scheduler
+from gangsched.why.documents import amounts_of
+from gangsched_framework.columns import Mask
+from gangsched_framework.objects import Node, Pod, PodSpec, Taint
+from gangsched_framework.resources import PODS
+from gangsched_plugins.common.selectors import compile_node_terms, matches_any
+from gangsched_plugins.common.tolerations import HARD_EFFECTS, tolerated
+
+Amounts = NDArray[np.float64]
+"""One amount for each node. Floats cannot overflow, and remedies are proved by the scheduler's own integers."""
+CORDON = Taint("node.kubernetes.io/unschedulable")
+
+
+def requests_of(spec: PodSpec) -> dict[str, int]:
+    return {**amounts_of(spec.requests.requested), PODS: 1}
+
+
+def shapes_of(pods: Iterable[Pod]) -> list[list[Pod]]:
+    """The pods, grouped by their requests and their rules for nodes."""
+    keys: dict[PodSpec, Hashable] = {}
+    shapes: dict[Hashable, list[Pod]] = {}
+    for pod in pods:
+        if pod.spec not in keys:
+            keys[pod.spec] = tuple(requests_of(pod.spec).items()), _rules_of(pod.spec)
+        shapes.setdefault(keys[pod.spec], []).append(pod)
+    return list(shapes.values())
+
+
+def total_of(pods: Iterable[Pod]) -> Counter[str]:
+    total: Counter[str] = Counter()
+    for spec, count in Counter(pod.spec for pod in pods).items():
+        total.update({name: count * value for name, value in requests_of(spec).items()})
+    return total
+
+
+def _rules_of(spec: PodSpec) -> Hashable:
+    return tuple((spec.node_selector or {}).items()), spec.node_affinity, spec.tolerations
+
+
+@frozen
+class Exclusion:
+    """A rule that keeps a pod off a node whatever runs there: ``cordon``, ``taint``, ``selector`` or ``affinity``."""
+
+    kind: str
+    text: str
+    taints: tuple[Taint, ...] = ()
+    label: str = ""
+
+
+class Nodes:
+    """A core's nodes in name order. It is valid until the core changes."""
+
+    def __init__(self, core: Scheduler) -> None:
+        core.snapshot.refresh()
+        self.infos = core.snapshot.all_nodes
+        self.everywhere: Mask = np.ones(len(self.infos), bool)
+        self._core = core
+        self._allocatable: dict[str, Amounts] = {}
+        self._free: dict[str, Amounts] = {}
+        self._exclusions: dict[Hashable, dict[Exclusion, Mask]] = {}
+        self._domains: dict[str, dict[str, list[int]]] = {}
+
+    def allocatable(self, resource: str) -> Amounts:
+        if resource not in self._allocatable:
+            self._allocatable[resource] = np.array([info.allocatable.get(resource) for info in self.infos], float)
+        return self._allocatable[resource]
+
+    def free(self, resource: str) -> Amounts:
+        if resource not in self._free:
+            used = np.array([info.requested(resource) for info in self.infos], float)
+            self._free[resource] = np.maximum(self.allocatable(resource) - used, 0)
+        return self._free[resource]
+
+    def slots(self, pod: Pod, *, empty: bool = False) -> Amounts:
+        """How many such pods each node has the resources for, now or when it is ``empty``."""
+        have = self.allocatable if empty else self.free
+        slots: Amounts = np.min([have(name) // value for name, value in requests_of(pod.spec).items()], axis=0)
+        return slots
+
+    def pack(self, shapes: Sequence[list[Pod]], *, rules: bool, rows: list[int] | None = None) -> list[Pod]:
+        """The pods that first fit leaves over, in the order of ``shapes``. ``rules``: heed the exclusions."""
+        within = slice(None) if rows is None else rows
+        free: dict[str, Amounts] = {}
+        left: list[Pod] = []
+        for pods in shapes:
+            requests = requests_of(pods[0].spec)
+            free = {name: self.free(name)[within] for name in requests} | free
+            slots = np.min([free[name] // value for name, value in requests.items()], axis=0)
+            if rules:
+                slots *= self.allowed(pods[0])[within]
+            taken = np.diff(np.minimum(slots.cumsum(), len(pods)), prepend=0)
+            free |= {name: free[name] - taken * value for name, value in requests.items()}
+            left += pods[int(taken.sum()) :]
+        return left
+
+    def domains(self, label: str) -> dict[str, list[int]]:
+        """The positions of the nodes, by their value of the label."""
+        if label not in self._domains:
+            found = self._domains[label] = {}
+            for at, info in enumerate(self.infos):
+                if label in info.labels:
+                    found.setdefault(info.labels[label], []).append(at)
+        return self._domains[label]
+
+    def allowed(self, pod: Pod) -> Mask:
+        allowed = self.everywhere
+        for mask in self.exclusions(pod).values():
+            allowed = allowed & ~mask
+        return allowed
+
+    def exclusions(self, pod: Pod) -> dict[Exclusion, Mask]:
+        """Each excluded node is listed under the first rule that excludes it."""
+        key = pod.scheduler_name, _rules_of(pod.spec)
+        if key not in self._exclusions:
+            found = self._exclusions[key] = {}
+            framework = self._core.frameworks.get(pod.scheduler_name)
+            for at, info in enumerate(self.infos):
+                for plugin, rule in _broken_rules(pod.spec, info.node):
+                    if framework is None or plugin in framework.plugins:
+                        found.setdefault(rule, ~self.everywhere)[at] = True
+                        break
+        return self._exclusions[key]
+
+
+def _broken_rules(spec: PodSpec, node: Node) -> Iterable[tuple[str, Exclusion]]:
+    """Each rule with its plugin. Upstream's messages name neither the taint nor the label."""
+    for label, value in (spec.node_selector or {}).items():
+        if node.labels.get(label) != value:
+            yield "NodeAffinity", Exclusion("selector", f"nodeSelector {label}={value}", label=label)
+    terms = None if spec.node_affinity is None else spec.node_affinity.required
+    if terms is not None and not matches_any(compile_node_terms(terms), node):
+        texts = (
+            " and ".join(f"{r.key} {r.operator} {','.join(r.values)}".strip() for r in requirements)
+            for requirements in (term.match_expressions + term.match_fields for term in terms)
+        )
+        yield "NodeAffinity", Exclusion("affinity", f"node affinity ({' or '.join(texts)})")
+    if node.unschedulable and not tolerated(CORDON, spec.tolerations):
+        yield "NodeUnschedulable", Exclusion("cordon", "a cordon (spec.unschedulable)")
+    hard = (taint for taint in node.taints if taint.effect in HARD_EFFECTS)
+    if taints := tuple(taint for taint in hard if not tolerated(taint, spec.tolerations, comparison=True)):
+        names = (f"{taint.key}{'=' if taint.value else ''}{taint.value}:{taint.effect}" for taint in taints)
+        yield "TaintToleration", Exclusion("taint", f"taint {' and '.join(names)}", taints)

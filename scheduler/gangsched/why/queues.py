@@ -1,0 +1,74 @@
+"""What a job's queue has to do with its waiting: its own limits, and what other queues have borrowed."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from gangsched.why.attempt import Attempt
+from gangsched.why.cluster import Cluster
+from gangsched.why.nodes import total_of
+from gangsched.why.wording import amount, listed, number, per_unit
+from gangsched_framework.fair_order import queue_refusal
+from gangsched_framework.objects import DEFAULT_QUEUE, Pod, Queue
+from gangsched_framework.quantity import UNIT
+from gangsched_framework.resources import PODS
+
+
+def capability_of(queue: Queue, resource: str) -> int:
+    """In the units of ``Resources``."""
+    return (queue.capability or {})[resource] * per_unit(resource) // UNIT
+
+
+def exceeded(cluster: Cluster, pods: Sequence[Pod], attempt: Attempt) -> Iterator[tuple[Queue, str, int]]:
+    """Queue, resource and required amount, for each capability of the pods' queue and its ancestors that is too low."""
+    name, queues, limit = cluster.queue_of(pods[0]), dict(cluster.core.world.queues), attempt.limit
+    while (queue := queues.pop(name, None)) is not None and name in cluster.shares:
+        for resource, value in total_of(pods).items():
+            if resource != PODS and resource in (queue.capability or {}):
+                required = round(cluster.shares[name].allocated.get(resource, 0) * per_unit(resource)) + value
+                if limit is not None and (limit.queue, limit.resource) == (name, resource):  # counts minResources
+                    required = max(required, round((limit.used + limit.requested) * per_unit(resource)))
+                if required > capability_of(queue, resource):
+                    yield queue, resource, required
+        name = queue.parent
+
+
+def own_limit(cluster: Cluster, pods: Sequence[Pod], attempt: Attempt) -> str:
+    """A refusal by the queue that no number of new nodes would end; '' if there is none."""
+    if not attempt.queue:
+        return ""
+    name = cluster.queue_of(pods[0])
+    queue = cluster.core.world.queues.get(name)
+    if name in attempt.queue and (queue or name != DEFAULT_QUEUE) and (closed := queue_refusal(name, queue)):
+        return closed
+    for queue, resource, required in exceeded(cluster, pods, attempt):
+        if (limit := capability_of(queue, resource)) < cluster.nodes.allocatable(resource).sum():
+            held = amount(resource, required)
+            return f"queue {queue.name} would hold {held}, above its capability of {number(resource, limit)}"
+    return ""
+
+
+def is_entitled(cluster: Cluster, pods: Sequence[Pod]) -> bool:
+    """Whether the queue would stay within its deserved share. A resource that the share leaves out is not limited."""
+    share = cluster.shares.get(cluster.queue_of(pods[0]))
+    if share is None:
+        return False
+    within = [
+        round((share.deserved[name] - share.allocated.get(name, 0)) * per_unit(name), 1) >= value
+        for name, value in total_of(pods).items()
+        if name != PODS and name in share.deserved
+    ]
+    return bool(within) and all(within)
+
+
+def borrowers(cluster: Cluster, pod: Pod, resource: str) -> str:
+    """A sentence on the other queues that hold more than they deserve; '' if none does."""
+    others = cluster.shares.keys() - {cluster.queue_of(pod), "root", *(q.parent for q in cluster.shares.values())}
+    found = []
+    for name in others:
+        share, unit = cluster.shares[name], per_unit(resource)
+        held, deserved = share.allocated.get(resource, 0) * unit, share.deserved.get(resource, 0) * unit
+        if held - deserved >= 0.1:
+            text = f"queue {name} holds {amount(resource, held)} and deserves {number(resource, deserved)}"
+            found.append((deserved - held, text))
+    return f"Borrowed: {listed(text for _, text in sorted(found))}." if found else ""

@@ -1,0 +1,176 @@
+"""Remedies that change the job itself."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator
+from functools import cache, partial
+from itertools import count
+from typing import Any
+
+from attrs import evolve
+
+from gangsched.why.cluster import Cluster, Finding
+from gangsched.why.documents import fields_of, quantity
+from gangsched.why.model import Change, Remedy
+from gangsched.why.nodes import Exclusion
+from gangsched.why.proof import Prover
+from gangsched.why.wording import counted, listed, per_unit
+from gangsched_framework.objects import KUBE_GROUP_API, POD_GROUP, EntityKey, Group, Pod, PodSpec, PodStatus
+from gangsched_framework.pod_spec import Toleration
+from gangsched_framework.quantity import UNIT
+from gangsched_framework.task_minimums import task_of
+
+SpecEdit = tuple[PodSpec, dict[str, Any]]
+"""A new spec, and the patch of ``spec`` that leads to it."""
+_NOT_REQUIRED = {"requiredDuringSchedulingIgnoredDuringExecution": None}
+
+
+def _as_given(prover: Prover, pods: Iterable[Pod]) -> list[Pod]:
+    """The pods without the status that the diagnosis wrote on its fork."""
+    return [prover.engine.core.world.pods[pod.key] for pod in pods]
+
+
+def _group_as_given(prover: Prover, key: EntityKey) -> Group:
+    group = prover.engine.core.world.forest.group(key)
+    assert group is not None
+    return group
+
+
+# --- groups ---------------------------------------------------------------------------------------------------------
+
+
+def lower_minimum(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
+    """Of the group that failed, or else of a group above it."""
+    jobs, left = cluster.jobs, finding.left
+    for each in jobs.forest.climb(finding.group, 4) if finding.group else ():
+        group = _group_as_given(prover, each.key)
+        lacks = jobs.missing(group.key, lambda _: False)
+        if finding.cause == "quorum" or group.kind != POD_GROUP:
+            guess = jobs.missing(group.key, lambda _: True)
+        else:
+            guess = len(left) or lacks - finding.attempt.placed
+        yield prover.smallest(partial(_lowered, group), guess, min(lacks, group.required) - 1)
+
+
+def _lowered(group: Group, by: int) -> Remedy:
+    minimum = group.required - by
+    field = "minGroupCount" if group.kind != POD_GROUP else "minCount"
+    spec: dict[str, Any] = {"schedulingPolicy": {"gang": {field: minimum}}}
+    if group.api_group != KUBE_GROUP_API:
+        spec = {"minMember": minimum}
+    new, text = evolve(group, minimum=minimum), f"lower the minimum of {group.name} from {group.required} to {minimum}"
+    if group.min_resources:  # else Volcano would go on admitting the job at its old size
+        scaled = {r: n * per_unit(r) * minimum // (group.required * UNIT) for r, n in group.min_resources.items()}
+        new = evolve(new, min_resources={name: value * UNIT // per_unit(name) for name, value in scaled.items()})
+        spec["minResources"] = {name: quantity(name, value) for name, value in scaled.items()}
+        text += ", and minResources with it"
+    return Remedy("lower-minimum", text, Change(patch=((new, {"spec": spec}),)), minimum)
+
+
+def add_members(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
+    jobs, key = cluster.jobs, finding.group
+    if key is None or key not in jobs.members:
+        return
+    members, missing = jobs.members[key], jobs.missing(key, lambda _: True)
+    tasks = jobs.missing_tasks(_group_as_given(prover, key), members)
+    model = next((pod for pod in members if task_of(pod) in tasks), members[-1])
+    if missing > min(cluster.nodes.slots(model, empty=True).sum(), 20_000):
+        return
+    names = (f"{key.name}-new-{n}" for n in count(1) if not cluster.core.pod(f"{key.full_name}-new-{n}"))
+    pods = tuple(
+        evolve(model, name=name, uid=f"{model.uid}+{name}", node_name="", status=PodStatus())
+        for _, name in zip(range(missing), names, strict=False)
+    )
+    text = f"create {counted(missing, 'more pod')} like {model.name}"
+    yield prover.proved(Remedy("add-members", text, Change(add=pods), missing))
+
+
+def remove_topology(_cluster: Cluster, _finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
+    groups = [_group_as_given(prover, group.key) for group in prover.goal.job.groups if group.topology_key]
+    for label in dict.fromkeys(group.topology_key for group in groups):
+        edited = [evolve(group, topology_key="") for group in groups if group.topology_key == label]
+        change = Change(patch=tuple((group, {"spec": {"schedulingConstraints": None}}) for group in edited))
+        text = f"remove the topology constraint {label} from {listed(group.name for group in edited)}"
+        yield prover.proved(Remedy("remove-topology", text, change))
+
+
+# --- pods -----------------------------------------------------------------------------------------------------------
+
+
+def remove_gates(_cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
+    if pods := _as_given(prover, finding.left):
+        patch = tuple((evolve(pod, scheduling_gates=()), {"spec": {"schedulingGates": None}}) for pod in pods)
+        text = f"remove the scheduling gates of {listed(pod.name for pod in pods)}"
+        yield prover.proved(Remedy("remove-gates", text, Change(patch=patch)))
+
+
+def set_scheduler(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
+    for name in cluster.core.frameworks:
+        change = _recreated(prover, finding.left, {"schedulerName": name}, scheduler_name=name)
+        yield prover.proved(Remedy("set-scheduler", f"set schedulerName to {name}", change))
+
+
+def align_priority(cluster: Cluster, _finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
+    pending = prover.goal.pending
+    root = cluster.root_of(pending[0]) if pending else None
+    if root is not None and (pods := [pod for pod in pending if pod.priority != root.effective_priority]):
+        value, name = root.effective_priority, root.priority_class_name
+        spec = {"priority": value, "priorityClassName": name or None}
+        change = _recreated(prover, pods, spec, priority=value, priority_class_name=name)
+        text = f"give {listed(pod.name for pod in pods)} the priority of the group, {value}"
+        yield prover.proved(Remedy("set-priority", text, change))
+
+
+def _recreated(prover: Prover, pods: Iterable[Pod], spec: dict[str, Any], **fields: Any) -> Change:
+    """The queue reads these fields once, so the pods get a new uid, as they would in a cluster."""
+    new = (evolve(pod, uid=f"{pod.uid}+", **fields) for pod in _as_given(prover, pods))
+    return Change(patch=tuple((pod, {"spec": spec}) for pod in new))
+
+
+def _with_specs(prover: Prover, kind: str, text: str, edit: Callable[[PodSpec], SpecEdit]) -> Remedy | None:
+    edit = cache(edit)  # pods that share a spec go on sharing one, which the accelerators rely on
+    edits = ((pod, *edit(pod.spec)) for pod in _as_given(prover, prover.goal.pending))
+    patch = tuple((evolve(pod, spec=new), {"spec": written}) for pod, new, written in edits if written)
+    return prover.proved(Remedy(kind, text, Change(patch=patch))) if patch else None
+
+
+def relax_node_rules(_cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
+    for rule in finding.exclusions[:4]:
+        if rule.kind == "taint":
+            # Taints such as not-ready and disk-pressure mark a broken node, which no job should tolerate.
+            if not any(taint.key.startswith("node.kubernetes.io/") for taint in rule.taints):
+                text = f"add a toleration for {rule.text}"
+                yield _with_specs(prover, "add-toleration", text, partial(_without_rule, rule))
+        elif rule.kind != "cordon":
+            yield _with_specs(prover, f"remove-{rule.kind}", f"remove the {rule.text}", partial(_without_rule, rule))
+
+
+def _without_rule(rule: Exclusion, spec: PodSpec) -> SpecEdit:
+    if rule.kind == "taint":
+        added = (Toleration(t.key, "Equal" if t.value else "Exists", t.value, t.effect) for t in rule.taints)
+        tolerations = tuple(dict.fromkeys((*spec.tolerations, *added)))
+        return evolve(spec, tolerations=tolerations), {"tolerations": [*map(fields_of, tolerations)]}
+    if rule.kind == "selector" and spec.node_selector:
+        kept = {label: value for label, value in spec.node_selector.items() if label != rule.label}
+        return evolve(spec, node_selector=kept), {"nodeSelector": {rule.label: None}}
+    if rule.kind == "affinity" and spec.node_affinity:
+        affinity = evolve(spec.node_affinity, required=None)
+        return evolve(spec, node_affinity=affinity), {"affinity": {"nodeAffinity": _NOT_REQUIRED}}
+    return spec, {}
+
+
+def relax_pod_rules(_cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
+    for rule in ("pod anti-affinity", "pod affinity", "topology spread"):
+        if any(rule in reason for reason in finding.attempt.reasons):
+            kind = "remove-spread" if rule == "topology spread" else "remove-affinity"
+            yield _with_specs(prover, kind, f"remove the required {rule}", partial(_without_pod_rule, rule))
+
+
+def _without_pod_rule(rule: str, spec: PodSpec) -> SpecEdit:
+    if rule == "topology spread":
+        return evolve(spec, topology_spread_constraints=()), {"topologySpreadConstraints": None}
+    if rule == "pod affinity":
+        new = evolve(spec, pod_affinity=evolve(spec.pod_affinity, required=()))
+        return new, {"affinity": {"podAffinity": _NOT_REQUIRED}}
+    new = evolve(spec, pod_anti_affinity=evolve(spec.pod_anti_affinity, required=()))
+    return new, {"affinity": {"podAntiAffinity": _NOT_REQUIRED}}

@@ -1,0 +1,98 @@
+"""Remedies that add nodes or uncordon them."""
+
+from __future__ import annotations
+
+from collections.abc import Container, Iterator
+from functools import partial
+from itertools import count, islice
+from math import ceil
+
+import numpy as np
+from attrs import evolve
+
+from gangsched.why.cluster import Cluster, Finding
+from gangsched.why.documents import amounts_of
+from gangsched.why.model import Change, Remedy
+from gangsched.why.nodes import CORDON, requests_of, shapes_of
+from gangsched.why.proof import Prover
+from gangsched.why.wording import amount, counted, listed, per_unit
+from gangsched_framework.objects import Node, Pod
+from gangsched_framework.pod_requests import resources_from_amounts
+from gangsched_framework.quantity import UNIT
+from gangsched_framework.resources import PODS
+
+HOSTNAME = "kubernetes.io/hostname"
+MAX_NEW_NODES = 10_000
+
+
+def uncordoned(node: Node) -> Node:
+    return evolve(node, unschedulable=False, taints=tuple(taint for taint in node.taints if taint != CORDON))
+
+
+def copies_of(node: Node, number: int, taken: Container[str]) -> tuple[Node, ...]:
+    """New, empty nodes with the labels, taints and resources of ``node``."""
+    stem, model = node.name[:50].rstrip(".-"), evolve(uncordoned(node), images=())  # a label value has 63 characters
+    names = islice((name for n in count(1) if (name := f"{stem}-new-{n}") not in taken), number)
+    return tuple(evolve(model, name=name, uid=f"Node|{name}", labels={**node.labels, HOSTNAME: name}) for name in names)
+
+
+def add_nodes(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
+    left = finding.left or finding.needed
+    shapes = shapes_of(left)
+    # Other pending pods may take the new nodes first, but none takes more than one.
+    most = min(sum(not pod.node_name for pod in prover.engine.core.world.pods.values()) + 8, MAX_NEW_NODES)
+    for model in islice(_models(cluster, finding, [shape[0] for shape in shapes]), 3):
+        have = amounts_of(model.allocatable)
+        larger: dict[str, int] = {}
+        for pod, *_ in shapes:
+            larger |= {name: n for name, n in requests_of(pod.spec).items() if n > (have | larger).get(name, 0)}
+        have |= larger
+        shown = listed(amount(name, value) for name, value in (larger or have).items() if name != PODS)
+        like = f"like {model.name} but with {shown}" if larger else f"like {model.name} ({shown})"
+        if larger:
+            written = {name: value * UNIT // per_unit(name) for name, value in have.items()}
+            model = evolve(model, allocatable=resources_from_amounts(written), written_allocatable=written)
+        guess = sum(len(pods) / min(have[r] // n for r, n in requests_of(pods[0].spec).items()) for pods in shapes)
+        kind = "add-larger-nodes" if larger else "add-nodes"
+        yield prover.smallest(partial(_added, cluster, kind, model, like), ceil(guess), most)
+
+
+def _added(cluster: Cluster, kind: str, model: Node, like: str, number: int) -> Remedy:
+    nodes = copies_of(model, number, cluster.core.world.nodes)
+    return Remedy(kind, f"add {counted(number, 'node')} {like}", Change(add=nodes), number)
+
+
+def _models(cluster: Cluster, finding: Finding, pods: list[Pod]) -> Iterator[Node]:
+    """Nodes worth copying, best first: in the best domain, open to most of the pods, and holding most of them."""
+    nodes = cluster.nodes
+    if not pods or not nodes.infos:
+        return
+    slots = np.array([nodes.slots(pod, empty=True) * nodes.allowed(pod) for pod in pods])
+    usable = nodes.allowed(pods[0]) if finding.cause == "pod-too-large" else slots.all(axis=0)
+    in_domain = np.isin(np.arange(len(usable)), finding.domain or [])
+    size = nodes.allocatable(next(iter(requests_of(pods[0].spec))))
+    order = np.lexsort((-size * (slots[0] == 0), -slots[0], ~in_domain))
+    # Other labels matter only if a rule about domains, volumes or other pods has refused the job.
+    by_labels = finding.cause in ("constraint", "topology")
+    seen = set()
+    for at in order[usable[order]]:
+        node = nodes.infos[at].node
+        labels = frozenset(item for item in node.labels.items() if by_labels and item[0] != HOSTNAME)
+        if (kind := (labels, tuple(amounts_of(node.allocatable).items()))) not in seen:
+            seen.add(kind)
+            yield node
+
+
+def uncordon(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
+    if not finding.left or not any(rule.kind == "cordon" for rule in finding.exclusions):
+        return
+    nodes, pod = cluster.nodes, finding.left[0]
+    rows = [at for rule, mask in nodes.exclusions(pod).items() if rule.kind == "cordon" for at in np.flatnonzero(mask)]
+    slots = nodes.slots(pod)
+    cordoned = [nodes.infos[at].node for at in sorted(rows, key=lambda at: -slots[at])]
+
+    def remedy(number: int) -> Remedy:
+        patch = tuple((uncordoned(node), {"spec": {"unschedulable": False}}) for node in cordoned[:number])
+        return Remedy("uncordon", f"uncordon {listed(node.name for node, _ in patch)}", Change(patch=patch), number)
+
+    yield prover.smallest(remedy, 1, len(cordoned))

@@ -1,0 +1,88 @@
+"""The remedy of waiting until other jobs end. The fewest jobs are a set cover, so a greedy order stands in for it."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+
+import numpy as np
+
+from gangsched.why.cluster import Cluster, Finding
+from gangsched.why.jobs import Job, size_of
+from gangsched.why.model import Change, Remedy
+from gangsched.why.nodes import requests_of
+from gangsched.why.proof import Prover, first_true
+from gangsched.why.wording import listed
+from gangsched_framework.objects import ClusterObject, Pod
+
+_NEVER_END = ("DaemonSet", "Node")  # a Node owns the mirror of a static pod
+_MAX_PRUNED = 12
+
+
+def wait_for(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
+    if not finding.needed:
+        return
+    jobs, guess = _candidates(cluster, finding, prover.goal.job)
+    count = first_true(lambda count: prover.works(_ended(jobs[:count]), cluster.engine), guess, len(jobs))
+    if count is None:
+        return
+    chosen = jobs[:count]
+    for job in chosen[:-1] if prover.small and count <= _MAX_PRUNED else ():
+        others = [each for each in chosen if each is not job]
+        if prover.works(_ended(others), cluster.engine):
+            chosen = others
+    # The jobs end after the scheduler has placed all it can. The change must also work if it is made before that.
+    given = prover.engine.core.world.pods
+    same = all(given[key].node_name == pod.node_name for key, pod in cluster.core.world.pods.items())
+    yield _ended(chosen) if same else prover.proved(_ended(chosen))
+
+
+def _ended(jobs: Sequence[Job]) -> Remedy:
+    objects: list[ClusterObject] = [pod for job in jobs for pod in job.pods]
+    objects += [group for job in jobs for group in job.groups]
+    return Remedy("wait-for-jobs", f"wait for {listed(job.name for job in jobs)} to end", Change(delete=tuple(objects)))
+
+
+def _candidates(cluster: Cluster, finding: Finding, own: Job) -> tuple[list[Job], int]:
+    """The running jobs, the most useful first, and a guess at how many must end."""
+    running = [
+        job
+        for job in cluster.jobs.by_name.values()
+        if job is not own and any(pod.node_name and not (pod.owner and pod.owner[0] in _NEVER_END) for pod in job.pods)
+    ]
+    running.sort(key=lambda job: size_of(job.pods), reverse=True)
+    left = finding.left
+    if not left:
+        queue = cluster.queue_of(finding.needed[0])
+        return sorted(running, key=lambda job: cluster.queue_of(job.pods[0]) != queue), 1
+    useful = _freeing(cluster, left, finding.domain, {job: rank for rank, job in enumerate(running)})
+    return list(dict.fromkeys((*useful, *running))), len(useful)
+
+
+def _freeing(cluster: Cluster, left: list[Pod], domain: list[int] | None, ranks: dict[Job, int]) -> dict[Job, None]:
+    """Empty the nodes where the fewest jobs free the most, job by job, until the pods that are left would fit."""
+    nodes, requests = cluster.nodes, requests_of(left[0].spec)
+    slots = nodes.slots(left[0])
+    gain = (nodes.slots(left[0], empty=True) - slots) * nodes.allowed(left[0])
+    rows = {nodes.infos[at].name: at for at in domain or np.flatnonzero(gain).tolist() if gain[at]}
+    on_node = {at: {*map(cluster.jobs.of_pod, nodes.infos[at].pods.values())} for at in rows.values()}
+    tenants = {at: sorted(filter(ranks.__contains__, jobs), key=ranks.__getitem__) for at, jobs in on_node.items()}
+    spans = Counter(job for jobs in tenants.values() for job in jobs)
+    free = {name: nodes.free(name).tolist() for name in requests}
+    chosen: dict[Job, None] = {}
+    missing, full = len(left), slots + gain
+    for row in sorted(tenants, key=lambda at: sum(1 / spans[job] for job in tenants[at]) / gain[at]):
+        for job in tenants[row]:
+            if missing <= 0:
+                return chosen
+            if job in chosen or slots[row] == full[row]:
+                continue
+            chosen[job] = None
+            for pod in job.pods:
+                if (at := rows.get(pod.node_name)) is not None:
+                    held = requests_of(pod.spec)
+                    for name in requests:
+                        free[name][at] += held.get(name, 0)
+                    now = min(free[name][at] // value for name, value in requests.items())
+                    missing, slots[at] = missing - int(now - slots[at]), now
+    return chosen

@@ -1,0 +1,57 @@
+"""Amounts, lists and paragraphs for people."""
+
+from __future__ import annotations
+
+import textwrap
+from collections.abc import Iterable, Sequence
+
+from gangsched_framework.errors import on_one_line
+from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, HUGE_PAGES, MEMORY, PODS
+
+_NOUNS = {CPU: "CPU", "nvidia.com/gpu": "GPU", PODS: "pod slot"}
+BINARY_UNITS = (("Ti", 2**40), ("Gi", 2**30), ("Mi", 2**20), ("Ki", 2**10))
+
+
+def counted(count: int, noun: str) -> str:
+    return f"{count:,} {noun}{'' if count == 1 else 's'}"
+
+
+def in_bytes(resource: str) -> bool:
+    return resource in (MEMORY, EPHEMERAL_STORAGE) or resource.startswith(HUGE_PAGES)
+
+
+def per_unit(resource: str) -> int:
+    """What ``Resources`` stores for one CPU, byte or device."""
+    return 1000 if resource == CPU else 1
+
+
+def number(resource: str, stored: float) -> str:
+    """``8``, ``0.5`` or ``16Gi``, from an amount as ``Resources`` stores it."""
+    units = BINARY_UNITS if in_bytes(resource) else ()
+    suffix, size = next((unit for unit in units if stored >= unit[1]), ("", per_unit(resource)))
+    return f"{stored / size:,.3f}".rstrip("0").rstrip(".") + suffix
+
+
+def amount(resource: str, stored: float) -> str:
+    """``8 GPUs``, ``16Gi memory`` or ``2 example.com/fpga``."""
+    text = number(resource, stored)
+    if resource in _NOUNS:
+        return f"{text} {_NOUNS[resource]}{'' if text == '1' else 's'}"
+    return f"{text} {resource}"
+
+
+def listed(names: Iterable[str], most: int = 3) -> str:
+    """``a, b, c and 4 more``."""
+    every = list(names)
+    return ", ".join(every[:most]) + (f" and {len(every) - most:,} more" if len(every) > most else "")
+
+
+def fitted(paragraphs: Sequence[str], width: int, max_lines: int) -> list[str]:
+    """Wrap each paragraph. If that takes too many lines, the longest ones are cut."""
+    wrapped = [
+        textwrap.wrap(on_one_line(text), max(width, 20), subsequent_indent="     ", break_on_hyphens=False)
+        for text in paragraphs
+    ]
+    while sum(map(len, wrapped)) > max_lines and len(longest := max(wrapped, key=len)) > 1:
+        longest[-2:] = [longest[-2][: width - 3] + "..."]
+    return [line for lines in wrapped for line in lines]
