@@ -12,6 +12,7 @@ from gangsched_plugins.default_preemption import DefaultPreemption
 from gangsched_plugins.drf import DRF
 from gangsched_plugins.gang import Gang
 from gangsched_plugins.gang_scheduling import GangScheduling
+from gangsched_plugins.gpu_sharing import GPUSharing
 from gangsched_plugins.hdrf import HDRF
 from gangsched_plugins.image_locality import ImageLocality
 from gangsched_plugins.inter_pod_affinity import InterPodAffinity
@@ -77,6 +78,6 @@ _BATCH: tuple[type[Any], ...] = (ArrivalSort, DurationSort, NoBackfill, EasyBack
 
 def default_registry() -> Registry:
     """A new registry of every in-tree plugin; third parties' are added by ``load_entry_points``."""
-    registry = Registry({plugin.name: plugin for plugin in (*_PLUGINS, *_FAIR_SHARE, *_BATCH)})
+    registry = Registry({plugin.name: plugin for plugin in (*_PLUGINS, *_FAIR_SHARE, *_BATCH, GPUSharing)})
     registry.session_plugins = {plugin.name: plugin for plugin in SESSION_PLUGINS}
     return registry

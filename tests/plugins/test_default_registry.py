@@ -55,7 +55,7 @@ def test_every_plugin_serves_the_recorded_points(facts: dict[str, Any]) -> None:
         for point, entries in facts["profiles"]["default-scheduler"].items()
         if isinstance(entries, list)
     }
-    upstream = [name for name in registry if name not in FAIR_SHARE | BATCH]
+    upstream = [name for name in registry if name not in FAIR_SHARE | BATCH | {names.GPU_SHARING}]
     got = {point: {name for name in upstream if registry.implements(name, point)} for point in points}
     assert got == {point: plugins - NO_PERMIT.get(point, set()) for point, plugins in points.items()}
 

@@ -17,7 +17,7 @@ from gangsched_framework.registry import Registry
 from gangsched_plugins.default_registry import default_registry
 
 PluginSource = type[Any] | str
-"""A plugin class, ``path/to/file.py:Class`` or ``package.module:Class``."""
+"""A plugin class, the name of an in-tree plugin, ``path/to/file.py:Class`` or ``package.module:Class``."""
 
 
 def plugin_registry(plugins: Iterable[PluginSource] = ()) -> Registry:
@@ -44,6 +44,9 @@ def _checked(source: object) -> PluginSource:
         raise ConfigurationError(
             f"plugins: found a {type(source).__name__} object, allowed a class (not an instance) or 'file.py:Class'"
         )
+    if isinstance(source, str) and source.isidentifier() and source in (registry := default_registry()):
+        cls = registry.class_of(source)
+        return f"{cls.__module__}:{cls.__name__}"
     where, _, name = str(source).rpartition(":")
     if not where or not name.isidentifier():
         raise ConfigurationError(f"plugin: found {str(source)!r}, allowed file.py:Class or package.module:Class")

@@ -10,7 +10,7 @@ from attrs import define, evolve, field, frozen
 from gangsched.api import Engine
 from gangsched.engine.model.decisions import Evict
 from gangsched.replay.departures import Departures
-from gangsched.replay.ledger import Ledger, PodRecord, requested
+from gangsched.replay.ledger import Ledger, PodRecord
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.objects import Pod, PodStatus
 from gangsched_framework.state.hierarchy import Forest, HierarchyError
@@ -35,8 +35,7 @@ class Victim:
         """GPU-nanoseconds: its run time up to the eviction × its GPUs; 0 when it finished within the grace period."""
         if self.record.bound is None or self.record.finished is not None:
             return 0
-        gpus = sum(amount for name, amount in requested(self.record.pod).items() if name.endswith("/gpu"))
-        return (self.time - self.record.bound) * gpus
+        return round((self.time - self.record.bound) * self.record.gpus)
 
 
 @define(eq=False)

@@ -12,6 +12,7 @@ from typing import TypeVar
 from attrs import define, evolve, field, frozen
 
 from gangsched.replay.annotations import source_of
+from gangsched_framework.gpus import GPU_MILLI, WHOLE_GPU
 from gangsched_framework.objects import QUEUE_NAME, EntityKey, Group, Node, Pod, PodGroup
 from gangsched_framework.resources import CPU, MEMORY, PODS, Resources
 
@@ -42,8 +43,8 @@ class PodRecord:
         self.arrived = self.created
 
     @property
-    def gpus(self) -> int:
-        return sum(amount for name, amount in self.pod.incoming.requested.scalars.items() if name.endswith("/gpu"))
+    def gpus(self) -> float:
+        return gpus_in(self.pod.incoming.requested.scalars)
 
     @property
     def running(self) -> bool:
@@ -69,7 +70,7 @@ class GangRecord:
     finished: int | None = None
     gone: int | None = None
     why: str = ""
-    gpus: int = 0
+    gpus: float = 0
     duration: int | None = None
     first_pod: Pod | None = None
     name: str = field(init=False)
@@ -93,7 +94,7 @@ class GangRecord:
         self.pods += 1
         self.first_pod = self.first_pod or record.pod
         if not record.restarts:
-            self.gpus += record.gpus
+            self.gpus = round(self.gpus + record.gpus, 3)
         if record.duration is not None:
             self.duration = max(self.duration or 0, record.duration)
 
@@ -310,6 +311,12 @@ class Ledger:
 def amounts(resources: Resources) -> dict[str, int]:
     """CPU (milli), memory (bytes), pods, and the counts of every extended resource."""
     return {CPU: resources.milli_cpu, MEMORY: resources.memory, PODS: resources.pods, **resources.scalars}
+
+
+def gpus_in(requests: Mapping[str, int]) -> float:
+    """The GPUs of any vendor among some requests. An int unless they include part of a GPU."""
+    count = sum(amount for name, amount in requests.items() if name.endswith("/gpu"))
+    return count + requests[GPU_MILLI] / WHOLE_GPU if requests.get(GPU_MILLI) else count
 
 
 def requested(pod: Pod) -> dict[str, int]:

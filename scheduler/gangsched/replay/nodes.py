@@ -6,6 +6,8 @@ import os
 import re
 from typing import TypeVar
 
+from attrs import evolve
+
 from gangsched.manifests import Decoder, read_files
 from gangsched.manifests.amounts import amount_of
 from gangsched.manifests.errors import InputError, closest, describe, found
@@ -13,6 +15,8 @@ from gangsched.manifests.names import require_qualified
 from gangsched.manifests.sources import STDIN
 from gangsched.replay.events import Identity
 from gangsched.replay.tables.node_list import ListedNode, is_table, read_node_list
+from gangsched_framework.gpus import GPU as GPU
+from gangsched_framework.gpus import GPU_MILLI, WHOLE_GPU
 from gangsched_framework.objects import Node, Queue
 from gangsched_framework.pod_requests import resources_from_amounts
 from gangsched_framework.quantity import UNIT, round_up_to_milli
@@ -20,7 +24,6 @@ from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, MEMORY, PODS, 
 
 Present = TypeVar("Present", Node, Queue)
 
-GPU = "nvidia.com/gpu"
 GPU_MODEL = "nvidia.com/gpu.product"
 """The label that holds the model of a node's GPUs."""
 AMPLE = {CPU: "96", MEMORY: "768Gi", PODS: "110"}
@@ -84,6 +87,13 @@ def _read_only(kind: type[Present], path: str, decoder: Decoder, option: str) ->
         what = f"{kind.__name__.lower()}s"
         raise InputError(f"found {Identity.of(others[0])}, allowed {what} only", option, where=path)
     return [obj for obj in loaded.objects if isinstance(obj, kind)]
+
+
+def with_shared_gpus(node: Node) -> Node:
+    """The node, offering its GPUs in thousandths too, unless it already says how many of those it has."""
+    scalars = node.allocatable.scalars
+    offered = {GPU_MILLI: scalars.get(GPU, 0) * WHOLE_GPU, **scalars}
+    return evolve(node, allocatable=evolve(node.allocatable, scalars=offered))
 
 
 def shape_of(text: str) -> Resources:

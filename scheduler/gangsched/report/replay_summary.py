@@ -10,7 +10,7 @@ from attrs import frozen
 
 from gangsched.replay.annotations import JOB_NAME
 from gangsched.replay.evictions import Evictions
-from gangsched.replay.ledger import GangRecord, Integrals, PodRecord
+from gangsched.replay.ledger import GangRecord, Integrals, PodRecord, gpus_in
 from gangsched.replay.player import ReplayResult
 from gangsched.replay.share_series import ShareSeries
 from gangsched.replay.times import seconds
@@ -183,8 +183,8 @@ def summarise(
         sum(pod.finished is not None for pod in pods),
         Spread.of(_spans(gangs, "placed") + _spans([pod for pod in plain if not pod.restarts], "bound")),
         Spread.of(_spans(gangs, "finished") + _spans(plain, "finished")),
-        _share(whole, *_gpus(whole)),
-        _share(busy, *_gpus(busy)),
+        _gpu_share(whole),
+        _gpu_share(busy),
         {name: share for name in _used(whole) if (share := _share(whole, name)) is not None},
         tuple(_never_placed(gang.group, gang.created, reasons.of_gang(gang)) for gang in gangs if gang.placed is None),
         PreemptionSummary.of(result.evictions),
@@ -199,8 +199,10 @@ def _spans(records: list[GangRecord] | list[PodRecord], end: str) -> list[int]:
     return [moment - record.arrived for record in records if (moment := getattr(record, end)) is not None]
 
 
-def _gpus(integrals: Integrals) -> list[str]:
-    return [name for name in integrals.offered if name.endswith("/gpu")]
+def _gpu_share(integrals: Integrals) -> float | None:
+    """Parts of GPUs count as used, but not as offered: a node offers them beside the same GPUs whole."""
+    offered = sum(amount for name, amount in integrals.offered.items() if name.endswith("/gpu"))
+    return round(gpus_in(integrals.served) / offered, 6) if offered else None
 
 
 def _used(integrals: Integrals) -> list[str]:
@@ -209,9 +211,9 @@ def _used(integrals: Integrals) -> list[str]:
     return sorted(name for name in served if name in (CPU, MEMORY) or "/" in name)
 
 
-def _share(integrals: Integrals, *names: str) -> float | None:
-    offered = sum(integrals.offered.get(name, 0) for name in names)
-    return round(sum(integrals.served.get(name, 0) for name in names) / offered, 6) if offered else None
+def _share(integrals: Integrals, name: str) -> float | None:
+    offered = integrals.offered.get(name, 0)
+    return round(integrals.served.get(name, 0) / offered, 6) if offered else None
 
 
 def _never_placed(obj: Pod | PodGroup, since: int, why: str) -> NeverPlaced:

@@ -22,11 +22,12 @@ from gangsched.replay.decision_log import OutcomeLog
 from gangsched.replay.events import EventSource, TraceHeader
 from gangsched.replay.evictions import Fate
 from gangsched.replay.formats import open_trace
-from gangsched.replay.nodes import Present, named_nodes, read_queues
+from gangsched.replay.nodes import Present, named_nodes, read_queues, with_shared_gpus
 from gangsched.replay.player import Player
 from gangsched.replay.reading import sha256_of
 from gangsched.replay.share_series import HEADER, ShareSeries, csv_row
 from gangsched.replay.tables.trace import TableTrace
+from gangsched.replay.tables.variation import Variation
 from gangsched.replay.times import parse_seconds, parse_span
 from gangsched.report.replay_summary import ReplaySummary, summarise
 from gangsched.report.replay_text import replay_text
@@ -97,6 +98,8 @@ def replay_trace(
     format: str | None = None,  # noqa: A002
     columns: str | Mapping[str, str] | None = None,
     pod_per_gpu: bool = False,
+    load: float = 1,
+    seed: int | None = None,
     lenient: bool = False,
     until: Time | None = None,
     evicted: Fate = "restart",
@@ -122,6 +125,7 @@ def replay_trace(
     complaints = Complaints("<rows>" if path is None else path, lenient, tell=(lambda _: None) if quiet else _tell)
     rows = None if path is not None else () if trace is None else trace
     source = open_trace(complaints, known, pod_per_gpu=pod_per_gpu, columns=columns, rows=rows)
+    _vary(source, Variation(load, seed))
     engine_options |= {"policy": policy, "retry": retry, "plugins": plugin_sources(plugins)}
     engine = _engine(config, source.header, complaints, engine_options)
     present = _cluster(source, engine, nodes, queues)
@@ -138,15 +142,9 @@ def replay_trace(
         left_out = source.reader.left_out if isinstance(source, TableTrace) else {}
         replay = Replay(summarise(result, series, left_out), series)
         if folder is not None:
-            options = {
-                "trace": complaints.path,
-                "format": known,
-                "columns": columns,
-                "nodes": _path(nodes),
-                "queues": _path(queues),
-                "config": [*map(_path, config)] if isinstance(config, list | tuple) else _path(config),
-                "pod_per_gpu": pod_per_gpu,
-            }
+            configs = [*map(_path, config)] if isinstance(config, list | tuple) else _path(config)
+            files = {"trace": complaints.path, "nodes": _path(nodes), "queues": _path(queues), "config": configs}
+            options = {**files, "format": known, "columns": columns, "pod_per_gpu": pod_per_gpu}
             _publish(folder, replay, engine, source, options | _recorded(player, engine_options))
     return replay
 
@@ -158,6 +156,13 @@ def nanoseconds(time: Time, name: str) -> int:
         return parse_span(text) if text[-1:].isalpha() else parse_seconds(text)
     except ValueError as problem:
         raise found(repr(time), f"seconds or a duration such as 1d12h ({problem})", name) from None
+
+
+def _vary(source: EventSource, variation: Variation) -> None:
+    if isinstance(source, TableTrace):
+        source.variation = variation
+    elif variation != Variation():
+        raise found("a native trace", "a job table", "load" if variation.seed is None else "seed")
 
 
 def _engine(config: Config, header: TraceHeader, complaints: Complaints, options: dict[str, Any]) -> Engine:
@@ -182,6 +187,9 @@ def _cluster(source: EventSource, engine: Engine, nodes: Any, queues: Any) -> li
     if isinstance(source, TableTrace):
         cluster = source.default_nodes() if nodes is None else cluster
         source.run_on(cluster, engine.core.frameworks if engine.config.volcano is None else [VOLCANO])
+        framework = engine.core.frameworks[source.scheduler] if engine.config.volcano is None else None
+        if framework is not None and any(getattr(each, "shares_gpus", False) for each in framework.filter_plugins):
+            source.shares_gpus, cluster = True, list(map(with_shared_gpus, cluster))
     return [*_objects(Queue, queues, read_queues, decoder), *cluster]
 
 
@@ -236,11 +244,12 @@ def _publish(folder: RunFolder, replay: Replay, engine: Engine, source: EventSou
     named += [plugin.rpartition(":")[0] or plugin for plugin in options["plugins"]]
     files = [file for name in named if name for file in _files(name)]
     inputs = {options["trace"]: source.sha256(), **{file: sha256_of(file) for file in files}}
+    variation = source.variation if isinstance(source, TableTrace) else Variation()
     run = {
         "gangsched": version("gangsched"),
         "inputs": [{"path": path, "sha256": digest} for path, digest in inputs.items()],
-        "seed": None,  # nothing draws random numbers
-        "options": options,
+        "seed": variation.seed,
+        "options": {**options, "load": variation.load},
     }
     csvs: dict[str, CsvTable] = {
         "pods.csv": (tables.POD_COLUMNS, tables.pod_rows(replay.figures)),

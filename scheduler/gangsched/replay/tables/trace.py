@@ -17,6 +17,8 @@ from gangsched.replay.nodes import GPU, GPU_MODEL, nodes_of
 from gangsched.replay.tables.layouts import Layout
 from gangsched.replay.tables.reader import MOST_PODS, Job, JobReader, Size
 from gangsched.replay.tables.rows import Table
+from gangsched.replay.tables.variation import Variation
+from gangsched_framework.gpus import GPU_MILLI
 from gangsched_framework.objects import DEFAULT_SCHEDULER, QUEUE_NAME, Container, Node, Pod, PodGroup, PodSpec
 from gangsched_framework.pod_spec import NodeAffinity, NodeSelectorTerm, Requirement
 from gangsched_framework.quantity import UNIT
@@ -25,8 +27,6 @@ from gangsched_framework.resources import CPU, MEMORY
 GPUS_PER_POD = 8
 
 TIME_LIMIT = f"{PREFIX}time-limit"
-GPU_MILLI = f"{PREFIX}gpu-milli"
-"""Annotation: the thousandths of its one GPU that a pod uses. The pod requests the whole GPU."""
 
 
 class TableTrace:
@@ -44,13 +44,16 @@ class TableTrace:
     ) -> None:
         self.header = TraceHeader(layout.name, layout.name)
         self.decoder = Decoder()
+        self.variation = Variation()
+        self.shares_gpus = False
+        """Whether a pod that uses part of a GPU requests only that part."""
         self._layout = layout
         self._on_default_nodes = False
         self.reader = JobReader(table, layout, columns, complaints)
         self._sha256 = sha256
         self._complaints = complaints
         self._pod_per_gpu = pod_per_gpu
-        self._scheduler = DEFAULT_SCHEDULER
+        self.scheduler = DEFAULT_SCHEDULER
         self._node_milli_cpu = 0
         self._nodes_have_models = False
 
@@ -64,18 +67,19 @@ class TableTrace:
 
     def run_on(self, nodes: Sequence[Node], profiles: Collection[str]) -> None:
         """Take from the cluster what a table leaves open: the scheduler's name, and how many CPUs fit in one pod."""
-        self._scheduler = DEFAULT_SCHEDULER if DEFAULT_SCHEDULER in profiles else next(iter(profiles))
+        self.scheduler = DEFAULT_SCHEDULER if DEFAULT_SCHEDULER in profiles else next(iter(profiles))
         self._node_milli_cpu = max((node.allocatable.milli_cpu for node in nodes), default=0)
         self._nodes_have_models = any(GPU_MODEL in node.labels for node in nodes)
 
     def events(self) -> Iterator[TraceEvent]:
         if not self.decoder.groups:
             self.decoder.tell(f"{self._complaints.name}: jobs are no gangs while the feature gate {GROUPS} is off")
-        jobs = self.reader.read()
+        jobs = self.variation.apply(self.reader.read())
         if self._on_default_nodes:
             self._complaints.tell(f"  nodes: {self._layout.nodes} (set others with --nodes)")
-        if shared := sum(job.size.gpu_milli > 0 for job in jobs):
+        if not self.shares_gpus and (shared := sum(job.size.gpu_milli > 0 for job in jobs)):
             self._complaints.tell(f"  jobs that ask for part of a GPU and get a whole one: {shared:,}")
+            self._complaints.tell("  (--plugin GPUSharing lets them share, except in Volcano sessions)")
         if not self._nodes_have_models and any(job.size.gpu_models for job in jobs):
             self._complaints.tell(f"  GPU models are ignored: no node has the label {GPU_MODEL}")
         specs_of = lru_cache(maxsize=1024)(self._specs)
@@ -104,8 +108,9 @@ class TableTrace:
         if size.minimum > len(gpus) and not size.pods:
             raise found(str(size.minimum), f"at most the number of pods, {len(gpus)}", "minimum")
         total, models = sum(weights), size.gpu_models if self._nodes_have_models else ()
+        part = size.gpu_milli if self.shares_gpus else 0
         return [
-            _spec(count, size.milli_cpu * weight // total, size.memory * weight // total, models)
+            _spec(count, part, size.milli_cpu * weight // total, size.memory * weight // total, models)
             for count, weight in zip(gpus, weights, strict=True)
         ]
 
@@ -135,7 +140,7 @@ class TableTrace:
                 labels=labels,
                 annotations=annotations,
                 creation_timestamp=job.submit,
-                scheduler_name=self._scheduler,
+                scheduler_name=self.scheduler,
                 priority=job.priority or 0,
                 group_name=name if self.decoder.groups else "",
             )
@@ -168,9 +173,10 @@ def _labels(queue: str) -> Mapping[str, str]:
 
 
 @lru_cache(maxsize=4096)
-def _spec(gpus: int, milli_cpu: int, memory: int, models: tuple[str, ...]) -> PodSpec:
+def _spec(gpus: int, part: int, milli_cpu: int, memory: int, models: tuple[str, ...]) -> PodSpec:
     """Pods of one size share one spec, so whatever is derived from it is computed once."""
-    amounts = {GPU: gpus * UNIT, CPU: milli_cpu * UNIT // 1000, MEMORY: memory * UNIT}
+    devices = {GPU_MILLI: part * UNIT} if part and gpus == 1 else {GPU: gpus * UNIT}
+    amounts = {**devices, CPU: milli_cpu * UNIT // 1000, MEMORY: memory * UNIT}
     requests = {name: amount for name, amount in amounts.items() if amount}
     affinity = NodeAffinity((NodeSelectorTerm((Requirement(GPU_MODEL, "In", models),)),)) if models else None
     return PodSpec((Container("train", requests=requests, limits=requests),), node_affinity=affinity)

@@ -1,0 +1,10 @@
+"""The resources that count GPUs and parts of a GPU."""
+
+from typing import Final
+
+GPU: Final = "nvidia.com/gpu"
+
+GPU_MILLI: Final = "gangsched.dev/gpu-milli"
+"""Thousandths of one GPU. A node that shares its GPUs offers ``WHOLE_GPU`` of this resource for each."""
+
+WHOLE_GPU: Final = 1000
