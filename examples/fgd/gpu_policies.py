@@ -75,6 +75,7 @@ class FGD(GPUSharing):
         self.workload = args["workload"]
         self.pods = sum(count for *_, count in self.workload)
         # Many nodes pass through the same states.
+        self.best = lru_cache(maxsize=200_000)(self.best)
         self.fragmentation = lru_cache(maxsize=200_000)(self.fragmentation)
         self.usable = lru_cache(maxsize=20_000)(self.usable)
 

@@ -5,6 +5,7 @@ python examples/fgd/reproduce.py openb_node_list_gpu_node.csv openb_pod_list_def
 
 import argparse
 import csv
+import gc
 import random
 import statistics
 import sys
@@ -108,9 +109,11 @@ def main():
         parser.error(str(problem))
     if asked.seeds < 1 or not any(map(thousandths, pods)) or not any(gpus for _, _, gpus in nodes):
         parser.error("at least one seed, one node with a GPU and one pod with a GPU are needed")
+    gc.disable()  # a run makes many objects and almost no cycles, so collect between runs
     results, cost = {policy: [] for policy in PUBLISHED}, Counter()
     for seed in range(FIRST_SEED, FIRST_SEED + asked.seeds):
         for policy, values in results.items():
+            gc.collect()
             start = time.process_time()
             values.append(allocation(policy, nodes, pods, seed))
             cost[policy] += (time.process_time() - start) / asked.seeds

@@ -254,11 +254,13 @@ class Guard:
             count = len(arguments[-1]) if contract.scores_in_place else 0
             with self.blaming(method):
                 found = contract.convert(call(*arguments))
-            if contract.scores_in_place:
+            # One pass in C for the usual list of ints: two calls for each node would cost more than the plugin.
+            suspect = contract.scores_in_place and (len(arguments[-1]), set(map(type, arguments[-1]))) != (count, {int})
+            if suspect:
                 arguments[-1][:] = map(plain_scalar, arguments[-1])
             if not contract.fits(found):
                 raise self._broken(f"{method} returned {_kind(found)}, allowed {contract.allowed}")
-            if contract.scores_in_place and not (len(arguments[-1]) == count and all(map(_is_int, arguments[-1]))):
+            if suspect and not (len(arguments[-1]) == count and all(map(_is_int, arguments[-1]))):
                 left = ", ".join(dict.fromkeys(_kind(each) for each in arguments[-1]))
                 held = f"{len(arguments[-1])} scores ({left})"
                 raise self._broken(f"{method} left {held}, allowed as many int as it was given, {count}")
