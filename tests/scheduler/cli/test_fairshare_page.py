@@ -16,9 +16,9 @@ from tests.scheduler.cli.command import gangsched
 ROOT = Path(__file__).resolve().parents[3]
 EXAMPLES = ROOT / "examples"
 PAGE = (ROOT / "docs" / "fairshare.md").read_text(encoding="utf-8")
-TABLE = PAGE.partition("| | priority and waiting time |")[2]
+TABLE = PAGE.partition("| | fifo |")[2]
 ROWS = [[cell.strip() for cell in line.strip("|").split("|")] for line in TABLE.splitlines()[2:10]]
-POLICIES = ("fifo", "fair", "hdrf")
+POLICIES = ("fifo", "drf", "proportion")
 
 
 def test_the_queue_in_the_docs_is_one(tmp_path: Path) -> None:
@@ -33,16 +33,9 @@ def test_the_queue_in_the_docs_is_one(tmp_path: Path) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("column, policy", list(enumerate(POLICIES, start=1)), ids=POLICIES)
 def test_a_column_of_the_table_is_what_its_replay_says(tmp_path: Path, column: int, policy: str) -> None:
-    fair = (EXAMPLES / "philly-fair.yaml").read_text(encoding="utf-8")
-    config, out = tmp_path / "c.yaml", tmp_path / "out"
-    written = {
-        "fifo": (EXAMPLES / "philly.yaml").read_text(encoding="utf-8"),
-        "fair": fair,
-        "hdrf": fair.replace("name: DRF", "name: HDRF"),
-    }
-    config.write_text(written[policy], encoding="utf-8")
+    out = tmp_path / "out"
     trace, queues = str(EXAMPLES / "philly-10-days.csv.gz"), str(EXAMPLES / "philly-queues.yaml")
-    gangsched("replay", trace, "--nodes", "64x8gpu", "--queues", queues, "-c", str(config), "--out", str(out))
+    gangsched("replay", trace, "--nodes", "64x8gpu", "--queues", queues, "--policy", policy, "--out", str(out))
     summary = json.loads((out / "summary.json").read_text(encoding="utf-8"))
     run = Run.read(policy, out, "nvidia.com/gpu")
     largest, waiting = summary["queues"]["ee9e8c"], summary["waiting_seconds"]
