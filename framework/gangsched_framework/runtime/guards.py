@@ -252,8 +252,11 @@ class Guard:
     def _checked(self, method: str, contract: Method, call: Callable[..., Any]) -> Callable[..., Any]:
         def guard(*arguments: Any) -> Any:
             count = len(arguments[-1]) if contract.scores_in_place else 0
-            with self.blaming(method):
+            try:
                 found = contract.convert(call(*arguments))
+            except BaseException:
+                with self.blaming(method):
+                    raise
             # One pass in C for the usual list of ints: two calls for each node would cost more than the plugin.
             suspect = contract.scores_in_place and (len(arguments[-1]), set(map(type, arguments[-1]))) != (count, {int})
             if suspect:
@@ -283,8 +286,11 @@ class Guard:
             raise self._broken(f"{method} returned {_kind(found)}, allowed {contract.allowed}")
 
         def for_nodes(plugin: object, state: object, pod: object, nodes: Iterable[object]) -> list[Any]:
-            with self.blaming(method):
+            try:
                 answers = [call(plugin, state, pod, node) for node in nodes]
+            except BaseException:
+                with self.blaming(method):
+                    raise
             last, said = None, None
             for at, found in enumerate(answers):
                 if type(found) is usual:

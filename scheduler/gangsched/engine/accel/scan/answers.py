@@ -10,6 +10,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gangsched.engine.cluster.world import World
+from gangsched_framework.columns import Mask
 from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.objects import Pod
 from gangsched_framework.runtime.capabilities import NodePlugin
@@ -47,16 +48,15 @@ class Answers:
         infos = self._table.infos
         return [infos[row] for row in rows.tolist()]
 
-    def passing(self, state: CycleState, pod: Pod, rows: Rows) -> Rows:
-        """Those of ``rows`` that pass the plugin's Filter, in the same order."""
-        verdicts = self._verdicts[rows]
-        unknown = (verdicts == _UNKNOWN).nonzero()[0]
-        if len(unknown):
-            asked = rows[unknown]
+    def passing(self, state: CycleState, pod: Pod, rows: Mask) -> Mask:
+        """Those of ``rows`` that pass the plugin's Filter."""
+        asked = (rows & (self._verdicts == _UNKNOWN)).nonzero()[0]
+        if len(asked):
             statuses = call_for_nodes(self._plugin.filter, state, pod, self._nodes(asked))
             numbers = {status: self._number(status) for status in dict.fromkeys(statuses)}
-            self._verdicts[asked] = verdicts[unknown] = np.fromiter(map(numbers.get, statuses), np.int32, len(asked))
-        return rows.compress(verdicts == _PASSES)
+            self._verdicts[asked] = np.fromiter(map(numbers.get, statuses), np.int32, len(asked))
+        passing: Mask = rows & (self._verdicts == _PASSES)
+        return passing
 
     def _number(self, status: Status | None) -> int:
         if status is None or status.ok:

@@ -47,15 +47,17 @@ class PodScan:
             raise NeedsPlainSearch
         self._answers = {each.plugin.name: cache.of(each, self._pod) for each in column.per_node}
         plugins = [each for each in self._framework.pre_filter_plugins if every_plugin or each.name in self._answers]
-        outcome = run_pod.run_pre_filter(plugins, state, self._pod, self._snapshot.all_nodes)
-        state.prepared = every_plugin
-        if outcome.status is not None:
-            raise NeedsPlainSearch
+        names = None
+        if plugins:
+            outcome = run_pod.run_pre_filter(plugins, state, self._pod, self._snapshot.all_nodes)
+            names, state.prepared = outcome.names, every_plugin
+            if outcome.status is not None:
+                raise NeedsPlainSearch
         for each in column.per_node:
             if each.filters and each.plugin.name not in state.skip_filter:
                 reaching = column.reaching(each, self._inside)
                 self._filters.append((self._answers[each.plugin.name], self.open if reaching is None else reaching))
-        return outcome.names
+        return names
 
     def filter_nominated(self, row: int) -> bool:
         """Run every Filter on one node with its nominated pods counted in. A refusal closes the row."""
@@ -67,12 +69,18 @@ class PodScan:
             self.open[row] = False
         return status is None
 
-    def feasible(self, rows: Rows) -> Rows:
-        """Those of ``rows`` that pass every Filter, in the same order."""
-        reaching = None
-        for answers, reaching in self._filters:
-            rows = answers.passing(self._state, self._pod, rows[reaching[rows]])
-        return rows if reaching is self.open else rows[self.open[rows]]
+    def feasible(self, rows: Rows | None) -> Rows:
+        """Those of ``rows`` that pass every Filter, in the same order. None stands for all rows in name order."""
+        passing = self.open
+        if self._filters:
+            left = None
+            if rows is not None:
+                left = np.zeros(len(passing), np.bool_)
+                left[rows] = True
+            for answers, reaching in self._filters:
+                left = answers.passing(self._state, self._pod, reaching if left is None else left & reaching)
+                passing = passing & left
+        return passing.nonzero()[0] if rows is None else rows.compress(passing.take(rows))
 
     def refusals(self, rows: Rows) -> GroupedRefusals:
         """The first refusal of each row, after ``feasible`` refused them all."""

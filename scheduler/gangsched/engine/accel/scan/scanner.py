@@ -64,7 +64,11 @@ class Scanner:
         if wanted < len(order):
             start = algorithm.next_start % len(order)
             order = np.concatenate((order[start:], order[:start]))
-        found, visited = _sample(scan, order, wanted, nominated)
+        if wanted < len(order) or nominated:
+            found, visited = _sample(scan, order, wanted, nominated)
+        else:
+            by_name = order is self._order and not algorithm.upstream_order
+            found, visited = scan.feasible(None if by_name else order), len(order)
         if own and own[0] not in order[:visited]:
             visited += 1
         algorithm.next_start = (algorithm.next_start + visited) % count
@@ -109,11 +113,9 @@ class Scanner:
 def _sample(scan: PodScan, order: Rows, wanted: int, nominated: Sequence[int]) -> tuple[Rows, int]:
     """The first ``wanted`` feasible rows of ``order``, and how many rows precede the next feasible one."""
     found, done = order[:0], 0
-    candidates = scan.open[order].nonzero()[0] if wanted < len(order) else found
     while done < len(order) and len(found) <= wanted:
-        # Go just far enough to fill the sample if the plugins without columns refuse nothing more.
-        candidates = candidates[max(wanted + 1 - len(found), MIN_CHUNK) :]
-        chunk = order[done : int(candidates[0]) if len(candidates) else None]
+        # As many rows as the sample lacks. If many are refused, the chunks grow so that there are few of them.
+        chunk = order[done : done + max(wanted + 1 - len(found), (done - len(found)) // 2, MIN_CHUNK)]
         if nominated:
             for row in chunk[np.isin(chunk, nominated)].tolist():
                 scan.filter_nominated(row)
