@@ -112,13 +112,41 @@ class TopologySpreadConstraint:
     match_label_keys: tuple[str, ...] = ()
 
 
+@frozen
+class VolumeRequest:
+    """The spec of a PersistentVolumeClaim. ``size`` is in bytes; a ``storage_class`` of None asks for the default."""
+
+    storage_class: str | None = None
+    size: int = 0
+    access_modes: tuple[str, ...] = ()
+    selector: LabelSelector | None = None
+    volume_mode: str = "Filesystem"
+    attributes_class: str = ""
+
+
+@frozen
+class VolumeClaimTemplate:
+    """A claim that each pod gets for itself: a generic ephemeral volume, or a StatefulSet's template.
+
+    ``request`` is None if a cluster's controller creates the claim.
+    """
+
+    name: str
+    request: VolumeRequest | None
+    ephemeral: bool
+
+    def claim_name(self, pod_name: str) -> str:
+        return f"{pod_name}-{self.name}" if self.ephemeral else f"{self.name}-{pod_name}"
+
+
 @define(frozen=True, eq=False)
 class PodSpec:
     """What decides where a pod may run. Compared by identity; equal templates should share one instance.
 
     ``resources`` holds the pod-level requests (nano-units) or None; ``overhead`` nano-units. ``node_selector`` None =
     absent, ``{}`` = present and empty (the difference is visible, spec node-plugins.md §7.4.1).
-    ``unsupported`` names fields that would change a decision and are not modelled (volumes, claims …).
+    ``unsupported`` names fields that would change a decision and are not modelled.
+    ``claims`` and ``resource_claims`` name PersistentVolumeClaims and ResourceClaims in the pod's namespace.
     """
 
     containers: tuple[Container, ...] = ()
@@ -136,6 +164,11 @@ class PodSpec:
     claims: tuple[str, ...] = ()
     resource_claims: tuple[str, ...] = ()
     unsupported: tuple[str, ...] = ()
+    claim_templates: tuple[VolumeClaimTemplate, ...] = ()
+    resource_claim_templates: tuple[tuple[str, str], ...] = ()
+    """Entry of ``resourceClaims`` and its template, as long as the pod's status names no claim for the entry."""
+    disks: tuple[tuple[str, bool], ...] = ()
+    """In-line disks that only one pod of a node may write: the disk's identity, and whether it is read-only."""
 
     # Found at once: a cached property would make every look at a spec five times as dear, in every cycle.
     requests: PodRequests = field(init=False, repr=False, default=Factory(requests_of_spec, takes_self=True))
@@ -148,6 +181,12 @@ class PodSpec:
         init=False, repr=False, default=Factory(lambda spec: _has_affinity(spec), takes_self=True)
     )
     """Whether the pod has any pod affinity or anti-affinity term."""
+    has_claims: bool = field(init=False, repr=False, default=Factory(lambda spec: _has_claims(spec), takes_self=True))
+    """Whether a volume plugin or DynamicResources has work for the pod."""
+
+
+def _has_claims(spec: PodSpec) -> bool:
+    return any((spec.claims, spec.claim_templates, spec.disks, spec.resource_claims, spec.resource_claim_templates))
 
 
 def _host_ports(spec: PodSpec) -> tuple[tuple[str, str, int], ...]:

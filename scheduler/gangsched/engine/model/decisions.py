@@ -4,6 +4,9 @@ from __future__ import annotations
 
 from typing import ClassVar
 
+from attrs import field
+
+from gangsched_framework.claims.writes import ClaimWrite
 from gangsched_framework.objects import Condition, EntityKey
 from gangsched_framework.values import value
 
@@ -13,11 +16,13 @@ class Bind:
     """Bind a pod (``namespace/name``) to a node. The host answers with ``bound`` and the update, or ``bind_failed``.
 
     In a report it is the verdict of its pod as well, with what a refusal shows.
+    The host carries out ``claims`` first; if one of them fails, so does the binding.
     """
 
     pod: str
     uid: str
     node: str
+    claims: tuple[ClaimWrite, ...] = field(default=(), repr=False)
     status: ClassVar[None] = None
     nominated: ClassVar[str] = ""
     plugins: ClassVar[tuple[str, ...]] = ()
@@ -71,6 +76,15 @@ class SetGroupPhase:
     phase: str
 
 
+@value
+class DeallocateClaim:
+    """Clear the status of a ResourceClaim that keeps a waiting pod from other nodes, unless its consumers changed."""
+
+    claim: str
+    claim_uid: str
+    reserved_for: tuple[str, ...]
+
+
 _SURELY_SHORT = 256
 """Characters that fit into 1024 bytes whatever they are."""
 
@@ -95,4 +109,4 @@ class RecordEvent:
     note: str
 
 
-Decision = Bind | Nominate | Evict | SetCondition | SetGroupCondition | SetGroupPhase | RecordEvent
+Decision = Bind | Nominate | Evict | SetCondition | SetGroupCondition | SetGroupPhase | DeallocateClaim | RecordEvent

@@ -1,0 +1,1 @@
+"""Volumes and devices: their API objects, and what the scheduler writes to them (docs/claims.md)."""

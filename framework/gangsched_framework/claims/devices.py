@@ -1,0 +1,147 @@
+"""The objects of dynamic resource allocation (``resource.k8s.io/v1``). Quantities are nano-units."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterable, Mapping
+
+from attrs import field, frozen
+
+from gangsched_framework.claims.stored import NodeSelector, Stored
+from gangsched_framework.pod_spec import Toleration
+
+# Limits of the API.
+MAX_CLAIM_DEVICES = 32
+MAX_CLAIM_CONSUMERS = 256
+MAX_ALTERNATIVES = 8
+
+DeviceID = tuple[str, str, str]
+"""Driver, pool and device name."""
+Attribute = tuple[str, str | int | bool]
+"""The type (``string``, ``int``, ``bool`` or ``version``) and the value."""
+Counters = Mapping[tuple[str, str], int]
+"""Amounts by counter set and counter."""
+
+
+@frozen
+class Device:
+    """Attribute and capacity names include their domain. The node fields repeat the slice's, unless set per device."""
+
+    id: DeviceID
+    node_name: str = ""
+    node_selector: NodeSelector | None = None
+    attributes: Mapping[str, Attribute] = {}
+    capacity: Mapping[str, int] = {}
+    consumes: Counters = field(factory=dict)
+    taints: tuple[tuple[str, str, str], ...] = ()
+    """Key, value and effect."""
+    binds_to_node: bool = False
+
+
+@frozen(kw_only=True)
+class ResourceSlice(Stored):
+    driver: str
+    pool: str
+    generation: int = 0
+    slice_count: int = 1
+    devices: tuple[Device, ...] = ()
+    counters: Counters = field(factory=dict)
+
+    def index_keys(self) -> Iterable[Hashable]:
+        yield "pool", self.driver, self.pool
+        for device in self.devices:
+            yield "node", device.node_name
+
+
+@frozen
+class DeviceConfig:
+    """Parameters that the scheduler passes on to the driver: ``opaque`` as JSON text. No ``requests`` means all."""
+
+    source: str
+    requests: tuple[str, ...]
+    opaque: str
+
+
+@frozen(kw_only=True)
+class DeviceClass(Stored):
+    selectors: tuple[str, ...] = ()
+    config: tuple[DeviceConfig, ...] = ()
+
+
+@frozen(cache_hash=True)
+class DeviceRequest:
+    """An exact request, or an entry of ``firstAvailable`` named ``REQUEST/ENTRY``. A ``count`` of None asks for all."""
+
+    name: str
+    device_class: str
+    count: int | None = 1
+    selectors: tuple[str, ...] = ()
+    capacity: tuple[tuple[str, int], ...] = ()
+    tolerations: tuple[tuple[Toleration, int | None], ...] = ()
+    """Each with its ``tolerationSeconds``."""
+    admin_access: bool = False
+
+    def is_among(self, names: tuple[str, ...]) -> bool:
+        """Whether a constraint or a configuration for these requests applies."""
+        return not names or self.name in names or self.name.partition("/")[0] in names
+
+
+@frozen
+class DeviceConstraint:
+    """``matchAttribute``, or ``distinctAttribute``. No ``requests`` means all."""
+
+    attribute: str
+    requests: tuple[str, ...] = ()
+    distinct: bool = False
+
+
+@frozen
+class DeviceClaim:
+    """``spec.devices``. Each item of ``requests`` lists its alternatives, the preferred one first."""
+
+    requests: tuple[tuple[DeviceRequest, ...], ...] = ()
+    constraints: tuple[DeviceConstraint, ...] = ()
+    config: tuple[DeviceConfig, ...] = ()
+
+
+@frozen
+class AllocatedDevice:
+    request: str
+    id: DeviceID
+    admin_access: bool = False
+    tolerations: tuple[tuple[Toleration, int | None], ...] = ()
+
+
+@frozen
+class Allocation:
+    """``status.allocation``."""
+
+    devices: tuple[AllocatedDevice, ...] = ()
+    node_selector: NodeSelector | None = None
+    config: tuple[DeviceConfig, ...] = ()
+
+
+@frozen(kw_only=True)
+class ResourceClaim(Stored):
+    namespace: str = "default"
+    spec: DeviceClaim = DeviceClaim()
+    allocation: Allocation | None = None
+    reserved_for: tuple[str, ...] = ()
+    """The uids of its consumers."""
+    owner_uid: str = ""
+    deleting: bool = False
+
+    def index_keys(self) -> Iterable[Hashable]:
+        """A device is taken if its id is a key. Admin access takes none."""
+        if self.allocation is not None:
+            yield from (device.id for device in self.allocation.devices if not device.admin_access)
+        for uid in (*self.reserved_for, self.owner_uid):
+            yield "pod", uid
+
+
+@frozen(kw_only=True)
+class ResourceClaimTemplate(Stored):
+    namespace: str = "default"
+    spec: DeviceClaim = DeviceClaim()
+
+
+DeviceObject = DeviceClass | ResourceSlice | ResourceClaim | ResourceClaimTemplate

@@ -1,0 +1,29 @@
+"""What the objects in the ``ObjectStore`` have in common."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterable
+
+from attrs import frozen
+
+from gangsched_framework.pod_spec import NodeSelectorTerm
+
+NodeSelector = tuple[NodeSelectorTerm, ...]
+"""Terms of which one must match. Where a field may be None, None selects every node."""
+
+
+@frozen(kw_only=True)
+class Stored:
+    """``namespace`` is empty for a cluster-wide kind."""
+
+    name: str
+    namespace: str = ""
+    uid: str = ""
+
+    @property
+    def key(self) -> str:
+        return f"{self.namespace}/{self.name}" if self.namespace else self.name
+
+    def index_keys(self) -> Iterable[Hashable]:
+        """The keys under which ``Lister.indexed`` finds the object."""
+        return ()
