@@ -70,7 +70,7 @@ def _decoded(context: Context, scope: Scope, raw: Raw, now: int, current: object
         if not prefix:
             raise found(describe(raw.get("name")) if "name" in raw else "nothing", "a name", "name")
         name = context.numbered(scope.kind, namespace, prefix)
-    if context.strict and not context.from_server:
+    if context.strict:
         _validate(scope, raw, namespace, name)
     uid = raw.get("uid") or getattr(current, "uid", "")
     created, deleted = raw.get("creationTimestamp"), raw.get("deletionTimestamp")

@@ -200,3 +200,8 @@ def test_a_job_that_has_no_pods_yet_is_named(phase, count, read):
     job = {**written("Job", "batch.volcano.sh/v1alpha1", {}, uid="1"), "status": {"state": {"phase": phase}}}
     warning = "dump: Job/x: its pods are skipped: the dump holds none; remove its uid and resourceVersion to expand it"
     assert read([NODE, POD, job]).warnings == count * (warning,)
+
+
+def test_a_name_that_no_server_accepts_is_refused_in_a_dump_too(read):
+    with pytest.raises(InputError, match=r"metadata\.name: found text"):
+        read([{**NODE, "metadata": {**NODE["metadata"], "name": "node\x1b[31m"}}])
