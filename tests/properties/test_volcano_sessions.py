@@ -34,7 +34,9 @@ SPECIAL = [
 
 
 def configuration(draw):
-    quota = draw.choice([{"name": "proportion"}] * 2 + [{"name": "capacity", "enableHierarchy": h} for h in (False, True)])
+    quota = draw.choice(
+        [{"name": "proportion"}] * 2 + [{"name": "capacity", "enableHierarchy": h} for h in (False, True)]
+    )
     first = [{"name": "priority"}, {"name": "gang", "enablePreemptable": draw.random() < 0.4}]
     first += [{"name": "drf", "enableHierarchy": draw.random() < 0.15, "enablePreemptable": draw.random() < 0.3}]
     second = [quota, {"name": "predicates"}]

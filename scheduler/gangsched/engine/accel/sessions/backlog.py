@@ -10,7 +10,8 @@ from collections.abc import Hashable, Iterable
 
 from attrs import define, evolve, field
 
-from gangsched.engine.accel.sessions.node_amounts import Needs, NodeAmounts, slots
+from gangsched.engine.accel.sessions.node_amounts import Floats, Needs, NodeAmounts, slots
+from gangsched.engine.accel.sessions.reclaim_bound import reachable
 from gangsched_framework.accounting.vectors import times
 from gangsched_framework.volcano import JobInfo, QueueInfo, Session, TaskInfo
 from gangsched_framework.volcano.infos import PENDING
@@ -79,6 +80,7 @@ class Backlog:
             if job in self._group_of:
                 self._changed.setdefault(job.queue, {})[job] = None
         self._may_reclaim: bool | None = None
+        self._reachable: dict[int, Floats | None] = {}
 
     def failed(self) -> None:
         """A job was tried in vain, so it pays to count the free slots again."""
@@ -129,8 +131,27 @@ class Backlog:
                 return True
             return sum([min(count, self._free_slots(task)) for task, count in group.shapes]) < group.needed
         if action == "reclaim":
-            return not group.best_effort and all(session.refusal("preemptive", queue, t) for t, _ in group.shapes)
+            return not group.best_effort and self._cannot_reclaim(queue, group)
         return action == "backfill" and not group.best_effort
+
+    def _cannot_reclaim(self, queue: QueueInfo, group: _Group) -> bool:
+        session = self._session
+        if group.least is None or all(session.refusal("preemptive", queue, task) for task, _ in group.shapes):
+            return True
+        bound = self.reachable()
+        if bound is None:
+            return False
+        for task, _ in group.shapes:
+            if task.needs not in self._slots:
+                self._slots[task.needs] = slots(bound, task.needs)
+        return sum([min(count, self._slots[task.needs]) for task, count in group.shapes]) < group.needed
+
+    def reachable(self) -> Floats | None:
+        """The bound of ``reclaim_bound``. An eviction outdates it, and it is not computed again until a job fails."""
+        version = self._session.version
+        if version == self._counted_at and version not in self._reachable:
+            self._reachable = {version: reachable(self._session, self._amounts)}
+        return self._reachable[version] if version == self._counted_at else None
 
     def _free_slots(self, task: TaskInfo) -> int:
         count = self._slots.get(task.needs)

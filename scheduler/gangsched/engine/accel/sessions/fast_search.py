@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Hashable, Iterable
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator
 
 import numpy as np
 
@@ -12,7 +12,7 @@ from gangsched.engine.accel.sessions.ranking import Ranking
 from gangsched.engine.accel.sessions.rankings import Rankings
 from gangsched.engine.volcano.search import Refused, Search
 from gangsched_framework.state.node_table import NodeTable
-from gangsched_framework.status import Status
+from gangsched_framework.status import Rows, Status
 from gangsched_framework.volcano import JobInfo, NodeInfo, QueueInfo, Session, TaskInfo
 from gangsched_framework.volcano.reasons import FitErrors
 from gangsched_framework.volcano.tiers import VolcanoConfig
@@ -48,6 +48,7 @@ class FastSearch(Search):
         self._backlog.begin_action(session)
         self._errors: dict[Ranking, tuple[int, FitErrors]] = {}
         self._failures: set[Hashable] = set()
+        self._exhausted: set[Hashable] = set()
         self._uniform: dict[JobInfo, bool] = {}
         self._hosts: dict[QueueInfo, list[int]] = {}
 
@@ -141,10 +142,28 @@ class FastSearch(Search):
         return errors
 
     def reclaim_nodes(self, task: TaskInfo) -> Iterable[NodeInfo]:
+        bound = self._backlog.reachable() if self._skips else None
+        wanted = np.True_ if bound is None else covers(bound, task.needs)
+        if not wanted.any():
+            return ()
         ranking = self._rankings.of(self.session, task) if self._ranks else None
         if ranking is None:
             return super().reclaim_nodes(task)
-        return map(self.session.nodes.__getitem__, np.flatnonzero(ranking.curable()).tolist())
+        return self._unless_exhausted(task, ranking, lambda: np.flatnonzero(ranking.curable() & wanted))
+
+    def _unless_exhausted(self, task: TaskInfo, ranking: Ranking, rows: Callable[[], Rows]) -> Iterator[NodeInfo]:
+        """The nodes of ``rows``, or none if a like task has tried them all in this state.
+
+        The action stops at the first node that works, so a caller that reaches the end has failed. In-tree plugins see
+        only the queue, the priority and the allocation of a preemptor's job, and hierarchical drf its total request.
+        """
+        job = task.job
+        own = job if job.counts.ready or self._hierarchical else None
+        scan = (self.session.version, ranking, job.queue, job.priority, job.allocated, own)
+        if scan not in self._exhausted:
+            yield from map(self.session.nodes.__getitem__, rows().tolist())
+            if self._skips:
+                self._exhausted.add(scan)
 
     def preempt_nodes(self, task: TaskInfo, *, inside_job: bool) -> Iterable[NodeInfo]:
         """Leaves out the nodes that need a victim and have no candidate."""
@@ -163,10 +182,13 @@ class FastSearch(Search):
         ranking = self._rankings.of(session, task) if self._ranks else None
         if ranking is None:
             return super().preempt_nodes(task, inside_job=inside_job)
-        if session.pre_predicate(task) is not None:  # also prepares the checks that follow each eviction
-            return ()
-        curable = ranking.curable()
-        return map(session.nodes.__getitem__, ranking.by_score(session, task, curable, wanted & curable).tolist())
+
+        def rows() -> Rows:
+            passed = session.pre_predicate(task) is None  # also prepares the checks that follow each eviction
+            curable = ranking.curable()
+            return ranking.by_score(session, task, curable, wanted & curable & passed)
+
+        return [session.nodes[row] for row in rows()] if inside_job else self._unless_exhausted(task, ranking, rows)
 
     def _rows_of(self, jobs: Iterable[JobInfo]) -> list[int]:
         row_of = self._table.row_of

@@ -1,0 +1,54 @@
+"""An upper bound of what reclaim could free on each node, so that it need not ask the plugins node by node."""
+
+from __future__ import annotations
+
+from operator import attrgetter
+
+import numpy as np
+
+from gangsched.engine.accel.sessions.node_amounts import Floats, NodeAmounts
+from gangsched_framework.volcano import QueueInfo, Session, TaskInfo
+from gangsched_framework.volcano.callbacks import VictimFilter
+from gangsched_framework.volcano.infos import RUNNING
+
+_uid = attrgetter("uid")
+_ANYTHING = 1e30
+
+
+def reachable(session: Session, amounts: NodeAmounts) -> Floats | None:
+    """Each node's future idle resources plus those of all possible victims. None if some tier has no known bound.
+
+    A tier's victims are always among those that its last plugin allows, and proportion's answer does not depend on who
+    reclaims. A tier with gang names nobody on a node where no job is above its minimum.
+    """
+    tiers: dict[int, dict[str, VictimFilter]] = {}
+    for plugin, tier, choose in session.callbacks["reclaimable"]:
+        tiers.setdefault(tier, {})[plugin] = choose
+    amounts.refresh(session)
+    bound, row_of = amounts.future_idle.copy(), session.snapshot.table.row_of
+    for plugins in tiers.values():
+        if next(reversed(plugins)) == "proportion":
+            victims = [task for queue in session.queues.values() for task in _surplus(queue, plugins["proportion"])]
+            if victims := [task for task in victims if task.node_name in row_of]:
+                requests = np.array([task.request for task in victims], np.float64)
+                np.add.at(bound.T, [row_of[task.node_name] for task in victims], requests)
+        elif "gang" in plugins:
+            elastic = [job for job in session.jobs.values() if job.counts.ready > job.min_available]
+            bound[:, [row_of[t.node_name] for job in elastic for t in job.tasks if t.node_name in row_of]] = _ANYTHING
+        else:
+            return None
+    return bound
+
+
+def _surplus(queue: QueueInfo, choose: VictimFilter) -> list[TaskInfo]:
+    """The queue's tasks that proportion allows, each node taken by itself."""
+    some = next((job.tasks[0] for job in queue.jobs.values() if job.tasks), None) if queue.jobs else None
+    if some is None or not choose(some, [some]):  # it allows the first candidate of any queue that holds too much
+        return []
+    by_node: dict[str, list[TaskInfo]] = {}
+    for job in queue.jobs.values():
+        for task in job.tasks:
+            if task.status == RUNNING and task.preemptable:
+                by_node.setdefault(task.node_name, []).append(task)
+    chosen = (tasks if len(tasks) == 1 else choose(some, sorted(tasks, key=_uid)) for tasks in by_node.values())
+    return [task for tasks in chosen for task in tasks or ()]
