@@ -88,7 +88,7 @@ def philly(scale):
     (kube, _), (volcano, result) = replay("philly.yaml"), replay("volcano/philly.conf")
     victims = len(result.figures.result.evictions.victims)
     print(
-        f"philly: kube {kube:.1f} s, sessions {volcano:.1f} s ({victims} evictions), ratio {volcano / kube:.2f} (goal 4)"
+        f"philly: kube {kube:.1f} s, sessions {volcano:.1f} s, {victims} victims, ratio {volcano / kube:.2f} (goal 4)"
     )
 
 

@@ -6,7 +6,8 @@ did not change means "met"), so a mask goes with every matrix; what is not named
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Hashable, Sequence
+from functools import lru_cache
 
 import numpy as np
 from attrs import define, field
@@ -18,6 +19,15 @@ from gangsched_plugins.fairshare.deserved import Claim
 
 Matrix = NDArray[np.float64]
 Mask = NDArray[np.bool_]
+
+_FEW = 64
+"""Divisions among more tenants than this rarely return, and would take much memory."""
+
+
+@lru_cache(1024)
+def _division(*inputs: Hashable) -> list[tuple[Matrix, Matrix, bool]]:
+    """The cache entry for these inputs: empty until the first table that divides puts its result in."""
+    return []
 
 
 @define(eq=False)
@@ -49,6 +59,9 @@ class DeservedTable:
     _most: Matrix = field(init=False)
     _at_once: bool = field(init=False, default=False)
     """All were met by the first round, and nobody by a guarantee: then ``_most`` is what each was offered."""
+    _cells: NDArray[np.intp] = field(init=False)
+    """Flat positions of each row's amounts with the resources in name order, which is the same for all tables."""
+    _setting: Hashable = field(init=False)
     _stale: bool = field(init=False, default=True)
 
     def __attrs_post_init__(self) -> None:
@@ -67,6 +80,10 @@ class DeservedTable:
         self._named_at_first = self._named(self.total) | self._fixed, np.tile(self._fixed, (shape[0], 1))
         self._deserved = self._most = np.zeros(shape)
         self._present = np.ones(shape[0], np.bool_)
+        order = np.argsort(self.names)
+        self._cells = np.arange(self.request.size).reshape(shape)[:, order]
+        total = self._total[order].tobytes(), self._named_at_first[0][order].tobytes()
+        self._setting = (*sorted(self.names), *total, self._any_guarantee)
 
     def set_request(self, tenant: str, request: Sequence[float] | None) -> bool:
         """What a tenant asks for changes; None = it takes no part, and deserves nothing. True = its row alone changed.
@@ -96,11 +113,31 @@ class DeservedTable:
     def deserved(self) -> Matrix:
         """What each tenant deserves of each resource; not to be changed."""
         if self._stale:
-            self._divide()
+            self._recall_or_divide()
             self._stale = False
         return self._deserved
 
     # --- the rounds -------------------------------------------------------------------------------------------------
+
+    def _recall_or_divide(self) -> None:
+        """The same requests return as jobs come and go, and a replay's report repeats each division of a session."""
+        rows = self._present.nonzero()[0]
+        if len(rows) > _FEW:
+            self._divide()
+            return
+        cells = self._cells[rows]
+        inputs = (self.request, self._real, self._guarantee, self._guaranteed)
+        known = _division(
+            self._setting, self._weights[rows].tobytes(), *[each.take(cells).tobytes() for each in inputs]
+        )
+        if known:
+            deserved, most, self._at_once = known[0]
+            self._deserved, self._most = np.zeros(self.request.shape), np.zeros(self.request.shape) - UNLIMITED
+            self._deserved.put(cells, deserved)
+            self._most.put(cells, most)
+        else:
+            self._divide()
+            known.append((self._deserved.take(cells), self._most.take(cells), self._at_once))
 
     def _divide(self) -> None:
         fixed, shape = self._fixed, self.request.shape

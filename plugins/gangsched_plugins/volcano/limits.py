@@ -8,6 +8,7 @@ from attrs import frozen
 
 from gangsched_framework.accounting.vectors import Vector, above, minus, plus
 from gangsched_framework.resources import PODS
+from gangsched_framework.values import value
 from gangsched_framework.volcano import JobInfo, Limit, QueueInfo, Refusal, Session
 from gangsched_framework.volcano.reasons import natural
 from gangsched_plugins.fairshare.amounts import NO_AMOUNTS, Amounts
@@ -15,7 +16,7 @@ from gangsched_plugins.fairshare.entitlement import real_capability, total_of
 from gangsched_plugins.volcano.base import amounts_of, vector_of
 
 
-@frozen
+@value(eq=False)
 class Ceiling:
     """An upper limit. It is reported as ``capability`` for a resource in which it equals the queue's own."""
 
