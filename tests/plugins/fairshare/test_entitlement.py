@@ -1,4 +1,4 @@
-"""What tenants may take, were promised, give back: spec fair-share.md §4.5, the rest of §9.4 that is about shares."""
+"""What tenants may take and give back: spec fair-share.md §4.5, the rest of §9.4 that is about shares."""
 
 from __future__ import annotations
 
@@ -18,80 +18,10 @@ from gangsched_plugins.fairshare.capacity_tree import (
 from gangsched_plugins.fairshare.demand import (
     NO_DEMAND,
     Demand,
-    beyond_real_capability,
-    demand_of_job,
-    still_promised,
 )
 from gangsched_plugins.fairshare.entitlement import is_overused, share_of_deserved
 from gangsched_plugins.fairshare.victims import Candidate, proportion_victims
 from tests.plugins.fairshare.values import amounts
-
-
-@frozen
-class Admission:
-    """A job of ``minimum`` asks to be admitted; ``want``: the resources that are insufficient."""
-
-    name: str
-    minimum: Amounts
-    tenant: Demand
-    real: Amounts
-    want: tuple[str, ...] = ()
-
-
-PF1 = Demand(allocated=amounts("6c"), inqueue=amounts("2c"), elastic=amounts("1c"))
-RUNNING_Q1 = Demand(allocated=amounts("1c", "2G", pods=1))
-ADMISSIONS = [
-    Admission("PF1: just fits", amounts("3c"), PF1, amounts("10c")),
-    Admission("PF2: one too much", amounts("4c"), PF1, amounts("10c"), ("cpu",)),
-    Admission(
-        "PF3: what a job holds already is not promised to it a second time",
-        amounts("1c"),
-        demand_of_job(amounts("3c"), NO_AMOUNTS, amounts("3c"), admitted=True),
-        amounts("4c"),
-    ),
-    Admission("PF4: memory is full, and not asked for", amounts("1c"), RUNNING_Q1, amounts("2c", "2G")),
-    Admission("PF5: cpu only", amounts(0, "1G"), Demand(allocated=amounts("2c", "1G")), amounts("3c", "3G")),
-    Admission("PF6: memory is full", amounts("1c", "1G"), RUNNING_Q1, amounts("2c", "2G"), ("memory",)),
-    Admission(
-        "E81: what a job holds beyond its minimum may be taken back",
-        amounts("3c"),
-        demand_of_job(amounts("5c"), NO_AMOUNTS, amounts("2c"), admitted=False),
-        amounts("5c"),
-    ),
-    Admission(
-        "P15r: stale elastic amounts do not go below nothing",
-        amounts("1c"),
-        Demand(elastic=amounts("5c")),
-        amounts("1c"),
-    ),
-]
-
-
-@pytest.mark.parametrize("case", ADMISSIONS, ids=lambda case: case.name)
-def test_whether_a_job_is_admitted(case: Admission) -> None:
-    assert beyond_real_capability(case.minimum, case.tenant, case.real) == case.want
-    assert beyond_real_capability(case.minimum, case.tenant, case.real) == case.want  # PF8: asking promises nothing
-
-
-def test_e79_a_running_job_below_its_minimum_is_promised_nothing() -> None:
-    demand = demand_of_job(amounts("2c"), amounts("1c"), amounts("3c"), admitted=False)
-    assert demand.inqueue == NO_AMOUNTS
-    assert demand.request == amounts("3c")
-
-
-def test_e80_an_admitted_job_that_holds_its_minimum_is_promised_nothing_more() -> None:
-    assert demand_of_job(amounts("3c"), NO_AMOUNTS, amounts("3c"), admitted=True).inqueue == NO_AMOUNTS
-
-
-def test_e81_elastic_is_what_exceeds_the_minimum() -> None:
-    assert demand_of_job(amounts("5c"), NO_AMOUNTS, amounts("2c"), admitted=True).elastic == amounts("3c")
-    assert demand_of_job(amounts("5c"), NO_AMOUNTS, None, admitted=True).elastic == amounts("5c")  # P7r
-
-
-def test_p6r_a_gpu_nobody_has_yet_is_promised_in_full() -> None:
-    assert still_promised(amounts("2c", gpu=2), amounts("1c")) == amounts("1c", gpu=2)
-    assert still_promised(amounts("2c"), amounts("3c", gpu=1)).scalars is None
-
 
 # --- victims --------------------------------------------------------------------------------------------------------
 

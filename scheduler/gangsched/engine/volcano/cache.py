@@ -157,7 +157,7 @@ class SessionCache:
             for task in old.tasks:
                 if cluster.tasks.get(task.pod.key) is task:  # a pod of that name may be in another job by now
                     del cluster.tasks[task.pod.key]
-            old.tasks = []  # frees them without the garbage collector, which replays switch off
+            old.tasks = []  # breaks a reference cycle, so the job is freed at once
         pods = self.pods_of(key)
         job = self._new_job(key, pods)
         if job is None:

@@ -154,7 +154,7 @@ class VolcanoScheduler:
         now, world = self.handle.clock.time, self._world
         outcome = self._outcome(session, self._changed)
         session.snapshot.rollback(0)
-        self._changed, self._due = {}, None
+        diagnosed, self._changed, self._due = self._changed, {}, None
         for task in session.binds:
             world.assume(task.pod, task.node_name)
             self.binding[task.pod.key, task.pod.uid] = task.pod, task.node_name
@@ -165,13 +165,14 @@ class VolcanoScheduler:
             if any(task.status in (PIPELINED, ALLOCATED) for task in job.tasks):
                 self._touch(job.key)
             self._write_phase(session, job, outcome)
-        if session.binds or session.evictions:
+        # A job that changed only half-way through the session gets its full message from the next one.
+        if session.binds or session.evictions or not self._changed.keys() <= diagnosed.keys():
             self._wake()
         if outcome.decisions:
             self._earliest = _whole_second(now + 1)
         wake_at = now + 1 if self.handle.oracle else session.wake_at
         self._deadline = None if wake_at is None else _whole_second(wake_at)
-        session.callbacks.clear()  # they refer to the session, and replays switch the garbage collector off
+        session.callbacks.clear()  # breaks a reference cycle, so the session is freed at once
         return self._report(outcome, number)
 
     def _outcome(self, session: Session, changed: Iterable[EntityKey]) -> Outcome:

@@ -1,0 +1,187 @@
+"""Sessions through the Engine: timing, admission, diagnoses, hosts and replays."""
+
+import json
+from pathlib import Path
+
+import pytest
+from attrs import evolve
+
+from gangsched import GangschedError, replay_trace
+from gangsched.engine.model.report import SESSION
+from gangsched.engine.model.settings import SECOND
+from gangsched.replay import evictions
+from gangsched_framework.objects import PodStatus, Queue
+from gangsched_framework.testing import make_node, make_pod
+from gangsched_framework.volcano import Limit, Veto
+from tests.scheduler.engine.volcano.cluster import amounts, bound, cluster, conf, job
+
+EXAMPLE = Path(__file__).parents[4] / "examples" / "volcano"
+RECLAIM = conf("allocate, reclaim", "gang proportion")
+J = "podgroup/default/j"
+
+
+def test_the_default_configuration_starts_with_the_first_volcano_pod():
+    engine = cluster(None)
+    assert engine.core.volcano is None
+    engine.apply(make_pod("alone").scheduler("volcano").requests(cpu=1).obj(), *job("j", 2))
+    assert bound(engine) == ["alone", "j-0", "j-1"]
+    assert engine.core.world.forest.group(J).phase == "Running"
+
+
+def test_a_session_runs_before_the_kube_cycles_and_each_sees_the_others_pods():
+    kube = [make_pod(f"kube-{cpu}").requests(cpu=cpu).obj() for cpu in (1, 2)]
+    engine = cluster(None, *kube, *job("j", 3))
+    assert engine.step().entity == SESSION
+    engine.apply(*job("late"))
+    assert bound(engine) == ["j-0", "j-1", "j-2", "kube-1"]
+    engine.delete(kube[0])
+    assert "late-0" in bound(engine)
+
+
+def test_sessions_run_on_whole_seconds_and_only_after_a_change():
+    engine = cluster(None, *job("big", 9))
+    engine.run()
+    assert engine.core.next_due() is None
+    engine.run_until(60 * SECOND + 1, lambda: engine.apply(*job("j")))
+    assert engine.run()[0].time == 61 * SECOND
+
+
+def test_an_sla_deadline_calls_for_a_session():
+    group, pod = job("j", min_resources=amounts(cpu=99))
+    group = evolve(group, annotations={**group.annotations, "sla-waiting-time": "1m"})
+    engine = cluster(conf("enqueue, allocate", "sla", "gang overcommit"), group, pod)
+    engine.run_until(600 * SECOND)
+    assert engine.core.pod(pod.key).status.start_time == 60 * SECOND
+
+
+def holds(cpus, phase, reserved, minimum=None):
+    return job("old", cpus, minimum, node="n", phase=phase, min_resources=reserved and amounts(cpu=reserved))
+
+
+PROMISED = [*holds(6, "Running", 5), *job("next", phase="Inqueue", min_resources=amounts(cpu=2))]
+MEMORY_FULL = job("old", phase="Inqueue", min_resources=amounts(memory=8 << 30))
+ADMISSIONS = {
+    "PF1: just fits": (PROMISED, amounts(cpu=3), True),
+    "PF2: one too much": (PROMISED, amounts(cpu=4), False),
+    "PF3, E80: what a job holds is not promised a second time": (holds(9, "Inqueue", 9), amounts(cpu=1), True),
+    "PF4: memory is full, and not asked for": (MEMORY_FULL, amounts(cpu=1), True),
+    "PF5: cpu is full, and not asked for": (holds(10, "Running", 10), amounts(memory=1), True),
+    "PF6: memory is full": (MEMORY_FULL, amounts(cpu=1, memory=1), False),
+    "E79: a running job below its minimum is promised nothing": (holds(2, "Running", 9, 3), amounts(cpu=8), True),
+    "a running job at its minimum is promised the rest": (holds(2, "Running", 9), amounts(cpu=2), False),
+    "E81: what exceeds minResources may be taken back": (holds(10, "Running", 2), amounts(cpu=8), True),
+    "P7r: without minResources everything may": (holds(10, "Running", None), amounts(cpu=10), True),
+}
+
+
+@pytest.mark.parametrize("others, minimum, admitted", ADMISSIONS.values(), ids=ADMISSIONS)
+def test_whether_a_job_is_admitted(others, minimum, admitted):
+    engine = cluster(conf("enqueue", "proportion"), *others, *job("j", min_resources=minimum), cpu=10)
+    engine.step()
+    assert engine.core.volcano.phase_of(J) == ("Inqueue" if admitted else "Pending")
+
+
+def test_a_diagnosis_names_the_limit_and_what_was_discarded():
+    engine = cluster(None, Queue("a", capability=amounts(cpu=2)), *job("j", 3, min_resources=amounts(cpu=1)))
+    assert bound(engine) == []
+    found = engine.core.volcano.diagnose()[J]
+    assert (found.cause.plugin, found.cause.limit) == ("proportion", Limit("capability", "a", "cpu", 1, 2, 2))
+    assert found.discarded == {"default/j-0": "n", "default/j-1": "n"}
+    assert "above its capability limit of 2" in engine.explain("j-2").waiting.reason
+    queue = engine.shares().queues[0]
+    assert (queue.inqueue, queue.real_capability["cpu"]) == ({"cpu": 1}, 2)
+
+
+def test_the_diagnosis_and_the_trace_say_who_vetoed():
+    engine = cluster(RECLAIM, *job("old", 2, cpu=2, queue="b", node="n"), *job("j"), tracing=True)
+    assert "victim default/old-0 on n vetoed by gang" in [step.text for step in engine.run()[0].trace]
+    assert list(engine.core.volcano.diagnose()[J].vetoes) == [Veto("reclaim", "gang", f"default/old-{i}") for i in "01"]
+
+
+def test_the_trace_names_the_plugin_that_picked_and_each_commit_and_discard():
+    engine = cluster(None, *job("a", 2), *job("z", 3, priority=5), tracing=True)
+    texts = {step.text for step in engine.step().trace}
+    assert {
+        "job default/z picked by priority, before default/a",
+        "commit: 3 allocated",
+        "discard: 1 allocated",
+    } <= texts
+
+
+@pytest.mark.parametrize("queue, evicted", [("a", ["default/old-0"]), ("b", [])])
+def test_preempt_stays_inside_the_queue(queue, evicted):
+    old = job("old", cpu=4, queue=queue, node="n")
+    engine = cluster(conf("allocate, preempt", "priority"), *old, *job("j", priority=5))
+    engine.run()
+    assert list(engine.evicted) == evicted
+
+
+def test_a_job_waits_for_its_group_and_its_queue():
+    group, pod = job("j", queue="late")
+    engine = cluster(None, pod)
+    for missing, obj in (("PodGroup default/j", group), ("queue late", Queue("late"))):
+        assert bound(engine) == []
+        assert engine.core.pod(pod.key).condition("PodScheduled").message == f"{missing} does not exist"
+        engine.apply(obj)
+    assert bound(engine) == ["j-0"]
+
+
+def test_a_succeeded_pod_counts_for_the_minimum_also_in_a_fork():
+    group, done, waiting = job("j", 2)
+    assert bound(cluster(None, group, waiting)) == []
+    assert bound(cluster(None, group, waiting, done.with_status(PodStatus("Succeeded"))).fork()) == ["j-1"]
+
+
+def test_a_resource_that_appears_later_is_counted():
+    engine = cluster(None, *job("j"))
+    engine.run()
+    engine.apply(make_pod("p").scheduler("volcano").requests(**{"example.com/fpga": 1}).obj())
+    assert bound(engine) == ["j-0"]
+    engine.apply(make_node("f").capacity(**{"pods": 9, "example.com/fpga": 1}).obj())
+    assert bound(engine) == ["j-0", "p"]
+
+
+def test_a_failed_binding_is_retried_and_does_not_hang_the_run():
+    engine = cluster(None, *job("j", cpu=4))
+    engine.host.bind_call = lambda bind: "refused"
+    assert bound(engine) == []
+    engine.host.bind_call = None
+    assert bound(engine) == ["j-0"]
+
+
+def test_an_unanswered_binding_holds_its_node_also_in_a_fork():
+    engine = cluster(None, *job("j", cpu=4), *job("k", cpu=4))
+    decisions = engine.core.step().decisions
+    fork = engine.fork()
+    assert (bound(fork), fork.core.binding) == ([], ("default/j-0",))
+    fork.host.carry_out(decisions)
+    assert bound(fork) == ["j-0"]
+
+
+def test_a_reclaimer_waits_for_its_terminating_victim_and_takes_no_second():
+    engine = cluster(RECLAIM, *job("old", 4, 1, queue="b", node="n"), *job("j"))
+    engine.host.evict = lambda evict: engine.apply(evolve(engine.core.pod(evict.pod), deletion_timestamp=0))
+    assert bound(engine) == []
+    assert engine.core.pod("default/j-0").status.nominated_node_name == "n"
+    [victim] = [pod for pod in engine.core.world.pods.values() if pod.deleting]
+    engine.delete(victim)
+    assert bound(engine) == ["j-0"]
+
+
+ROWS = [{"submit": at, "duration": 100, "gpus": 4, "queue": name} for at, name in ((0, "a"), (0, "a"), (10, "b"))]
+
+
+def test_a_job_table_is_replayed_by_the_configured_scheduler(tmp_path):
+    replay = replay_trace(ROWS, "1x8gpu", config=EXAMPLE / "philly.conf", check=True, out=tmp_path / "run", quiet=True)
+    lines = [json.loads(line) for line in (tmp_path / "run" / "decisions.jsonl").read_text().splitlines()]
+    started = [(line["entity"][-1], line["first"]) for line in lines if line["outcome"] == "Success"]
+    assert started == [("1", 0), ("2", 0), ("3", 11), ("1", 100)]
+    assert len(replay.figures.result.evictions.victims) == 1
+    assert "reclaim" in json.loads((tmp_path / "run" / "config.json").read_text())["volcano"]["actions"]
+
+
+def test_a_replay_that_evicts_in_a_circle_ends_with_an_error(monkeypatch):
+    monkeypatch.setattr(evictions, "MAX_EVICTIONS_IN_A_ROW", 5)
+    rows = [{**row, "gpus": 8} for row in ROWS[1:]]
+    with pytest.raises(GangschedError, match="evicted 5 times while no pod finished"):
+        replay_trace(rows, "1x8gpu", config=conf("allocate, reclaim", "priority conformance"), quiet=True)
