@@ -19,7 +19,7 @@ from gangsched.cli.output import print_document, print_text
 from gangsched.config import FeatureGates, parse_choices
 from gangsched.manifests.context import OperatorGangs
 from gangsched.report.explain_text import explain_document, explain_text
-from gangsched.report.tree_text import view_tree
+from gangsched.report.tree_text import minimum_text, view_tree
 from gangsched_framework.entity_key import COMPOSITE_POD_GROUP, POD, POD_GROUP, EntityKey
 from gangsched_framework.errors import GangschedError
 
@@ -84,7 +84,9 @@ def explain(
         raise GangschedError(f"pod {key} was evicted for {engine.evicted[key]}; --no-run explains it before that")
     explanation = engine.explain(key)
     if output == "table":
-        print_text(explain_text(explanation))
+        leaf = engine.core.world.pods[key].group_key
+        above = engine.core.world.forest.climb(leaf, 4) if leaf and not explanation.node else ()
+        print_text(explain_text(explanation, map(minimum_text, above)))
     else:
         print_document(explain_document(explanation), output)
 

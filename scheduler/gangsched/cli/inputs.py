@@ -13,9 +13,12 @@ from gangsched.manifests.context import OperatorGangs
 from gangsched.replay.nodes import named_nodes
 from gangsched.report.input_notes import dump_summary, unheeded_queues
 from gangsched_framework.errors import on_one_line
+from gangsched_framework.objects import ClusterObject
 
 
-def apply_files(engine: Engine, paths: Sequence[str], nodes: str | None, gangs: OperatorGangs = "auto") -> None:
+def apply_files(
+    engine: Engine, paths: Sequence[str], nodes: str | None, gangs: OperatorGangs = "auto"
+) -> list[ClusterObject]:
     """Read all manifests, then add ``nodes``, then their objects in file order; what is to be told goes to stderr."""
     decoder = engine.decoder
     decoder.context.operator_gangs = gangs
@@ -33,6 +36,7 @@ def apply_files(engine: Engine, paths: Sequence[str], nodes: str | None, gangs: 
     engine.apply(*made, *loaded.objects)
     if engine.volcano_note:
         click.echo(engine.volcano_note, err=True)
+    return [*made, *loaded.objects]
 
 
 def warn(warnings: Iterable[str]) -> None:

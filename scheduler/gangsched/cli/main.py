@@ -17,6 +17,8 @@ from gangsched_framework.errors import GangschedError, GangschedWarning, on_one_
 
 VERBS = {
     "run": "gangsched.cli.run:run",
+    "why": "gangsched.cli.why:why",
+    "whatif": "gangsched.cli.whatif:whatif",
     "explain": "gangsched.cli.explain:explain",
     "top": "gangsched.cli.top:top",
     "replay": "gangsched.cli.replay:replay",

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+import shutil
 from itertools import islice
 from typing import Any
 
@@ -26,6 +27,11 @@ def show_cycles(engine: Engine, *, on_stderr: bool) -> None:
         print_text(cycle_text(report, engine.queue_state()) + "\n", err=on_stderr)
 
     engine.on_report.append(show)
+
+
+def screen_width() -> int:
+    """``COLUMNS``, else the terminal's width, else 120 in a pipe."""
+    return shutil.get_terminal_size((120, 24)).columns
 
 
 def print_text(text: str, *, err: bool = False) -> None:

@@ -20,7 +20,7 @@ from gangsched.cli.options import (
     retry_option,
     verbose_option,
 )
-from gangsched.cli.output import print_document, print_text, show_cycles
+from gangsched.cli.output import print_document, print_text, screen_width, show_cycles
 from gangsched.cli.progress import Progress
 from gangsched.collector import calm_collector
 from gangsched.config import parse_choices
@@ -29,8 +29,11 @@ from gangsched.replay.check import CheckFailed
 from gangsched.replay.evictions import Fate
 from gangsched.replay.explained import Explained
 from gangsched.replay.formats import FORMATS
+from gangsched.replay.player import Player
+from gangsched.replay.waits import WaitWatch
 from gangsched.report.explain_text import moments_document, moments_text
 from gangsched.report.replay_text import replay_text
+from gangsched.report.why_text import wait_text
 from gangsched.runs.replay import nanoseconds, replay_trace
 
 
@@ -98,6 +101,7 @@ class PodKey(click.ParamType[str]):
     metavar="POD",
     help="Explain a pod when it is tried first and when it gets a node: each node's refusal or scores.",
 )
+@click.option("--why", multiple=True, metavar="JOB", help="Split the waiting time of a job by cause. May be repeated.")
 @click.option("--trace", "traced", is_flag=True, help="Show every cycle step by step (on stderr with -o json).")
 @verbose_option
 @click.pass_context
@@ -108,6 +112,7 @@ def replay(
     gates: str,
     groups: str,
     explain: str | None,
+    why: tuple[str, ...],
     traced: bool,
     verbose: bool,
     **asked: Any,
@@ -131,10 +136,15 @@ def replay(
             explained.append(Explained(engine, explain))
 
     asked |= {"feature_gates": gates, "group_scheduling": parse_choices(groups), "tracing": traced, "logging": verbose}
-    progress = Progress()
+    progress, watch = Progress(), WaitWatch(why)
+
+    def instant(player: Player) -> None:
+        progress(player)
+        watch(player)
+
     try:
         with calm_collector():
-            played = replay_trace(**asked, on_start=start, on_instant=progress)
+            played = replay_trace(**asked, on_start=start, on_instant=instant if why else progress)
     except CheckFailed as problem:
         click.echo(f"check failed: {problem}", err=True)
         context.exit(1)
@@ -143,10 +153,15 @@ def replay(
     moments = explained[0].moments if explained else None
     if explained and not moments:
         warn([f"--explain: pod {explain} was never tried"])
+    watch.close(played.figures.result.end)
+    warn(f"--why: no job {name} arrived; --out lists the jobs in groups.csv" for name in why if name not in watch.waits)
     if output == "json":
         document = {**played.summary, "bindings": played.bindings}
+        document |= {"why": [wait.document() for wait in watch.waits.values()]} if why else {}
         print_document(document if moments is None else {**document, "explained": moments_document(moments)}, "json")
         return
     if moments:
         print_text(moments_text(moments) + "\n")
     print_text(replay_text(played.figures))
+    for wait in watch.waits.values():
+        print_text("\n" + wait_text(wait, screen_width()))

@@ -18,7 +18,8 @@ from gangsched.cli.options import (
     plugin_option,
     verbose_option,
 )
-from gangsched.cli.output import print_document, print_text, show_cycles
+from gangsched.cli.output import print_document, print_text, screen_width, show_cycles
+from gangsched.collector import calm_collector
 from gangsched.config import FeatureGates, parse_choices
 from gangsched.engine.model.report import CycleReport
 from gangsched.manifests.context import OperatorGangs
@@ -42,6 +43,7 @@ _OUTPUTS = ("table", "wide", "json", "yaml")
 @click.option("--trace", is_flag=True, help="Show every cycle step by step (on stderr with -o json or yaml).")
 @verbose_option
 @click.pass_context
+@calm_collector()
 def run(
     context: click.Context,
     files: tuple[str, ...],
@@ -78,13 +80,17 @@ def run(
     if trace:
         show_cycles(engine, on_stderr=machine)
     reports = _one_cycle(engine) if once else engine.run()
-    view = view_run(engine, reports)
     skipped = [asdict(workload) for workload in engine.decoder.context.skipped_workloads.values()]
     if machine:
-        print_document({**view.document(), **({"skipped": skipped} if skipped else {})}, output)
+        print_document({**view_run(engine, reports).document(), **({"skipped": skipped} if skipped else {})}, output)
+    elif output == "wide":
+        print_text(run_text(view_run(engine, reports), wide=True))
     else:
-        print_text(run_text(view, wide=output == "wide"))
-    context.exit(0 if view.all_placed and (view.bindings or not skipped) else 1)
+        from gangsched.report.run_summary import run_summary  # the other formats start faster without the diagnosis
+
+        print_text(run_summary(engine, screen_width()))
+    all_placed = all(pod.node_name for pod in engine.core.world.pods.values()) and not engine.evicted
+    context.exit(0 if all_placed and (engine.bindings or not skipped) else 1)
 
 
 def _one_cycle(engine: Engine) -> list[CycleReport]:

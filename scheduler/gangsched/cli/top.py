@@ -10,6 +10,7 @@ from gangsched.cli.options import Words, config_option, gangs_option, gates_opti
 from gangsched.cli.output import print_document, print_text
 from gangsched.config import FeatureGates
 from gangsched.manifests.context import OperatorGangs
+from gangsched.report.next_jobs import next_jobs
 from gangsched.report.share_metrics import metrics_text
 from gangsched.report.shares_text import jobs_text, queues_text, shares_document
 
@@ -46,6 +47,8 @@ def top(
     as Prometheus reads them, under Volcano's names. Under a configuration without fair sharing the shares are measured
     and decide nothing. -o metrics needs the extra gangsched[metrics].
 
+    NEXT is the order in which the waiting jobs would be tried if resources were freed now.
+
     Exit code 0, whoever waits; 2 for bad input.
     """
     if not files and not more:
@@ -57,10 +60,10 @@ def top(
     if output == "metrics":
         print_text(metrics_text(engine.shares).removesuffix("\n"))
         return
-    view = engine.shares()
+    view, places = engine.shares(), next_jobs(engine) if what == "jobs" else {}
     if output in ("json", "yaml"):
-        print_document(shares_document(view, what), output)
+        print_document(shares_document(view, what, places), output)
     elif what == "jobs":
-        print_text(jobs_text(view, wide=output == "wide"))
+        print_text(jobs_text(view, wide=output == "wide", places=places))
     else:
         print_text(queues_text(view, wide=output == "wide"))

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import textwrap
 from collections.abc import Sequence
 
 from gangsched_framework.errors import on_one_line
 
 _GAP = 3
+_LEAST_TEXT = 30
 _UNITS = (("d", 86_400), ("h", 3_600), ("m", 60), ("s", 1))
 _SECOND = 1_000_000_000
 
@@ -21,6 +23,25 @@ def columns(rows: Sequence[Sequence[str]], right: Sequence[int] = ()) -> str:
         cells = [cell.rjust(widths[i]) if i in right else cell.ljust(widths[i]) for i, cell in enumerate(row)]
         lines.append((" " * _GAP).join(cells).rstrip())
     return "\n".join(lines)
+
+
+def fitted_columns(rows: Sequence[Sequence[str]], width: int, *, wrap: bool = True) -> str:
+    """``columns`` in ``width`` characters. The last column is wrapped or cut; names in the first lose their middle."""
+    rows = [[on_one_line(cell) for cell in row] for row in rows]
+    first, *middle, last = (max(map(len, column)) for column in zip(*rows, strict=True))
+    free = width - sum(middle) - _GAP * (len(middle) + 1)
+    first = min(first, max(free - min(last, _LEAST_TEXT), free // 2, 9))
+    last = max(free - first, 10)
+    fitted = []
+    for name, *cells, text in rows:
+        half = (first - 3) // 2
+        shown = name if len(name) <= first else f"{name[:half]}...{name[-half:]}"
+        lines = [text]
+        if len(text) > last:
+            lines = textwrap.wrap(text, last, break_on_hyphens=False) if wrap else [text[: last - 3] + "..."]
+        fitted.append([shown, *cells, lines[0]])
+        fitted += [["", *[""] * len(cells), line] for line in lines[1:]]
+    return columns(fitted)
 
 
 def duration(nanoseconds: int) -> str:

@@ -1,7 +1,6 @@
 """One cycle step by step, as ``--trace`` prints it: what was asked, tried, taken back, and what came of it.
 
-``R=2 S=1 M=3 → Wait`` is one call of PlacementFeasible: two children remain, one counts as scheduled, three are
-required.
+``remaining 2, scheduled 1, minimum 3 → Wait`` is one call of PlacementFeasible. It counts pods or child groups.
 """
 
 from __future__ import annotations
@@ -103,7 +102,7 @@ def _step(step: TraceStep) -> str:
     """The text of a step; nothing for steps whose result stands in the closing sections."""
     if step.kind == "feasible":
         remaining, scheduled, minimum = step.progress or (0, 0, 0)
-        return f"{step.subject}: R={remaining} S={scheduled} M={minimum} → {step.text}"
+        return f"{step.subject}: remaining {remaining}, scheduled {scheduled}, minimum {minimum} → {step.text}"
     if step.kind == "pod":
         placed = step.text.startswith("-> ")
         return f"{_INDENT}pod {step.subject} {step.text if placed else f'refused: {step.text}'}"

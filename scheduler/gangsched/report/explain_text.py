@@ -16,9 +16,9 @@ from gangsched.report.cycle_text import step_document, step_lines
 _NONE = "-"
 
 
-def explain_text(explanation: Explanation) -> str:
+def explain_text(explanation: Explanation, notes: Iterable[str] = ()) -> str:
     """The pod in a few lines, a table of the feasible nodes with their scores, one of the refused nodes."""
-    parts = ["\n".join(_head(explanation))]
+    parts = ["\n".join((*_head(explanation), *(f"  {note}" for note in notes)))]
     feasible = [node for node in explanation.nodes if node.feasible]
     refused = [node for node in explanation.nodes if not node.feasible]
     if feasible:

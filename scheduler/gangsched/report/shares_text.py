@@ -14,11 +14,11 @@ from gangsched_framework.resources import MEMORY
 _NONE = "-"
 
 
-def shares_document(view: SharesView, what: str) -> dict[str, Any]:
+def shares_document(view: SharesView, what: str, places: Mapping[str, int] = {}) -> dict[str, Any]:
     """For JSON and YAML. ``what``: ``queues`` (with rounds and tree) or ``jobs``."""
     document: dict[str, Any] = {"policy": view.policy, "total": dict(view.total)}
     if what == "jobs":
-        return document | {"jobs": [asdict(job) for job in view.jobs]}
+        return document | {"jobs": [asdict(job) | {"next": places.get(job.key)} for job in view.jobs]}
     document["queues"] = [asdict(queue) for queue in view.queues]
     document["rounds"] = [asdict(each) for each in view.rounds]
     if view.tree is not None:
@@ -54,10 +54,11 @@ def _queue_rows(queue: QueueShare, wide: bool) -> Iterator[list[str]]:
         head = [""] * len(head)
 
 
-def jobs_text(view: SharesView, *, wide: bool) -> str:
-    """One row a job, largest shares last, as they would be served; ``wide`` adds what each holds and asks for."""
-    rows = [["QUEUE", "JOB", "SHARE", "DOMINANT", "PODS", *(["ALLOCATED", "REQUEST"] if wide else [])]]
-    rows += [_job_row(job, wide) for job in sorted(view.jobs, key=lambda job: (job.queue, job.share, job.key))]
+def jobs_text(view: SharesView, *, wide: bool, places: Mapping[str, int] = {}) -> str:
+    """One row a job, the next in line first (``places``); ``wide`` adds what each holds and asks for."""
+    rows = [["QUEUE", "JOB", "SHARE", "DOMINANT", "PODS", *(["ALLOCATED", "REQUEST"] if wide else []), "NEXT"]]
+    jobs = sorted(view.jobs, key=lambda job: (places.get(job.key, len(places) + 1), job.queue, job.share, job.key))
+    rows += [[*_job_row(job, wide), str(places.get(job.key, _NONE))] for job in jobs]
     return columns(rows, (2, 4))
 
 

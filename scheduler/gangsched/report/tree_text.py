@@ -13,8 +13,10 @@ from gangsched.engine.model.trace import TraceStep
 from gangsched.report.cycle_text import step_document, step_lines
 from gangsched.report.run_text import run_text
 from gangsched.report.run_view import RunView, view_run
+from gangsched.why.wording import counted
 from gangsched_framework.entity_key import POD_GROUP, EntityKey
 from gangsched_framework.errors import GangschedError, did_you_mean
+from gangsched_framework.objects import Group
 
 
 @frozen
@@ -27,17 +29,29 @@ class TreeView:
     root: EntityKey
     view: RunView
     attempt: tuple[TraceStep, ...]
+    groups: tuple[Group, ...] = ()
 
     def text(self) -> str:
-        """As ``run -o wide`` shows it, then the steps."""
-        parts = [run_text(self.view, wide=True)]
+        """As ``run -o wide`` shows it, then the minimums and the steps."""
+        parts = [run_text(self.view, wide=True), "\n".join(map(minimum_text, self.groups))]
         if self.attempt:
             parts.append("\n".join((f"an attempt of {self.root} now:", *step_lines(self.attempt))))
         return "\n\n".join(parts)
 
     def document(self) -> dict[str, Any]:
         """For JSON and YAML."""
-        return {"entity": str(self.root), **self.view.document(), "attempt": [*map(step_document, self.attempt)]}
+        return {
+            "entity": str(self.root),
+            **self.view.document(),
+            "attempt": [*map(step_document, self.attempt)],
+            "minimums": {str(group.key): group.minimum for group in self.groups},
+        }
+
+
+def minimum_text(group: Group) -> str:
+    if group.minimum is None:
+        return f"{group.key} has no minimum (basic policy)"
+    return f"{group.key} has a minimum of {counted(group.minimum, 'pod' if group.kind == POD_GROUP else 'child group')}"
 
 
 def view_tree(engine: Engine, reports: Sequence[CycleReport], group: EntityKey) -> TreeView:
@@ -50,7 +64,8 @@ def view_tree(engine: Engine, reports: Sequence[CycleReport], group: EntityKey) 
             bindings = {pod.key: pod.node for pod in pods if pod.key in view.bindings}
             evicted = {victim: by for victim, by in view.evicted.items() if by in groups}
             alone = evolve(view, entities=(entity,), pods=pods, bindings=bindings, evicted=evicted)
-            return TreeView(entity.key, alone, engine.core.rehearse(entity.key))
+            objects = tuple(filter(None, map(engine.core.world.forest.group, groups)))
+            return TreeView(entity.key, alone, engine.core.rehearse(entity.key), objects)
     known = [below.key for entity in view.entities for below in entity.groups]
     raise GangschedError(f"{group} is not known{did_you_mean(group, known)}")
 

@@ -159,6 +159,11 @@ class Jobs:
         return Goal(job, None if self.started(part) else part, self.pending(self.below(part)))
 
 
+def belongs_to_node(pod: Pod) -> bool:
+    """A DaemonSet's pod, or the mirror of a static pod: it neither ends nor moves."""
+    return pod.owner is not None and pod.owner[0] in ("DaemonSet", "Node")
+
+
 def is_ungated(pod: Pod) -> bool:
     return not pod.scheduling_gates
 

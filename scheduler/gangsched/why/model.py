@@ -107,6 +107,10 @@ class Answer:
     remedies: tuple[Remedy, ...] = ()
     trials: int | None = None
 
+    @property
+    def brief(self) -> str:
+        return f"{self.cause}: {self.summary}" if self.cause else self.summary
+
     def text(self, width: int = 120) -> str:
         """At most 15 lines of ``width`` columns."""
         head = f"{self.job} is {self.state} ({self.bound}/{self.pods} pods bound)"

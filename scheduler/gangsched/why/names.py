@@ -47,9 +47,9 @@ def select(text: str, namespace: str | None, index: Mapping[Name, object]) -> Na
 
     Without a namespace, ``default`` is searched first and then all others. Raises GangschedError.
     """
-    *prefix, last = text.split("/")
+    last = text.rpartition("/")[2]
     named = sorted(name for name in index if name.name == last)
-    found = [name for name in named if _matches(name, prefix, namespace)]
+    found = [name for name in named if means(text, name, namespace)]
     found = [name for name in found if name.namespace in ("default", "")] or found
     if not found:
         hint = f"; there is {listed(map(str, named))}" if named else did_you_mean(last, sorted({n.name for n in index}))
@@ -59,7 +59,10 @@ def select(text: str, namespace: str | None, index: Mapping[Name, object]) -> Na
     return found[0]
 
 
-def _matches(name: Name, prefix: list[str], namespace: str | None) -> bool:
+def means(text: str, name: Name, namespace: str | None = None) -> bool:
+    *prefix, last = text.split("/")
+    if last != name.name:
+        return False
     kind = prefix[0].lower().partition(".")[0] if prefix else name.kind
     of_kind = _SHORT_NAMES.get(kind, kind) in (name.kind, f"{name.kind}s")
     if len(prefix) > 1:

@@ -182,7 +182,7 @@ def test_the_commands_of_the_readme_show_it() -> None:
     once = gangsched("run", "-f", str(EXAMPLES / "walkthrough"), "--trace", "--once")
     assert once.exit_code == 1
     for line in (
-        "    compositepodgroup/default/sub1: R=1 S=0 M=1 → Wait",
+        "    compositepodgroup/default/sub1: remaining 1, scheduled 0, minimum 1 → Wait",
         "        pod default/pg1-pod-0 -> node-1",
         f"        pod default/pg3-pod-0 refused: {NO_CPU}",
         "    compositepodgroup/default/sub2: revert minCount (2) cannot be satisfied: 1 scheduled, 0 remaining, "

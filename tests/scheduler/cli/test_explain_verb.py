@@ -104,9 +104,9 @@ def test_the_table_is_stable_text(tmp_path: Path) -> None:
         "n2     NodeResourcesFit   UnschedulableAndUnresolvable   Insufficient cpu",
         "",
         "an attempt of podgroup/default/g now:",
-        "  podgroup/default/g: R=1 S=0 M=1 → Wait",
+        "  podgroup/default/g: remaining 1, scheduled 0, minimum 1 → Wait",
         "    pod default/g-0 -> n1",
-        "  podgroup/default/g: R=0 S=1 M=1 → Success",
+        "  podgroup/default/g: remaining 0, scheduled 1, minimum 1 → Success",
         "  podgroup/default/g: root Success",
     ]
 

@@ -115,7 +115,7 @@ def test_a_command_does_not_import_what_it_does_not_use(args: str, unused: str) 
 def test_a_terminal_that_lacks_a_sign_gets_its_escape() -> None:
     told = started("run", "-f", "examples/walkthrough", "--trace", PYTHONIOENCODING="latin-1")
     assert (told.returncode, told.stderr) == (1, "")
-    assert "R=2 S=0 M=1 \\u2192 Wait" in told.stdout
+    assert "remaining 2, scheduled 0, minimum 1 \\u2192 Wait" in told.stdout
 
 
 @pytest.mark.parametrize("args", first(2, ["run -f -", "replay -", "explain pod/a -f -", "top jobs -f -"]))

@@ -8,14 +8,13 @@ from collections.abc import Iterator, Sequence
 import numpy as np
 
 from gangsched.why.cluster import Cluster, Finding
-from gangsched.why.jobs import Job, size_of
+from gangsched.why.jobs import Job, belongs_to_node, size_of
 from gangsched.why.model import Change, Remedy
 from gangsched.why.nodes import requests_of
 from gangsched.why.proof import Prover, first_true
 from gangsched.why.wording import listed
 from gangsched_framework.objects import ClusterObject, Pod
 
-_NEVER_END = ("DaemonSet", "Node")  # a Node owns the mirror of a static pod
 _MAX_PRUNED = 12
 
 
@@ -48,7 +47,7 @@ def _candidates(cluster: Cluster, finding: Finding, own: Job) -> tuple[list[Job]
     running = [
         job
         for job in cluster.jobs.by_name.values()
-        if job is not own and any(pod.node_name and not (pod.owner and pod.owner[0] in _NEVER_END) for pod in job.pods)
+        if job is not own and any(pod.node_name and not belongs_to_node(pod) for pod in job.pods)
     ]
     running.sort(key=lambda job: size_of(job.pods), reverse=True)
     left = finding.left

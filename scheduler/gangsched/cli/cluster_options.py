@@ -1,0 +1,52 @@
+"""The options with which ``why`` and ``whatif`` name a cluster and its scheduler."""
+
+from __future__ import annotations
+
+import click
+from attrs import frozen
+
+from gangsched.api import Engine
+from gangsched.cli.inputs import apply_files
+from gangsched.cli.options import (
+    Command,
+    config_option,
+    gangs_option,
+    gates_option,
+    groups_option,
+    nodes_option,
+    plugin_option,
+)
+from gangsched.config import FeatureGates, parse_choices
+from gangsched.manifests.context import OperatorGangs
+from gangsched_framework.objects import ClusterObject
+
+
+def cluster_options(command: Command) -> Command:
+    """Adds a parameter for each field of ``ClusterOptions``."""
+    text = "File, directory or - (standard input)."
+    files = click.option("-f", "--filename", "files", multiple=True, metavar="FILE", help=text)
+    more = click.argument("more", nargs=-1, metavar="[FILE]…")
+    for option in (groups_option, gates_option, plugin_option, config_option, gangs_option, nodes_option, more, files):
+        command = option(command)
+    return command
+
+
+@frozen
+class ClusterOptions:
+    files: tuple[str, ...]
+    more: tuple[str, ...]
+    nodes: str | None
+    gangs: OperatorGangs
+    config: str | tuple[str, ...] | None
+    plugins: tuple[str, ...]
+    gates: str
+    groups: str
+
+    def empty_engine(self) -> Engine:
+        gates, choices = FeatureGates.parse(self.gates), parse_choices(self.groups)
+        return Engine(self.config, plugins=self.plugins, feature_gates=gates, group_scheduling=choices)
+
+    def load(self, engine: Engine) -> list[ClusterObject]:
+        if not self.files and not self.more:
+            raise click.UsageError("no cluster given: name manifests with -f FILE")
+        return apply_files(engine, (*self.files, *self.more), self.nodes, self.gangs)

@@ -1,0 +1,82 @@
+"""``gangsched whatif -f FILE…``: what a change would do, compared with no change."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import click
+from attrs import asdict, evolve
+
+from gangsched.api import Engine
+from gangsched.cli.cluster_options import ClusterOptions, cluster_options
+from gangsched.cli.inputs import warn
+from gangsched.cli.options import Words
+from gangsched.cli.output import print_document, print_text, screen_width
+from gangsched.collector import calm_collector
+from gangsched.whatif import changes
+from gangsched.whatif.comparison import compare, effects_document, effects_text
+from gangsched.whatif.fit import fit
+
+
+@click.command()
+@cluster_options
+@click.option("--add", multiple=True, metavar="FILE", help="Create or update these objects.")
+@click.option("--add-nodes", multiple=True, metavar="N|NxNODE|NxSHAPE|FILE", help="Like 2, 2xgpu-7 or 2x8gpu.")
+@click.option("--delete", multiple=True, metavar="KIND/NAME|FILE", help="Delete a workload, group, pod, node or queue.")
+@click.option("--drain", multiple=True, metavar="NODE", help="Cordon the node and evict its pods.")
+@click.option("--with-config", multiple=True, metavar="FILE", help="Use this configuration instead of -c.")
+@click.option("--fit", "workload", metavar="FILE", help="Count the copies of this workload that fit, after any change.")
+@click.option("-n", "--namespace", help="Namespace of what --delete names.")
+@click.option("-o", "--output", type=Words(("table", "json", "yaml")), default="table", show_default=True)
+@calm_collector()
+def whatif(
+    add: tuple[str, ...],
+    add_nodes: tuple[str, ...],
+    delete: tuple[str, ...],
+    drain: tuple[str, ...],
+    with_config: tuple[str, ...],
+    workload: str | None,
+    namespace: str | None,
+    output: str,
+    **given: Any,
+) -> None:
+    """Show who starts, is evicted or still waits after a change.
+
+    Schedules the manifests twice, with and without the changes. Changes may be repeated and combined.
+
+    Exit code 0, whoever waits; 2 for bad input or an unknown name.
+    """
+    changing = any((add, add_nodes, delete, drain, with_config))
+    if not changing and workload is None:
+        raise click.UsageError("nothing to try: give --add, --add-nodes, --delete, --drain, --with-config or --fit")
+    unchanged, changed = _engines(ClusterOptions(**given), with_config)
+    told = len(changed.decoder.warnings)
+    evicted: dict[str, str] = {}
+    for name in drain:
+        evicted |= changes.drain(changed, name)
+    for name in delete:
+        evicted |= changes.delete(changed, name, namespace)
+    for nodes in add_nodes:
+        changes.add_nodes(changed, nodes)
+    changed.apply(*add)
+    effects = compare(unchanged, changed, evicted)
+    document, parts = effects_document(effects), [effects_text(effects, screen_width())] if changing else []
+    if workload is not None:
+        found = fit(changed, workload)
+        document["fit"] = asdict(found)
+        parts.append(found.text())
+    warn(changed.decoder.warnings[told:])
+    print_text("\n\n".join(parts)) if output == "table" else print_document(document, output)
+
+
+def _engines(options: ClusterOptions, other_config: tuple[str, ...]) -> tuple[Engine, Engine]:
+    """Two engines with the same objects. The input is read once, as it may be a pipe."""
+    first = options.empty_engine()
+    objects = options.load(first)
+    if not other_config:
+        return first, first.fork()
+    second = evolve(options, config=other_config).empty_engine()
+    warn(second.config.warnings)
+    second.decoder = first.decoder
+    second.apply(*objects)
+    return first, second

@@ -1,0 +1,43 @@
+"""``gangsched why [KIND/NAME] -f FILE…``: why a job waits, and what would start it."""
+
+from __future__ import annotations
+
+import os
+from typing import Any
+
+import click
+
+from gangsched.cli.cluster_options import ClusterOptions, cluster_options
+from gangsched.cli.options import Words
+from gangsched.cli.output import print_document, print_text, screen_width
+from gangsched.collector import calm_collector
+from gangsched.report.why_text import waiting_text
+
+
+@click.command()
+@click.argument("name", required=False, metavar="[KIND/NAME]")
+@cluster_options
+@click.option("-n", "--namespace", help="Look only in this namespace.")
+@click.option("-o", "--output", type=Words(("table", "json", "yaml")), default="table", show_default=True)
+@calm_collector()
+def why(name: str | None, namespace: str | None, output: str, **given: Any) -> None:
+    """Say why a job waits, and what would start it.
+
+    Schedules the manifests as run does. NAME is a pod, a group or a workload, such as pytorchjob/train. Each remedy was
+    tried on a copy of the cluster. Without a name, prints one line for each waiting job.
+
+    Exit code 0, whoever waits; 2 for bad input or an unknown name.
+    """
+    # After `-f *.yaml`, the shell has put the second file where the name would stand.
+    if name is not None and (os.path.isfile(name) or (os.path.isdir(name) and not given["files"] + given["more"])):
+        name, given["more"] = None, (name, *given["more"])
+    options = ClusterOptions(**given)
+    engine = options.empty_engine()
+    options.load(engine)
+    if name is None:
+        answers = engine.why(namespace=namespace)
+        text, document = waiting_text(answers, screen_width()), {"jobs": [each.document() for each in answers]}
+    else:
+        answer = engine.why(name, namespace=namespace)
+        text, document = answer.text(screen_width()), answer.document()
+    print_text(text) if output == "table" else print_document(document, output)

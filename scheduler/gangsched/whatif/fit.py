@@ -1,0 +1,114 @@
+"""How many copies of a workload fit. Copies are made of the manifests, so each gets its own groups and claims."""
+
+from __future__ import annotations
+
+import io
+import json
+from collections.abc import Iterator, Mapping
+from functools import cache
+from typing import Any
+
+from attrs import frozen
+
+from gangsched.api import Engine
+from gangsched.manifests import read_files
+from gangsched.manifests.lists import is_list, list_item, list_items
+from gangsched.manifests.sources import STDIN, open_sources
+from gangsched.why.cluster import Cluster
+from gangsched.why.diagnosis import diagnose
+from gangsched.why.model import Change
+from gangsched.why.nodes import Nodes, shapes_of
+from gangsched.why.proof import first_true, settled
+from gangsched.why.wording import counted
+from gangsched_framework.errors import GangschedError
+from gangsched_framework.objects import ClusterObject, Pod
+
+MAX_PODS = 20_000
+_SHARED_KINDS = ("Class", "Runtime", "Template", "Queue", "Namespace", "Node", "Workload", "Volume", "Slice")
+"""Endings of the kinds that all copies share."""
+_REFERENCES = ("groupname", "group-name", "claimname", "labels", "labelselector")
+"""Endings of the keys below which a copied object may be named."""
+
+
+@frozen
+class Fit:
+    """``copies`` of ``pods`` pods each are bound in full without an eviction. ``cause`` is what stops one more."""
+
+    copies: int
+    pods: int
+    cause: str | None
+    summary: str
+
+    def text(self) -> str:
+        head = (
+            f"{self.copies:,} {'copy fits' if self.copies == 1 else 'copies fit'}, of {counted(self.pods, 'pod')} each."
+        )
+        return f"{head}\nOne more: {self.cause}: {self.summary}" if self.cause else f"{head}\n{self.summary}"
+
+
+def fit(engine: Engine, path: str) -> Fit:
+    """Beside all that ``engine``, which has run, has bound. Raises GangschedError."""
+    if path == STDIN:
+        raise GangschedError("--fit reads its input twice, so it cannot use standard input; name a file")
+    decoder = engine.decoder
+    read_files([path], decoder=decoder)  # reports errors with their lines
+    manifests = list(_manifests(path))
+
+    @cache
+    def copy(number: int) -> tuple[ClusterObject, ...]:
+        text = json.dumps({"apiVersion": "v1", "kind": "List", "items": _renamed(manifests, number)}, default=str)
+        return read_files([STDIN], decoder=decoder, stdin=io.StringIO(text), now=engine.now).objects
+
+    @cache
+    def obstacle(count: int) -> tuple[str | None, str] | None:
+        objects = tuple(obj for number in range(count) for obj in copy(number))
+        fork = settled(engine, Change(add=objects))
+        if victims := fork.evicted.keys() - engine.evicted.keys():
+            return "capacity", f"it would evict {counted(len(victims), 'pod')}."
+        waiting = next((obj for obj in objects if isinstance(obj, Pod) and obj.key not in fork.bindings), None)
+        if waiting is None:
+            return None
+        cluster = Cluster(fork)
+        finding = diagnose(cluster, cluster.jobs.goal(cluster.jobs.of_pod(waiting)))
+        return finding.cause, finding.summary
+
+    pods = [obj for obj in copy(0) if isinstance(obj, Pod)]
+    if not pods or any(pod.node_name or pod.terminal or pod.deleting for pod in pods):
+        raise GangschedError(f"--fit: {path} must describe pending pods only; give a workload that is not suspended")
+    nodes, most = Nodes(engine.core), max(1, MAX_PODS // len(pods))
+    guess = min(int(nodes.slots(each[0])[nodes.allowed(each[0])].sum()) // len(each) for each in shapes_of(pods))
+    too_many = first_true(lambda count: obstacle(count) is not None, guess + 1, most)
+    if too_many is None or (found := obstacle(too_many)) is None:
+        return Fit(most, len(pods), None, f"More may fit: the search ends at {MAX_PODS:,} pods.")
+    return Fit(too_many - 1, len(pods), *found)
+
+
+def _manifests(path: str) -> Iterator[Mapping[str, Any]]:
+    for source in open_sources([path]):
+        for piece in source.pieces(lambda _key, _line: None):
+            if piece.item is not None:
+                yield list_item(piece.header, piece.item, piece.content)
+            elif piece.content is not None:
+                yield from list_items(piece.content) if is_list(piece.content) else [piece.content]
+
+
+def _renamed(manifests: list[Mapping[str, Any]], number: int) -> list[Mapping[str, Any]]:
+    """The manifests of one copy, as if they were submitted anew under other names. The first brings the shared ones."""
+    own = [each for each in manifests if "metadata" in each and not each["kind"].endswith(_SHARED_KINDS)]
+    old = [each["metadata"].get("name") or each["metadata"].get("generateName") for each in own]
+    names = {name: f"{str(name)[:24].rstrip('.-')}-c{number}-{at}" for at, name in enumerate(old)}
+
+    def rewrite(value: Any, refers: bool) -> Any:
+        if isinstance(value, dict):
+            inside = {key: refers or str(key).lower().endswith(_REFERENCES) or key == "selector" for key in value}
+            return {key: rewrite(value[key], inside[key] and "queue" not in str(key)) for key in value}
+        if isinstance(value, list):
+            return [rewrite(item, refers) for item in value]
+        return names.get(value, value) if refers and isinstance(value, str) else value
+
+    copies = rewrite(own, False)
+    for copy, name in zip(copies, old, strict=True):
+        kept = {key: value for key, value in copy["metadata"].items() if key in ("namespace", "labels", "annotations")}
+        copy["metadata"] = {**kept, "name": names[name]}
+        copy.pop("status", None)
+    return [*(each for each in manifests if number == 0 and each not in own), *copies]
