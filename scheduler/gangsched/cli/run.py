@@ -84,7 +84,7 @@ def run(
     if machine:
         print_document({**view_run(engine, reports).document(), **({"skipped": skipped} if skipped else {})}, output)
     elif output == "wide":
-        print_text(run_text(view_run(engine, reports), wide=True))
+        print_text(run_text(view_run(engine, reports)))
     else:
         from gangsched.report.run_summary import run_summary  # the other formats start faster without the diagnosis
 

@@ -58,7 +58,8 @@ def whatif(
         evicted |= changes.delete(changed, name, namespace)
     for nodes in add_nodes:
         changes.add_nodes(changed, nodes)
-    changed.apply(*add)
+    if add:
+        changes.add(changed, add)
     effects = compare(unchanged, changed, evicted)
     document, parts = effects_document(effects), [effects_text(effects, screen_width())] if changing else []
     if workload is not None:

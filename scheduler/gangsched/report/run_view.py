@@ -80,11 +80,6 @@ class RunView:
     bindings: Mapping[str, str]
     evicted: Mapping[str, str]
 
-    @property
-    def all_placed(self) -> bool:
-        """Whether every pod has a node and none had to go."""
-        return all(pod.node for pod in self.pods) and not self.evicted
-
     def document(self) -> dict[str, Any]:
         """For JSON and YAML."""
         return {

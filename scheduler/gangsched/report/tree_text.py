@@ -33,7 +33,7 @@ class TreeView:
 
     def text(self) -> str:
         """As ``run -o wide`` shows it, then the minimums and the steps."""
-        parts = [run_text(self.view, wide=True), "\n".join(map(minimum_text, self.groups))]
+        parts = [run_text(self.view), "\n".join(map(minimum_text, self.groups))]
         if self.attempt:
             parts.append("\n".join((f"an attempt of {self.root} now:", *step_lines(self.attempt))))
         return "\n\n".join(parts)

@@ -5,27 +5,46 @@ from __future__ import annotations
 import os
 import re
 from collections import Counter
+from collections.abc import Sequence
 
 from attrs import evolve
 
 from gangsched.api import Engine
 from gangsched.manifests import read_files
 from gangsched.replay.nodes import named_nodes
+from gangsched.updates import merged
 from gangsched.why.documents import amounts_of
 from gangsched.why.jobs import belongs_to_node
 from gangsched.why.names import Name, names_of, select
 from gangsched.why.remedies.edit_nodes import MAX_NEW_NODES, copies_of
 from gangsched_framework.errors import GangschedError, did_you_mean
-from gangsched_framework.objects import ClusterObject, Node, PodStatus
+from gangsched_framework.objects import ClusterObject, Node, Pod, PodStatus
 
 _COPIES = re.compile(r"([0-9]{1,20})(?:x(.+))?")
+
+
+def add(engine: Engine, paths: Sequence[str]) -> None:
+    """Create or update the objects in the files. A workload that exists is submitted anew, in place of its pods."""
+    objects = read_files(paths, decoder=engine.decoder, now=engine.now).objects
+    for pod in _pods_of_workloads(engine, objects):
+        engine.delete(pod)
+    for obj in objects:
+        known = engine.core.known(obj)
+        engine.apply(obj if known is None else merged(known, obj))
+
+
+def _pods_of_workloads(engine: Engine, objects: Sequence[ClusterObject]) -> list[Pod]:
+    """The known pods of the workloads that made ``objects``. Generated pod names differ each time a file is read."""
+    made = (obj for obj in objects if isinstance(obj, Pod) and obj.workload and not obj.node_name)
+    workloads = {(pod.namespace, pod.workload) for pod in made}
+    return [pod for pod in engine.core.world.pods.values() if (pod.namespace, pod.workload) in workloads]
 
 
 def add_nodes(engine: Engine, text: str) -> None:
     """``N`` of the commonest kind of node, ``NxNODE`` like that node, ``NxSHAPE`` as in ``--nodes``, or a file."""
     nodes, match = engine.core.world.nodes, _COPIES.fullmatch(text)
     if match is None or os.path.exists(text):
-        new = named_nodes(text, engine.decoder)
+        new = _described(engine, text)
         if taken := [node.name for node in new if node.name in nodes]:
             raise GangschedError(f"--add-nodes: node {taken[0]} exists already; rename it, or update it with --add")
         engine.apply(*new)
@@ -38,8 +57,15 @@ def add_nodes(engine: Engine, text: str) -> None:
     elif like in nodes or not re.search(r"=|^[0-9]+gpu", like):
         model = _node(engine, like, "--add-nodes")
     else:
-        model = evolve(named_nodes(f"1x{like}", engine.decoder)[0], name="node")
+        model = evolve(_described(engine, f"1x{like}")[0], name="node")
     engine.apply(*copies_of(model, count, nodes))
+
+
+def _described(engine: Engine, text: str) -> list[Node]:
+    try:
+        return named_nodes(text, engine.decoder)
+    except GangschedError as problem:
+        raise GangschedError(str(problem).replace("--nodes", "--add-nodes")) from None
 
 
 def _commonest(engine: Engine) -> Node:
@@ -75,9 +101,11 @@ def drain(engine: Engine, name: str) -> dict[str, str]:
 def delete(engine: Engine, text: str, namespace: str | None) -> dict[str, str]:
     """Delete the objects in a file, or a node, queue, pod, group or workload with its pods. Returns as ``drain``."""
     world, evicted = engine.core.world, {}
-    objects = (
-        read_files([text], decoder=engine.decoder).objects if os.path.exists(text) else _named(engine, text, namespace)
-    )
+    if os.path.exists(text):
+        objects = [*read_files([text], decoder=engine.decoder).objects]
+        objects += _pods_of_workloads(engine, objects)
+    else:
+        objects = _named(engine, text, namespace)
     known = [found for obj in objects if (found := engine.core.known(obj)) is not None]
     if not known:
         raise GangschedError(f"--delete: none of the objects in {text} is in the cluster; name one as KIND/NAME")

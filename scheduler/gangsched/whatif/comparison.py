@@ -68,13 +68,15 @@ def compare(unchanged: Engine, changed: Engine, drained: Mapping[str, str]) -> l
             kind = "evicted"
         elif after > before:
             kind = "starts" if unchanged.evicted.keys().isdisjoint(keys) else "spared"
-        elif name not in new or len(new[name].pods) < len(keys):
+        elif name not in new or (after < before and name not in answers):
             kind = "deleted"
         elif name in answers:
             kind = "displaced" if after < before else "waiting"
         else:
             continue
-        effects.append(Effect(name, kind, before, after, len(keys), evicted, answers.get(name)))
+        effects.append(
+            Effect(name, kind, before, after, len((new.get(name) or old[name]).pods), evicted, answers.get(name))
+        )
     return sorted(effects, key=lambda effect: list(_EFFECTS).index(effect.kind))
 
 

@@ -9,7 +9,7 @@ from attrs import define, field
 
 from gangsched.engine.scheduler import Scheduler
 from gangsched.why.names import Name, names_of, select
-from gangsched_framework.objects import POD_GROUP, EntityKey, Group, Pod
+from gangsched_framework.objects import POD, POD_GROUP, EntityKey, Group, Pod
 from gangsched_framework.task_minimums import missing_by_task, task_of
 from gangsched_framework.volcano.tiers import VOLCANO
 
@@ -146,17 +146,20 @@ class Jobs:
         return of_tasks + others[: max(0, group.required - len(done) - len(of_tasks))]
 
     def goal(self, job: Job, part: EntityKey | None = None) -> Goal:
-        """The job's minimum; once it has that, the minimum of ``part`` (a pod or group in it), or all pending pods."""
-        if job.root is not None and not self.started(job.root):
-            return Goal(job, job.root, self.pending(job.pods))
-        if part is None or part == job.root:
-            return Goal(job, None, self.pending(job.pods))
-        if part.kind == "pod":
-            pod = self.core.world.pods[part.full_name]
-            if pod.group_key is None or self.started(pod.group_key):
-                return Goal(job, None, self.pending([pod]))
-            part = pod.group_key
-        return Goal(job, None if self.started(part) else part, self.pending(self.below(part)))
+        """For the job, or a pod or group in it: the outermost minimum that is not met, or else all its pending pods."""
+        key, pods = job.root, job.pods
+        if part is not None and part.kind == POD:
+            pods = [self.core.world.pods[part.full_name]]
+            key = pods[0].group_key
+        elif part is not None and part != job.root:
+            key, pods = part, self.below(part)
+        chain = [] if key is None else [key] if key == job.root else [group.key for group in self.forest.chain(key)]
+        short = [each for each in chain if not self.started(each)]
+        if not short:
+            return Goal(job, None, self.pending(pods))
+        return Goal(
+            job, short[-1], self.pending(job.pods if short[-1] == job.root else self.below(short[-1])), short[0]
+        )
 
 
 def belongs_to_node(pod: Pod) -> bool:
@@ -175,7 +178,9 @@ class Goal:
     job: Job
     group: EntityKey | None
     pending: list[Pod]
+    asked: EntityKey | None = None
+    """The group that the user named, if it is below ``group``. It must reach its minimum too."""
 
     def is_met(self, core: Scheduler) -> bool:
         bound = ((now := core.pod(pod.key)) is not None and bool(now.node_name) for pod in self.pending)
-        return all(bound) if self.group is None else any(bound) and Jobs(core).started(self.group)
+        return all(bound) if self.group is None else any(bound) and Jobs(core).started(self.asked or self.group)

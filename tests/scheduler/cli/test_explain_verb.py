@@ -98,6 +98,7 @@ def test_the_table_is_stable_text(tmp_path: Path) -> None:
         "  waits: active, 0 attempts",
         "  tried alone now, it goes to n1",
         "  looked at by columns",
+        "  podgroup/default/g has a minimum of 1 pod",
         "",
         "n1     436     0 → 100×3         74 → 74×1          0 → 0×1         62 → 62×1                         0 → 0×1",
         "",
@@ -214,7 +215,8 @@ def tree(tmp_path: Path) -> str:
 def test_a_group_shows_its_tree_as_run_does_and_what_an_attempt_would_do_now(tree: str, name: str) -> None:
     text = gangsched("explain", name, "-f", tree).stdout
     run = gangsched("run", "-f", tree, "-o", "wide").stdout.splitlines()
-    table, pods, attempt = text.split("\n\n")
+    table, pods, minimums, attempt = text.split("\n\n")
+    assert "podgroup/default/b has a minimum of 2 pods" in minimums
     theirs = [line.split() for line in run if "root" in line or ("group/default/" in line and "other" not in line)]
     assert [line.split() for line in table.splitlines()[1:]] == theirs
     assert [line.split()[0] for line in pods.splitlines()] == ["POD", "default/a-0", "default/b-0", "default/b-1"]

@@ -104,7 +104,8 @@ def test_the_gates_of_the_command_win_over_the_header(tmp_path: Path) -> None:
 def test_the_trace_can_be_followed(tmp_path: Path) -> None:
     text = gangsched("replay", small(tmp_path), "--trace").stdout
     assert text.startswith(
-        "cycle 1 at 1s: podgroup/default/g, attempt 1\n  podgroup/default/g: remaining 2, scheduled 0, minimum 2 → Wait\n"
+        "cycle 1 at 1s: podgroup/default/g, attempt 1\n"
+        "  podgroup/default/g: remaining 2, scheduled 0, minimum 2 → Wait\n"
     )
 
 

@@ -198,14 +198,15 @@ def test_the_table_is_stable_text(tmp_path: Path) -> None:
     objects = (node("n1"), composite("root", 1), group("g", 1, "root"), pod("g-0", in_group="g"), pod("a"))
     result = gangsched("run", "-f", manifests(tmp_path / "w.yaml", *objects))
     assert result.stdout == (
-        "ENTITY                           VERDICT   CONTAINER   ATTEMPTS   BOUND   MESSAGE\n"
-        "compositepodgroup/default/root   Success   -           1          1/1\n"
-        "  podgroup/default/g             Success                          1/1\n"
-        "pod/default/a                    Success   -           1          1/1\n"
+        "2 of 2 pods bound; 1 node. Jobs: 2 running.\n"
         "\n"
-        "POD           VERDICT   NODE   MESSAGE\n"
-        "default/a     Success   n1\n"
-        "default/g-0   Success   n1\n"
+        "GROUP          STATE     BOUND   MIN   CAUSE\n"
+        "default/root   running   1/1     1\n"
+        "  g            running   1/1     1\n"
+        "\n"
+        "PODS          STATE     NODES OR CAUSE\n"
+        "default/g-0   running   n1\n"
+        "default/a     running   n1\n"
     )
 
 
@@ -245,7 +246,7 @@ def test_a_group_that_is_placed_stays_scheduled_when_its_tree_is_refused_more() 
 
 def test_nothing_at_all_is_said_too(tmp_path: Path) -> None:
     result = gangsched("run", "-f", manifests(tmp_path / "w.yaml", node("n1")))
-    assert (result.exit_code, result.stdout) == (0, "No entities.\n\nNo pods.\n")
+    assert (result.exit_code, result.stdout) == (0, "0 of 0 pods bound; 1 node. Jobs: none.\n")
 
 
 def test_groups_in_a_circle_of_parents_are_shown_one_by_one(tmp_path: Path) -> None:

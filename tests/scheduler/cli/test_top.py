@@ -101,7 +101,7 @@ def test_the_tree_of_hierarchical_drf(world: str, tmp_path: Path) -> None:
 
 def test_the_table_of_jobs(world: str, proportion: str) -> None:
     lines = gangsched("top", "jobs", "-c", proportion, "-f", world, "-o", "wide").stdout.splitlines()
-    assert lines[0].split() == ["QUEUE", "JOB", "SHARE", "DOMINANT", "PODS", "ALLOCATED", "REQUEST"]
+    assert lines[0].split() == ["QUEUE", "JOB", "SHARE", "DOMINANT", "PODS", "ALLOCATED", "REQUEST", "NEXT"]
     shares = [line.split()[2] for line in lines[1:] if line.startswith("a ")]
     assert shares == ["0.0000"] * 4 + ["0.1000"] * 8
     assert "cpu 1, pods 1" in lines[-2]
