@@ -20,6 +20,7 @@ from gangsched_plugins.fairshare.deserved import Claim
 Matrix = NDArray[np.float64]
 Mask = NDArray[np.bool_]
 
+_any = np.logical_or.reduce
 _FEW = 64
 """Divisions among more tenants than this rarely return, and would take much memory."""
 
@@ -143,32 +144,32 @@ class DeservedTable:
         fixed, shape = self._fixed, self.request.shape
         self._deserved, self._most = np.zeros(shape), np.full(shape, -UNLIMITED)
         remaining, (remaining_named, named) = self._total, self._named_at_first
-        named = named.copy()
-        rows = np.flatnonzero(self._present)
+        rows = self._present.nonzero()[0]
+        after, named, most = self._deserved.take(rows, 0), named.take(rows, 0), self._most.take(rows, 0)
         first, self._at_once = True, False
-        while weights := int(self._weights[rows].sum()):
-            offered, offered_named = remaining, remaining_named
-            before, before_named = self._deserved[rows], named[rows]
-            part = offered * (self._weights[rows] / weights)[:, None]
-            limited = np.minimum(before + part, self._real[rows])
-            after, after_named = self._raise(
-                np.minimum(limited, self.request[rows]), before_named | offered_named, rows, fixed
-            )
-            self._deserved[rows], named[rows] = after, after_named
-            self._most[rows] = np.maximum(self._most[rows], np.maximum(limited, after))
-            unchanged = ((after == before) & (after_named == before_named)).all(axis=1)
-            met = self._met(rows, after) | unchanged
-            given = _sum(np.maximum(after - before, 0))
-            returned = _sum(np.maximum(before - after, 0))
-            remaining = np.maximum((offered + returned) - given, 0)
-            remaining_named = (remaining > 0) | fixed  # a difference names what is left of something only (R30)
-            rows = rows[~met]
-            self._at_once = first and not rows.size and not self._any_guarantee
+        # ``rows`` are the tenants not met yet; ``after``, ``named`` and ``most`` hold only those.
+        while weights := sum((own := self._weights.take(rows)).tolist()):
+            offered, offered_named, before, before_named = remaining, remaining_named, after, named
+            request = self.request.take(rows, 0)
+            limited = np.minimum(before + offered * (own / weights)[:, None], self._real.take(rows, 0))
+            after, named = self._raise(np.minimum(limited, request), before_named | offered_named, rows, fixed)
+            self._deserved[rows] = after
+            self._most[rows] = most = np.maximum(most, np.maximum(limited, after))
+            changed = _any((after != before) | (named != before_named), 1)
+            unmet = (changed & _any(request - after >= EPSILON, 1)).nonzero()[0]
+            if not unmet.size:
+                self._at_once = first and not self._any_guarantee
+                break
+            given = _sum(np.maximum(after - before, 0.0))
+            returned = _sum(np.maximum(before - after, 0.0))
+            remaining = np.maximum((offered + returned) - given, 0.0)
+            remaining_named = (remaining > 0.0) | fixed  # a difference names what is left of something only (R30)
+            if max(remaining[self._counted].tolist()) < EPSILON:
+                break
+            if remaining.tolist() == offered.tolist() and remaining_named.tolist() == offered_named.tolist():
+                break
+            rows, after, named, most = rows.take(unmet), after.take(unmet, 0), named.take(unmet, 0), most.take(unmet, 0)
             first = False
-            if not (remaining[self._counted] >= EPSILON).any():
-                break
-            if (remaining == offered).all() and (remaining_named == offered_named).all():
-                break
 
     def _raise(self, after: Matrix, named: Mask, rows: NDArray[np.intp], fixed: Mask) -> tuple[Matrix, Mask]:
         """Step d: the maximum with the guarantee, where negative scalars are dropped (R19)."""
@@ -179,11 +180,6 @@ class DeservedTable:
         raised = np.where(fixed, np.maximum(after, floor), raised)
         named = (named | floor_named) & ((raised >= 0) | fixed)
         return np.where(named, raised, 0), named
-
-    def _met(self, rows: NDArray[np.intp], after: Matrix) -> Mask:
-        request = self.request[rows]
-        at_most: Mask = (request < after) | (np.abs(request - after) < EPSILON)
-        return np.asarray(at_most.all(axis=1))
 
     def _matrix(self, amounts: Sequence[Amounts], missing: float = 0) -> Matrix:
         """Rows of amounts; ``missing`` stands for scalars they do not name."""

@@ -34,7 +34,7 @@ class Proportion(InTreePlugin):
         self._session = session
         if session.queues is not self._queues or session.total != self._total:
             self._rebuild(session)
-        self._ceilings: dict[QueueInfo, Ceiling] = {}
+        self._divided = False
         self._inqueue: dict[QueueInfo, Vector] = {}
         session.add_queue_order(lambda queue: (-queue.queue.priority, self._share(queue)))
         session.add_overused(self._overused)
@@ -58,22 +58,25 @@ class Proportion(InTreePlugin):
         ]
         self._table = DeservedTable(session.resources, amounts_of(session.resources, session.total), claims)
         self._requests: dict[str, Vector | None] = dict.fromkeys(session.queues, ())
+        self._ceilings: dict[QueueInfo, Ceiling] = {}
 
     def _deserved(self, queue: QueueInfo) -> Ceiling:
+        if not self._divided:
+            self._update_requests()
         ceiling = self._ceilings.get(queue)
         if ceiling is None:
-            if not self._ceilings:
-                self._update_requests()
             allowed = tuple(self._table.deserved()[self._table.rows[queue.name]].tolist())
             written = self._entitlements[queue.name].ceiling.capability
             ceiling = self._ceilings[queue] = Ceiling("deserved", queue.name, self._session.resources, allowed, written)
         return ceiling
 
     def _update_requests(self) -> None:
+        self._divided = True
         for name, queue in self._session.queues.items():
             request = queue.request if queue.jobs else None  # a queue without jobs takes no part
             if request != self._requests[name]:
                 self._requests[name] = request
+                self._ceilings.clear()
                 self._table.set_request(name, request)
 
     def _share(self, queue: QueueInfo) -> float:

@@ -128,7 +128,7 @@ def replay_trace(
     _vary(source, Variation(load, seed))
     engine_options |= {"policy": policy, "retry": retry, "plugins": plugin_sources(plugins)}
     engine = _engine(config, source.header, complaints, engine_options)
-    present = _cluster(source, engine, nodes, queues)
+    present = _cluster(source, engine, nodes, queues, policy)
     if on_start is not None:
         on_start(engine)
     series = ShareSeries(engine) if queues is not None or engine.shares_fairly else None
@@ -179,15 +179,16 @@ def _engine(config: Config, header: TraceHeader, complaints: Complaints, options
     return Engine(config, **{"idle": True, **options, "feature_gates": gates})
 
 
-def _cluster(source: EventSource, engine: Engine, nodes: Any, queues: Any) -> list[Node | Queue]:
+def _cluster(source: EventSource, engine: Engine, nodes: Any, queues: Any, policy: str | None) -> list[Node | Queue]:
     """The queues and nodes that are there at time 0."""
     decoder = source.decoder
     decoder.heed_gates(engine.gates)
     cluster = _objects(Node, nodes, named_nodes, decoder)
     if isinstance(source, TableTrace):
         cluster = source.default_nodes() if nodes is None else cluster
-        source.run_on(cluster, engine.core.frameworks if engine.config.volcano is None else [VOLCANO])
-        framework = engine.core.frameworks[source.scheduler] if engine.config.volcano is None else None
+        kube = engine.config.volcano is None or policy not in (None, VOLCANO)
+        source.run_on(cluster, engine.core.frameworks if kube else [VOLCANO])
+        framework = engine.core.frameworks[source.scheduler] if kube else None
         if framework is not None and any(getattr(each, "shares_gpus", False) for each in framework.filter_plugins):
             source.shares_gpus, cluster = True, list(map(with_shared_gpus, cluster))
     return [*_objects(Queue, queues, read_queues, decoder), *cluster]

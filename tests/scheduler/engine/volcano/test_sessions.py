@@ -180,6 +180,11 @@ def test_a_job_table_is_replayed_by_the_configured_scheduler(tmp_path):
     assert "reclaim" in json.loads((tmp_path / "run" / "config.json").read_text())["volcano"]["actions"]
 
 
+def test_another_policy_takes_the_job_table_from_volcano():
+    replay = replay_trace(ROWS, "1x8gpu", config=EXAMPLE / "philly.conf", policy="fifo", quiet=True)
+    assert (len(replay.bindings), replay.figures.result.evictions.victims) == (3, [])
+
+
 def test_a_replay_that_evicts_in_a_circle_ends_with_an_error(monkeypatch):
     monkeypatch.setattr(evictions, "MAX_EVICTIONS_IN_A_ROW", 5)
     rows = [{**row, "gpus": 8} for row in ROWS[1:]]
