@@ -68,7 +68,7 @@ def compare(unchanged: Engine, changed: Engine, drained: Mapping[str, str]) -> l
             kind = "evicted"
         elif after > before:
             kind = "starts" if unchanged.evicted.keys().isdisjoint(keys) else "spared"
-        elif name not in new or (after < before and name not in answers):
+        elif name not in new or (keys and not new[name].pods) or (after < before and name not in answers):
             kind = "deleted"
         elif name in answers:
             kind = "displaced" if after < before else "waiting"
