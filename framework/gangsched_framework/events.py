@@ -11,6 +11,7 @@ from enum import Enum, IntFlag
 
 from attrs import Factory, field, frozen
 
+from gangsched_framework.claims.stored import Stored
 from gangsched_framework.objects import Group, Node, Pod
 
 
@@ -116,7 +117,7 @@ class Hint(Enum):
     QUEUE = "Queue"
 
 
-HintFunction = Callable[[Pod, "Pod | Node | Group | None", "Pod | Node | Group | None"], Hint]
+HintFunction = Callable[[Pod, "Pod | Node | Group | Stored | None", "Pod | Node | Group | Stored | None"], Hint]
 """``(waiting pod, old object, new object) -> Hint``; old is None for an addition, new is None for a deletion."""
 
 

@@ -21,6 +21,7 @@ from gangsched_framework.interface import (
 )
 from gangsched_framework.objects import Pod
 from gangsched_framework.placement import Placement, Progress
+from gangsched_framework.pod_spec import PodSpec
 from gangsched_framework.profile import Profile
 from gangsched_framework.registry import Registry
 from gangsched_framework.runtime import run_binding, run_pod, run_podgroup, run_queueing
@@ -87,8 +88,9 @@ class Framework:
         self.placement_scorers = self._weighted("placementScore")
         self._group_post_filter = self._at("podGroupPostFilter")
         self.capabilities = can = Capabilities.of(profile, self._called_at)
-        # Public since 0.1.0. New code reads ``capabilities``.
+        # Public since 0.1.0; they describe a pod without claims. New code reads ``capabilities``.
         self.node_plugins, self.pod_judges, self.all_nodes = can.node_plugins, can.pod_judges, can.all_nodes
+        can = can.for_spec[PodSpec()]
         self.reserves, self.binds_plainly = can.reserves, can.binds_plainly
         self.hears_of_bindings, self.post_filters_prepare = can.hears_of_bindings, can.post_filters_prepare
         self.goes_on_when_placed, self.keeps_to_placements = can.goes_on_when_placed, can.keeps_to_placements

@@ -6,10 +6,12 @@ from collections.abc import Collection, Mapping, Sequence
 from typing import Any, Protocol
 
 from gangsched_framework.accounting.accounts import Accounts
+from gangsched_framework.claims.devices import ResourceClaim
 from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.objects import EntityKey, Namespace, Pod, PodDisruptionBudget, SelectorOwner
 from gangsched_framework.state.hierarchy import Forest
 from gangsched_framework.state.node_info import NodeInfo
+from gangsched_framework.state.object_store import Lister, T
 from gangsched_framework.state.snapshot import Snapshot
 from gangsched_framework.status import Status
 
@@ -109,6 +111,14 @@ class Handle(Protocol):
     @property
     def lister_version(self) -> int:
         """Changes whenever ``namespaces``, ``selector_owners`` or ``disruption_budgets`` do."""
+        ...
+
+    def lister(self, kind: type[T]) -> Lister[T]:
+        """The objects of a kind in ``gangsched_framework.claims``, with the writes that are assumed."""
+        ...
+
+    def deallocate_claim(self, claim: ResourceClaim) -> None:
+        """From a post-filter: ask the host to free the claim's devices."""
         ...
 
     def newest(self, pod: Pod) -> Pod | None:

@@ -11,6 +11,8 @@ from typing import Any, ClassVar, Literal, Self
 
 from attrs import Factory, evolve, field, frozen
 
+from gangsched_framework.claims.devices import DeviceObject
+from gangsched_framework.claims.volumes import VolumeObject
 from gangsched_framework.entity_key import COMPOSITE_POD_GROUP, POD, POD_GROUP, EntityKey, key_of_pod
 from gangsched_framework.pod_requests import requests_of_assigned
 from gangsched_framework.pod_spec import Container, PodSpec
@@ -320,7 +322,17 @@ class CompositePodGroup(_Group):
 Group = PodGroup | CompositePodGroup
 
 ClusterObject = (
-    Pod | Node | PodGroup | CompositePodGroup | PriorityClass | PodDisruptionBudget | Namespace | SelectorOwner | Queue
+    Pod
+    | Node
+    | PodGroup
+    | CompositePodGroup
+    | PriorityClass
+    | PodDisruptionBudget
+    | Namespace
+    | SelectorOwner
+    | Queue
+    | VolumeObject
+    | DeviceObject
 )
 
 __all__ = [

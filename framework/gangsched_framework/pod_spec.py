@@ -37,6 +37,14 @@ class LabelSelector:
     def empty(self) -> bool:
         return not self.match_labels and not self.match_expressions
 
+    def matches(self, labels: Mapping[str, str]) -> bool:
+        """For a valid selector and few objects. Plugins compile the selectors that they test on many."""
+        for line in self.match_expressions:
+            hit = labels.get(line.key) in line.values if line.operator in ("In", "NotIn") else line.key in labels
+            if hit != (line.operator in ("In", "Exists")):
+                return False
+        return all(labels.get(key) == value for key, value in self.match_labels)
+
 
 @frozen
 class NodeSelectorTerm:

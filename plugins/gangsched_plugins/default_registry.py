@@ -10,6 +10,7 @@ from gangsched_plugins.capacity import Capacity
 from gangsched_plugins.default_binder import DefaultBinder
 from gangsched_plugins.default_preemption import DefaultPreemption
 from gangsched_plugins.drf import DRF
+from gangsched_plugins.dynamic_resources import DynamicResources
 from gangsched_plugins.gang import Gang
 from gangsched_plugins.gang_scheduling import GangScheduling
 from gangsched_plugins.gpu_sharing import GPUSharing
@@ -23,14 +24,7 @@ from gangsched_plugins.node_ports import NodePorts
 from gangsched_plugins.node_resources_balanced_allocation import NodeResourcesBalancedAllocation
 from gangsched_plugins.node_resources_fit import NodeResourcesFit
 from gangsched_plugins.node_unschedulable import NodeUnschedulable
-from gangsched_plugins.pass_throughs import (
-    DynamicResources,
-    NodeDeclaredFeatures,
-    NodeVolumeLimits,
-    VolumeBinding,
-    VolumeRestrictions,
-    VolumeZone,
-)
+from gangsched_plugins.pass_throughs import NodeDeclaredFeatures
 from gangsched_plugins.pod_group_pods_count import PodGroupPodsCount
 from gangsched_plugins.pod_topology_spread import PodTopologySpread
 from gangsched_plugins.priority import Priority
@@ -41,6 +35,7 @@ from gangsched_plugins.scheduling_gates import SchedulingGates
 from gangsched_plugins.taint_toleration import TaintToleration
 from gangsched_plugins.topology_placement_generator import TopologyPlacementGenerator
 from gangsched_plugins.volcano import SESSION_PLUGINS
+from gangsched_plugins.volumes import NodeVolumeLimits, VolumeBinding, VolumeRestrictions, VolumeZone
 
 # In the order of the default profile (spec node-plugins.md §1.1), group plugins last.
 _PLUGINS: tuple[type[Any], ...] = (

@@ -19,7 +19,7 @@ from gangsched.config.policies import with_policy
 from gangsched.config.user_plugins import enable_supplied, require_same_plugins
 from gangsched.engine.explain import Explanation, explain
 from gangsched.engine.explain_session import explain_in_session
-from gangsched.engine.model.decisions import Bind, Decision, Evict
+from gangsched.engine.model.decisions import Bind, DeallocateClaim, Decision, Evict
 from gangsched.engine.model.report import SESSION, CycleReport, SkippedRetries, changes
 from gangsched.engine.model.settings import SECOND, Settings
 from gangsched.engine.scheduler import Scheduler
@@ -285,6 +285,8 @@ class Engine:
         if isinstance(decision, Bind):
             if decision.pod in self.bindings:
                 return True
+        elif isinstance(decision, DeallocateClaim):
+            return self.host.controllers.enabled
         elif not isinstance(decision, Evict):
             return True
         pod = self.core.pod(decision.pod)

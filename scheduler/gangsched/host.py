@@ -10,8 +10,10 @@ from bisect import bisect_left
 from collections.abc import Callable, Sequence
 from operator import attrgetter
 
+from gangsched.controllers import ClaimControllers
 from gangsched.engine.model.decisions import (
     Bind,
+    DeallocateClaim,
     Decision,
     Evict,
     Nominate,
@@ -78,6 +80,7 @@ class Host:
 
     def __init__(self, core: Scheduler) -> None:
         self.core = core
+        self.controllers = ClaimControllers(core)
         self._asked: _Asked | None = None
         self.evict: Callable[[Evict], None] = self.delete_victim
         self.bindings: dict[str, str] = {}
@@ -107,7 +110,7 @@ class Host:
         """Apply the decisions of a cycle; returns them with what carrying them out added (events, failed bindings)."""
         if len(decisions) == 1 and isinstance(lone := decisions[0], Bind) and self._asked is None:
             pod = self._pods.get(lone.pod)
-            if pod is not None and pod.uid == lone.uid:  # one binding that succeeds: nothing to sort
+            if pod is not None and pod.uid == lone.uid and not lone.claims:  # it succeeds: nothing to sort
                 self.bindings[lone.pod] = lone.node
                 event = self.core.bound(lone.pod, lone.uid)
                 self._confirm(lone)
@@ -127,6 +130,8 @@ class Host:
                 evictions.append(decision)
             elif isinstance(decision, SetGroupPhase):
                 self.core.update_group_phase(decision.group, decision.phase)
+            elif isinstance(decision, DeallocateClaim):
+                self.controllers.deallocate(decision)
             else:
                 writes.append(decision)
         if len(binds) > 1:
@@ -173,6 +178,8 @@ class Host:
             if failure is None:
                 current = pods.get(pod)
                 if current is not None and current.uid == bind.uid:
+                    if bind.claims:
+                        self.controllers.carry_out(bind.claims)
                     bound.append(bind)
                     bindings[pod] = bind.node
                     added.append(core.bound(pod, bind.uid))

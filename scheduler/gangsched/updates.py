@@ -11,6 +11,8 @@ from typing import Any
 from attrs import astuple, evolve
 
 from gangsched.manifests.errors import InputError, describe, found
+from gangsched_framework.claims.devices import ResourceClaim
+from gangsched_framework.claims.volumes import PersistentVolume, PersistentVolumeClaim
 from gangsched_framework.objects import ClusterObject, CompositePodGroup, Group, Node, Pod, PodGroup
 
 
@@ -94,6 +96,14 @@ def merged(current: ClusterObject, new: ClusterObject) -> ClusterObject:
         return updated_node(current, new)
     if isinstance(current, PodGroup | CompositePodGroup) and isinstance(new, PodGroup | CompositePodGroup):
         return updated_group(current, new)
+    if isinstance(current, ResourceClaim) and isinstance(new, ResourceClaim):
+        status = current if current.allocation else new
+        return evolve(new, uid=current.uid, allocation=status.allocation, reserved_for=status.reserved_for)
+    if isinstance(current, PersistentVolumeClaim) and isinstance(new, PersistentVolumeClaim):
+        binding = current if current.bound else new
+        return evolve(new, uid=current.uid, volume_name=binding.volume_name, bound=binding.bound)
+    if isinstance(current, PersistentVolume) and isinstance(new, PersistentVolume) and current.phase == "Bound":
+        return evolve(new, uid=current.uid, claim=current.claim, claim_uid=current.claim_uid, phase=current.phase)
     return new
 
 

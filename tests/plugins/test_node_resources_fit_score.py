@@ -18,8 +18,8 @@ from gangsched_framework.testing import (
     make_pod_group,
     make_snapshot,
 )
+from gangsched_plugins.common.score_shape import requested_to_capacity_ratio
 from gangsched_plugins.node_resources_fit import NodeResourcesFit
-from gangsched_plugins.node_resources_fit.strategies import requested_to_capacity_ratio
 from tests.plugins.judge import Case, check, roomy, unheard_of
 
 GPU, HUGE = "nvidia.com/gpu", "hugepages-2Mi"

@@ -12,14 +12,9 @@ from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.events import Hint
 from gangsched_framework.objects import Pod
 from gangsched_framework.testing import FakeHandle, make_node, make_pod, make_snapshot
-from gangsched_plugins.pass_throughs import (
-    DynamicResources,
-    NodeDeclaredFeatures,
-    NodeVolumeLimits,
-    VolumeBinding,
-    VolumeRestrictions,
-    VolumeZone,
-)
+from gangsched_plugins.dynamic_resources import DynamicResources
+from gangsched_plugins.pass_throughs import NodeDeclaredFeatures
+from gangsched_plugins.volumes import NodeVolumeLimits, VolumeBinding, VolumeRestrictions, VolumeZone
 from tests.plugins.judge import HintCase, check_hint, verdict
 
 ALL: list[type[Any]] = [
@@ -68,14 +63,14 @@ def test_zero_scores_of_dynamic_resources_stay_zero_when_normalised() -> None:
     assert scores == [0, 0]
 
 
-def test_a_volume_claim_is_refused_by_volume_binding() -> None:
+def test_a_missing_volume_claim_is_refused_by_name() -> None:
     pod = with_volume_claim()
     answers = {p.name: verdict(p({}, FakeHandle()).pre_filter(CycleState(), pod, [])[1]) for p in ALL}
     assert answers == {
-        "VolumeRestrictions": "Skip",
+        "VolumeRestrictions": 'UU persistentvolumeclaim "data" not found',
         "NodeVolumeLimits": "Ok",
-        "VolumeBinding": "UU pod has unbound immediate PersistentVolumeClaims",
-        "VolumeZone": "Ok",
+        "VolumeBinding": 'UU persistentvolumeclaim "data" not found',
+        "VolumeZone": 'UU persistentvolumeclaim "data" not found',
         "DynamicResources": "Skip",
         "NodeDeclaredFeatures": "Skip",
     }
@@ -97,7 +92,9 @@ def test_post_filter_helps_no_pod() -> None:
 
 
 def test_post_filter_is_an_error_when_prefilter_ended_before_this_plugin() -> None:
-    result, status = DynamicResources({}, FakeHandle()).post_filter(CycleState(), POD.obj(), {})
+    state = CycleState()
+    state.prepared = True
+    result, status = DynamicResources({}, FakeHandle()).post_filter(state, POD.obj(), {})
     assert (result, verdict(status)) == (None, "E not found")
 
 

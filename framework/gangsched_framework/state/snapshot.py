@@ -10,6 +10,7 @@ from __future__ import annotations
 from bisect import bisect_left
 from collections.abc import Sequence
 
+from gangsched_framework.claims.writes import ClaimWrite
 from gangsched_framework.objects import EntityKey, Pod
 from gangsched_framework.placement import Placement
 from gangsched_framework.state.change_log import Mark
@@ -18,6 +19,7 @@ from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.state.node_order import NodeOrder, by_name
 from gangsched_framework.state.node_rows import Vacancy
 from gangsched_framework.state.node_table import KeptRow, Move, NodeTable
+from gangsched_framework.state.object_store import ObjectStore
 
 ALL_NODES = Placement("")
 """The placement that restricts nothing."""
@@ -32,15 +34,19 @@ Step = tuple[int, Pod, str, KeptRow | None]
 class Snapshot:
     """The node table plus the tentative steps of the running cycle. ``cycle`` counts the cycles."""
 
-    def __init__(self, table: NodeTable, forest: Forest, order: NodeOrder = by_name) -> None:
+    def __init__(
+        self, table: NodeTable, forest: Forest, order: NodeOrder = by_name, store: ObjectStore | None = None
+    ) -> None:
         self.table = table
         self.forest = forest
+        self.store = ObjectStore() if store is None else store
         self.placement = ALL_NODES
         self.cycle = 0
         self.followed = False
         """Whether somebody reads the undo log: then ``vacate`` writes a step for each pod."""
         self._order = order
         self._undo: list[Step] = []
+        self._claim_steps: list[tuple[int, str]] = []  # length of the undo log, and the pod whose claims were assumed
         self._group_delta: dict[EntityKey, int] = {}
         self._nodes: Sequence[NodeInfo] | None = None
 
@@ -145,6 +151,12 @@ class Snapshot:
             self._shift(stood.group_key, -1)
         self._undo.append((-1, stood, node_name, kept))
 
+    def assume_claims(self, pod: Pod, writes: Sequence[ClaimWrite]) -> None:
+        """Assume writes to the claims of the pod that was assumed last. Undoing that step reverts them too."""
+        self.store.assume(pod.uid, writes)
+        if self._undo:
+            self._claim_steps.append((len(self._undo), pod.uid))
+
     def mark(self) -> int:
         """A point to roll back to."""
         return len(self._undo)
@@ -152,6 +164,8 @@ class Snapshot:
     def rollback(self, mark: int) -> None:
         """Undo every tentative step since ``mark``, newest first."""
         undo, table = self._undo, self.table
+        while self._claim_steps and self._claim_steps[-1][0] > mark:
+            self.store.forget(self._claim_steps.pop()[1])
         while len(undo) > mark:
             sign, pod, node_name, kept = undo.pop()
             if sign > 0:
@@ -203,6 +217,7 @@ class Snapshot:
     def commit(self) -> None:
         """Make the tentative steps the world's: what is assumed stays, and there is nothing left to roll back."""
         self._undo.clear()
+        self._claim_steps.clear()
         self._group_delta.clear()
 
     def follow(self) -> Sequence[Step]:

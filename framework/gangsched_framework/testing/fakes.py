@@ -8,6 +8,7 @@ from typing import Any
 from attrs import define, field
 
 from gangsched_framework.accounting.accounts import Accounts
+from gangsched_framework.claims.devices import ResourceClaim
 from gangsched_framework.cycle_state import CycleState, PlacementCycleState
 from gangsched_framework.framework import Framework
 from gangsched_framework.handle import NO_PRIORITY, Handle
@@ -18,6 +19,7 @@ from gangsched_framework.placement import Progress
 from gangsched_framework.state.hierarchy import Forest
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.state.node_table import NodeTable
+from gangsched_framework.state.object_store import Lister, T
 from gangsched_framework.state.snapshot import Snapshot
 from gangsched_framework.status import Status, unschedulable
 
@@ -104,6 +106,7 @@ class FakeHandle:
     frameworks: dict[str, Framework] = field(factory=dict)
     newer: dict[str, Pod | None] = field(factory=dict)
     _accounts: Accounts | None = None
+    deallocated: list[str] = field(factory=list)
 
     def trace(self, subject: str, text: str) -> None:
         self.told.append(f"{subject}: {text}")
@@ -120,6 +123,12 @@ class FakeHandle:
     @property
     def forest(self) -> Forest:
         return self.snapshot.forest
+
+    def lister(self, kind: type[T]) -> Lister[T]:
+        return self.snapshot.store.lister(kind)
+
+    def deallocate_claim(self, claim: ResourceClaim) -> None:
+        self.deallocated.append(claim.key)
 
     def newest(self, pod: Pod) -> Pod | None:
         return self.newer.get(pod.key, pod)

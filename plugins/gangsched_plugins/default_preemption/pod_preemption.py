@@ -94,6 +94,8 @@ class PodPreemption:
         handle, pod, dry_runs = self._handle, self._pod, self._dry_runs
         if dry_runs is None or handle.tracing or not self._local:  # a trace tells of each dry run
             return
+        if pod.spec.has_claims:  # they differ between the pods of one spec, and change while the node does not
+            return
         self._kept, self._keeps = dry_runs.of((pod.scheduler_name, pod.spec, pod.priority)), True
         own = self._snapshot.node(handle.nominations.nominated_node(pod))
         if own is not None:  # its own nomination does not count for it there

@@ -10,12 +10,12 @@ from attrs import frozen
 from gangsched_framework.errors import ConfigurationError
 from gangsched_framework.resources import CPU, MEMORY
 from gangsched_plugins.common.labels import invalid, joined, label_key_errors
+from gangsched_plugins.common.score_shape import requested_to_capacity_ratio
 from gangsched_plugins.node_resources_fit.strategies import (
     Strategy,
     Weights,
     least_allocated,
     most_allocated,
-    requested_to_capacity_ratio,
 )
 
 _RATIO = "RequestedToCapacityRatio"

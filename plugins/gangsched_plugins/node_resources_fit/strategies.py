@@ -1,4 +1,4 @@
-"""Three ways to turn the use of a resource into a score, and their weighted mean (spec node-plugins.md §7.6.2-7.6.4).
+"""Ways to turn the use of a resource into a score, and their weighted mean (spec node-plugins.md §7.6.2-7.6.4).
 
 A strategy maps ``(used + asked, capacity)`` of one resource, capacity > 0, to 0…100.
 """
@@ -13,15 +13,13 @@ from gangsched_framework.pod_spec import PodSpec
 from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, MEMORY
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.values import value
-from gangsched_plugins.common.arithmetic import round_half_away, truncating_division
+from gangsched_plugins.common.arithmetic import round_half_away
 
 Strategy = Callable[[int, int], int]
 
 _FIXED = (CPU, MEMORY, EPHEMERAL_STORAGE)
 Weights = tuple[tuple[str, int], ...]
 """Resources and their parts in the mean, 1…100."""
-
-_POINT_SCALE = MAX_NODE_SCORE // 10  # points of a shape are scored 0…10
 
 
 @value
@@ -41,27 +39,6 @@ def least_allocated(total: int, capacity: int) -> int:
 def most_allocated(total: int, capacity: int) -> int:
     """Used share after placing the pod."""
     return min(total, capacity) * MAX_NODE_SCORE // capacity
-
-
-def requested_to_capacity_ratio(shape: Sequence[tuple[int, int]]) -> Strategy:
-    """Used share mapped through the points ``(utilization 0…100, score 0…10)``, linear between them."""
-    points = [(utilization, score * _POINT_SCALE) for utilization, score in shape]
-
-    def score(total: int, capacity: int) -> int:
-        utilization = MAX_NODE_SCORE if total > capacity else total * MAX_NODE_SCORE // capacity
-        return _interpolate(points, utilization)
-
-    return score
-
-
-def _interpolate(points: Sequence[tuple[int, int]], x: int) -> int:
-    for i, (right_x, right_y) in enumerate(points):
-        if x <= right_x:
-            if i == 0:
-                return right_y
-            left_x, left_y = points[i - 1]
-            return left_y + truncating_division((right_y - left_y) * (x - left_x), right_x - left_x)
-    return points[-1][1]
 
 
 def asked_of(pod: Pod, resource: str) -> int:

@@ -16,6 +16,7 @@ from gangsched_framework.state.node_info import NodeInfo as KubeNodeInfo
 from gangsched_framework.state.node_table import NodeTable
 from gangsched_framework.status import Code, Status, unschedulable
 from gangsched_framework.volcano import NodeInfo, Session, TaskInfo
+from gangsched_framework.volcano.infos import ALLOCATED, PENDING, PIPELINED
 from gangsched_plugins.volcano.base import InTreePlugin
 
 _FILTERS = {
@@ -59,11 +60,27 @@ class Predicates(InTreePlugin):
     def on_session_open(self, session: Session) -> None:
         if not self._filters:
             names = ["NodeUnschedulable", *(name for switch, name in _FILTERS.items() if self.args[switch])]
+            if "VolumeBinding" in names:  # Volcano lacks it, and would bind a pod that can never mount its volume
+                names.append("VolumeRestrictions")
             self._filters = [_PodCount(), *(session.kube_plugin(name, {}) for name in names)]
             self._pre_filters = [plugin for plugin in self._filters if hasattr(plugin, "pre_filter")]
         self._prepared: TaskInfo | None = None
         session.add_pre_predicate(self._pre_predicate)
         session.add_predicate(self._predicate, self._filters)
+        if self.handle.snapshot.store:
+            session.add_event_handler(self._reserve, self._unreserve)
+
+    def _reserve(self, task: TaskInfo) -> None:
+        """Assume the claims on the node that passed ``_predicate``. A victim keeps its own until it is gone."""
+        if task.pod.spec.has_claims and task.status in (ALLOCATED, PIPELINED):
+            self._prepared = None
+            for plugin in self._filters:
+                if hasattr(plugin, "reserve"):
+                    plugin.reserve(CycleState(), task.pod, task.node_name)
+
+    def _unreserve(self, task: TaskInfo) -> None:
+        if task.status == PENDING:
+            self.handle.snapshot.store.forget(task.pod.uid)
 
     def _pre_predicate(self, task: TaskInfo) -> Status | None:
         self._prepared, self._state = task, CycleState()

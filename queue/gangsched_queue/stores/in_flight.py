@@ -5,12 +5,13 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Iterable
 
+from gangsched_framework.claims.stored import Stored
 from gangsched_framework.events import ClusterEvent
 from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.objects import EntityKey, Group, Node, Pod
 from gangsched_framework.values import value
 
-EventObject = Pod | Node | Group | None
+EventObject = Pod | Node | Group | Stored | None
 Leaves = dict[EntityKey, list[QueuedPodInfo]]
 """The members of each leaf that has any."""
 

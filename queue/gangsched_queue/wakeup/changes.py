@@ -20,6 +20,7 @@ _ACTIONS = (
     Action.UPDATE_POD_SCALE_UP,
     Action.UPDATE_POD_SCHEDULING_GATES_ELIMINATED,
     Action.UPDATE_POD_TOLERATION,
+    Action.UPDATE_POD_GENERATED_RESOURCE_CLAIM,
     Action.UPDATE_OTHER,
 )
 _EVENTS = {
@@ -30,7 +31,8 @@ _EVENTS = {
 
 def pod_update_events(old: Pod, new: Pod) -> tuple[ClusterEvent, ...]:
     """One event per kind of change, in order; the plain ``Update`` when nothing relevant changed."""
-    label, down, up, gates, toleration, other = _EVENTS[Resource.ASSIGNED_POD if new.node_name else Resource.TARGET_POD]
+    resource = Resource.ASSIGNED_POD if new.node_name else Resource.TARGET_POD
+    label, down, up, gates, toleration, claim, other = _EVENTS[resource]
     scaled_down, scaled_up = _scaled(old, new)
     changes = (
         (label, old.labels != new.labels),
@@ -38,6 +40,7 @@ def pod_update_events(old: Pod, new: Pod) -> tuple[ClusterEvent, ...]:
         (up, scaled_up),
         (gates, bool(old.scheduling_gates) and not new.scheduling_gates),
         (toleration, len(old.spec.tolerations) != len(new.spec.tolerations)),
+        (claim, old.spec.resource_claim_templates != new.spec.resource_claim_templates),
     )
     return tuple(event for event, changed in changes if changed) or (other,)
 

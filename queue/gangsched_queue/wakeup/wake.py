@@ -6,6 +6,7 @@ from collections.abc import Callable, Collection, Iterable
 
 from attrs import define
 
+from gangsched_framework.claims.stored import Stored
 from gangsched_framework.events import WILDCARD_EVENT, Action, ClusterEvent, Resource
 from gangsched_framework.handle import Clock
 from gangsched_framework.infos import QueuedPodInfo
@@ -120,7 +121,7 @@ class Waker:
 
     def _tree_of(self, subject: EventObject) -> EntityKey | None:
         """Root of the tree that an object belongs to."""
-        if subject is None or isinstance(subject, Node):
+        if subject is None or isinstance(subject, (Node, Stored)):
             return None
         key = subject.group_key if isinstance(subject, Pod) else subject.key
         return self.forest.root(key) if key is not None else None

@@ -22,7 +22,6 @@ def profile_of(tiers: Sequence[str], registry: Registry) -> SchedulerConfig:
 def document_of(tiers: Sequence[str]) -> dict[str, Any]:
     """The KubeSchedulerConfiguration with these plugins at queueSort."""
     plugins = {
-        "multiPoint": {"disabled": [{"name": "DynamicResources"}]},  # as where no document is given
         "queueSort": {"enabled": [{"name": tier} for tier in tiers]},
     }
     return {

@@ -45,13 +45,12 @@ def default_config(
     gates: FeatureGates | None = None,
     registry: Registry | None = None,
     *,
-    dynamic_resources: bool = False,
+    dynamic_resources: bool = True,
     node_order: NodeOrder | None = None,
 ) -> SchedulerConfig:
     """The configuration without a document: one profile ``default-scheduler`` of the default plugins, all nodes scored.
 
-    DynamicResources is left out, as in the recordings without a document (conformance README §2): upstream's turns a
-    group that is rejected before its first pod into an Error (DIV-21), and claims are not modelled anyway.
+    Without ``dynamic_resources`` that plugin is left out, and the resource claims of pods are ignored.
     """
     left_out = () if dynamic_resources else (Entry(names.DYNAMIC_RESOURCES),)
     profile = WrittenProfile((), DEFAULT_SCHEDULER_NAME, plugins={"multiPoint": PluginSet(disabled=left_out)})

@@ -18,6 +18,9 @@ from gangsched_framework.status import FitError, Status
 
 _OTHERS = {
     "namespaces": ("v1", "Namespace"),
+    "persistentVolumeClaims": ("v1", "PersistentVolumeClaim"),
+    "persistentVolumes": ("v1", "PersistentVolume"),
+    "storageClasses": ("storage.k8s.io/v1", "StorageClass"),
     "services": ("v1", "Service"),
     "replicationControllers": ("v1", "ReplicationController"),
     "replicaSets": ("apps/v1", "ReplicaSet"),

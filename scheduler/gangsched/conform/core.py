@@ -45,7 +45,8 @@ class Setup:
         source = config.get("kubeSchedulerConfiguration") or file
         registry = plugin_registry(plugins) if file or plugins else default_registry()
         if source is None:
-            return cls(enable_supplied(default_config(gates, registry), registry), registry)
+            default = default_config(gates, registry, dynamic_resources=False)  # as in the recordings
+            return cls(enable_supplied(default, registry), registry)
         return cls._load(source, gates, registry, upstream=False)
 
     @classmethod

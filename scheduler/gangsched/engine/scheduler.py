@@ -167,6 +167,7 @@ class Scheduler:
         Returns what it adds itself, event and condition.
         """
         if self.volcano is not None and (of_session := self.volcano.answered(key, uid)) is not None:
+            self._events.forget_claims(of_session[0])
             self._forget(*of_session)
             return (
                 RecordEvent(
@@ -175,6 +176,7 @@ class Scheduler:
             )
         outcome = self._submitter.answered(key, uid)
         pod, node = outcome.info.pod, outcome.node
+        self._events.forget_claims(pod)
         self.frameworks[pod.scheduler_name].run_unreserve(outcome.state, pod, node)
         self._forget(pod, node)
         text = f'running Bind plugin "DefaultBinder": {message}'

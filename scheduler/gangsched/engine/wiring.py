@@ -70,9 +70,9 @@ def wire(
     has_sessions = VOLCANO not in names and bool(registry.session_plugins)
     world = _world(names | {VOLCANO} if has_sessions else names, settings, gates)
     upstream = settings.node_order == "upstream"
-    snapshot = Snapshot(world.table, world.forest, node_order.upstream if upstream else node_order.by_name)
+    snapshot = Snapshot(world.table, world.forest, node_order.upstream if upstream else node_order.by_name, world.store)
     tracer = Tracer(settings.tracing)
-    handle = EngineHandle(clock, world, snapshot, world.nominator, gates, tracer, give_up, settings.oracle)
+    handle = EngineHandle(clock, world, snapshot, world.nominator, gates, tracer, give_up, outbox, settings.oracle)
     for profile in profiles:
         handle.frameworks[profile.scheduler_name] = Framework(profile, registry, handle)
     queue = _queue(handle, settings)

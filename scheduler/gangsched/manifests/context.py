@@ -80,6 +80,8 @@ class Context:
     training_runtimes: dict[str, Raw] = Factory(dict)
     operator_gangs: OperatorGangs = "auto"
     skipped_workloads: dict[str, SkippedWorkload] = Factory(dict)
+    claim_kinds: dict[str, None] = Factory(dict)
+    """The volume and device kinds of which an object was read."""
     has_cluster_pods: bool = False
     """Whether the input holds pods that a cluster has created, so that its workloads need no expanding."""
     from_server: bool = False

@@ -9,6 +9,7 @@ from typing import IO, Any, NamedTuple
 
 from attrs import frozen
 
+from gangsched.manifests.claims.together import with_claims_first
 from gangsched.manifests.decoder import Decoder, label_of
 from gangsched.manifests.doubts import Doubts
 from gangsched.manifests.errors import InputError, Step, describe, found, printable
@@ -193,7 +194,7 @@ class _Reading:
             objects += decoded
         for warning in doubts.warnings():
             self._decoder.tell(warning)
-        return links.resolved(objects)
+        return with_claims_first(self._context, links.resolved(objects))
 
     def _decode(self, place: _Place, manifest: Raw) -> list[ClusterObject]:
         try:

@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping
 
 from attrs import frozen
 
+from gangsched.manifests.claims import devices, volumes
 from gangsched.manifests.cluster import (
     read_disruption_budget,
     read_namespace,
@@ -84,6 +85,8 @@ def _kind(
     return Kind(group, tuple(versions.split("|")), scope, shape or name, read, expand)
 
 
+_STORAGE, _RESOURCE = "storage.k8s.io/v1|v1beta1", "resource.k8s.io/v1|v1beta2"
+
 KINDS = (
     _kind("Pod", "v1"),
     _kind("Node", "v1", read_node, namespaced=False),
@@ -94,6 +97,17 @@ KINDS = (
     _kind("PodDisruptionBudget", "policy/v1", read_disruption_budget),
     _kind("Namespace", "v1", read_namespace, namespaced=False, label=True),
     _kind("RuntimeClass", "node.k8s.io/v1", read_runtime_class, namespaced=False),
+    _kind("PersistentVolumeClaim", "v1", volumes.read_volume_claim),
+    _kind("PersistentVolume", "v1", volumes.read_volume, namespaced=False),
+    _kind("StorageClass", _STORAGE, volumes.read_storage_class, namespaced=False),
+    _kind("CSINode", _STORAGE, volumes.read_csi_node, namespaced=False),
+    _kind("CSIDriver", _STORAGE, volumes.read_csi_driver, namespaced=False),
+    _kind("CSIStorageCapacity", _STORAGE, volumes.read_storage_capacity),
+    _kind("VolumeAttachment", _STORAGE, volumes.read_attachment, namespaced=False),
+    _kind("DeviceClass", _RESOURCE, devices.read_device_class, namespaced=False),
+    _kind("ResourceSlice", _RESOURCE, devices.read_slice, namespaced=False),
+    _kind("ResourceClaim", _RESOURCE, devices.read_resource_claim, shape="DeviceResourceClaim"),
+    _kind("ResourceClaimTemplate", _RESOURCE, devices.read_claim_template),
     _kind("Service", "v1", read_selector_owner, label=True),
     _kind("ReplicationController", "v1", read_selector_owner, expand_replica_set),
     _kind("ReplicaSet", "apps/v1", read_selector_owner, expand_replica_set),
@@ -134,8 +148,8 @@ CLASS_KINDS = frozenset({"PriorityClass", "RuntimeClass", "TrainingRuntime", "Cl
 
 _OTHERS: Mapping[str, tuple[str, ...]] = {
     "": (
-        *("Binding", "ComponentStatus", "ConfigMap", "Endpoints", "Event", "LimitRange", "PersistentVolume"),
-        *("PersistentVolumeClaim", "PodTemplate", "ResourceQuota", "Secret", "ServiceAccount"),
+        *("Binding", "ComponentStatus", "ConfigMap", "Endpoints", "Event", "LimitRange"),
+        *("PodTemplate", "ResourceQuota", "Secret", "ServiceAccount"),
     ),
     "apps": ("ControllerRevision", "DaemonSet"),
     "batch": ("CronJob",),
@@ -161,8 +175,8 @@ def kind_of(context: Context, manifest: Raw) -> Kind | None:
     name, api = manifest["kind"], manifest["apiVersion"]
     group, _, _ = api.rpartition("/")
     versions = [version for (version, other), kind in _BY_API.items() if (kind.group, other) == (group, name)]
-    # Workloads of versions that we do not know are skipped by name, as are kinds that only a newer server has.
-    if versions and group not in ("kubeflow.org", "trainer.kubeflow.org", "ray.io"):
+    # Workloads and devices of unknown versions are skipped by name, as are kinds that only a newer server has.
+    if versions and group not in ("kubeflow.org", "trainer.kubeflow.org", "ray.io", "resource.k8s.io"):
         raise found(describe(api), " or ".join(versions), "apiVersion")
     if group in _OTHERS and name not in _OTHERS[group] and not context.from_server:
         raise _unknown_kind(group, name)

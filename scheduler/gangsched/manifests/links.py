@@ -14,7 +14,6 @@ from gangsched.manifests.groups import COSCHEDULING_API
 from gangsched.manifests.kinds import WORKLOAD_KINDS
 from gangsched.manifests.server import is_from_server, wants_pods
 from gangsched_framework.objects import ClusterObject, CompositePodGroup, Pod, PodDisruptionBudget, PodGroup
-from gangsched_framework.pod_spec import LabelSelector
 
 _KEPT_OF_NAME = 40
 """Characters of a workload's name that remain when a controller shortens the name of a pod."""
@@ -76,7 +75,9 @@ class Links:
             if isinstance(obj, PodGroup) and obj.api_group == COSCHEDULING_API and not obj.priority_class_name:
                 objects[index] = evolve(obj, priority=priorities.get(obj.key, obj.priority))
             elif isinstance(obj, PodDisruptionBudget) and (obj.namespace, obj.name) in self._budgets:
-                selected = [pod for pod in pods[obj.namespace].values() if _selects(obj.selector, pod.labels)]
+                selected = [
+                    pod for pod in pods[obj.namespace].values() if obj.selector and obj.selector.matches(pod.labels)
+                ]
                 if any(pod.node_name for pod in selected):
                     allowed = _disruptions_allowed(self._budgets[obj.namespace, obj.name], selected)
                     objects[index] = evolve(obj, disruptions_allowed=allowed)
@@ -125,13 +126,3 @@ def _is_healthy(pod: Pod) -> bool:
         return False
     ready = pod.condition("Ready")
     return ready.status == "True" if ready else not pod.status.conditions
-
-
-def _selects(selector: LabelSelector | None, labels: Mapping[str, str]) -> bool:
-    if selector is None or any(labels.get(key) != value for key, value in selector.match_labels):
-        return False
-    for line in selector.match_expressions:
-        hit = labels.get(line.key) in line.values if line.operator in ("In", "NotIn") else line.key in labels
-        if hit != (line.operator in ("In", "Exists")):
-            return False
-    return True

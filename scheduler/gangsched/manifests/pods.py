@@ -11,6 +11,7 @@ from typing import Any
 
 from attrs import define
 
+from gangsched.manifests.claims.of_pods import with_generated_claims
 from gangsched.manifests.context import GROUPS, Context
 from gangsched.manifests.errors import InputError, describe, found, missing
 from gangsched.manifests.fields import Raw
@@ -76,6 +77,8 @@ class PodReader:
         if manifest.get("status") or node_name:
             pod_level = bool(pod_level_requests(spec))
             status = read_status(self.context, manifest.get("status"), node_name, now, current, pod_level=pod_level)
+            if spec.resource_claim_templates:
+                spec = with_generated_claims(spec, manifest.get("status") or {})
         return Pod(
             namespace=meta.namespace,
             name=meta.name,

@@ -22,7 +22,7 @@ Unknown = Callable[[object, "Shape"], None]
 Check = Callable[[Any, Unknown], None]
 """Raises InputError, with a path from the value down, when the value is not of the type."""
 
-_TABLES = ("kubernetes_fields.txt", "workload_fields.txt")
+_TABLES = ("kubernetes_fields.txt", "workload_fields.txt", "claim_fields.txt")
 
 
 class Shape:

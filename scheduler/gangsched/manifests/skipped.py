@@ -9,14 +9,16 @@ from gangsched.manifests.errors import printable
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.marks import warn_of_project
 
+_DEVICES = ("DeviceClass", "DeviceTaintRule", "ResourceClaim", "ResourceClaimTemplate", "ResourceSlice")
+"""Only DeviceTaintRule is skipped in every version."""
 _DECIDING = frozenset(
     {
-        *("ElasticQuota", "HyperNode", "Kustomization", "LimitRange", "PersistentVolumeClaim", "PodGroup", "Queue"),
-        *("ResourceClaim", "ResourceClaimTemplate", "ResourceQuota", "Table", "Workload"),
+        *("ElasticQuota", "HyperNode", "Kustomization", "LimitRange", "PodGroup", "Queue"),
+        *("ResourceQuota", "Table", "Workload", *_DEVICES),
     }
 )
 """Kinds that would change decisions in a real cluster."""
-_STILL_DECIDING = frozenset({"ElasticQuota", "HyperNode", "PodGroup", "Queue", "Table"})
+_STILL_DECIDING = frozenset({"ElasticQuota", "HyperNode", "PodGroup", "Queue", "Table", *_DEVICES})
 """Those of them whose effect the pods of a dump do not show."""
 
 _CREATE_PODS = frozenset(

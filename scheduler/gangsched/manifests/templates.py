@@ -9,6 +9,7 @@ from typing import Any
 from attrs import define, evolve, field, frozen
 
 from gangsched.manifests.amounts import amounts_of
+from gangsched.manifests.claims.of_pods import claim_fields
 from gangsched.manifests.containers import containers, with_pod_level
 from gangsched.manifests.context import Context, RuntimeClass
 from gangsched.manifests.errors import InputError
@@ -90,7 +91,7 @@ class Templates:
         if context.strict:
             validate_pod_spec(raw)
         merge = context.defaults.merge_match_label_keys
-        spec = _with_selectors(_spec(raw, context.defaults.api_defaulting), raw, {}, merge=False)
+        spec = _with_selectors(_spec(raw, context.defaults.api_defaulting, context.from_server), raw, {}, merge=False)
         if context.strict:
             validate_pod_level(raw, spec)
         if any(item.operator in ("Gt", "Lt") for item in spec.tolerations):
@@ -108,7 +109,7 @@ class Templates:
         )
 
 
-def _spec(raw: Raw, defaulting: bool) -> PodSpec:
+def _spec(raw: Raw, defaulting: bool, from_server: bool) -> PodSpec:
     """Everything but what selectors may take from labels."""
     affinity = raw.get("affinity") or {}
     volumes = raw.get("volumes") or ()
@@ -122,18 +123,10 @@ def _spec(raw: Raw, defaulting: bool) -> PodSpec:
         tolerations=each(raw, "tolerations", toleration),
         host_network=bool(raw.get("hostNetwork")),
         image_volumes=tuple(image for image in images if image),
-        claims=tuple(claim for claim in map(_claim, volumes) if claim),
-        resource_claims=tuple(claim.get("name") or "" for claim in raw.get("resourceClaims") or ()),
         unsupported=unsupported_fields(raw),
+        **claim_fields(raw, from_server),
     )
     return part(raw, "resources", lambda resources: with_pod_level(spec, resources, defaulting)) or spec
-
-
-def _claim(volume: Raw) -> str:
-    """The claim of a volume, '' = it has none; one that is made for the pod bears the volume's name."""
-    if volume.get("ephemeral") is not None:
-        return volume.get("name") or "ephemeral"
-    return part(volume, "persistentVolumeClaim", lambda claim: claim.get("claimName")) or ""
 
 
 def toleration(raw: Raw) -> Toleration:

@@ -18,7 +18,8 @@ from gangsched.replay.departures import Departures
 from gangsched.replay.events import Identity, TraceEvent, TraceHeader
 from gangsched.replay.evictions import Evictions, Fate
 from gangsched.replay.ledger import GangRecord, Ledger
-from gangsched.updates import updated_group, updated_node, updated_pod
+from gangsched.updates import merged, updated_group, updated_node, updated_pod
+from gangsched_framework.claims.stored import Stored
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.objects import (
     QUEUE_NAME,
@@ -279,6 +280,8 @@ class Player:
         elif isinstance(new, Node) and isinstance(known, Node):
             new = updated_node(known, new)
             self.ledger.node_updated(new)
+        elif isinstance(new, Stored):
+            new = merged(core.known(new) or new, new)
         core.update(new)
         return new
 

@@ -18,8 +18,8 @@ def test_the_default_names_plugins_points_weights_and_origins() -> None:
     assert ["CompositePodGroup", "true", "default"] in [line.split() for line in lines]
     (taints,) = (line.split() for line in lines if " TaintToleration " in line)
     assert taints == ["default-scheduler", "TaintToleration", "preFilter,filter,preScore,score", "3", "-", "default"]
-    (off,) = (line.split() for line in lines if " DynamicResources " in line)
-    assert off[2] == "(off)"
+    (devices,) = (line.split() for line in lines if " DynamicResources " in line)
+    assert devices[2] == "preEnqueue,preFilter,filter,postFilter,score,reserve,preBind,podGroupPostFilter"
 
 
 def test_a_file_is_named_where_it_decides() -> None:

@@ -15,7 +15,14 @@ from tests.scheduler.replay.traces import composite, group, node, pod
 
 WORLD = (node("n1"), node("n2", cpu="2"), pod("a"), pod("b", cpu="9"), group("g", 1))
 
-SCORING = ("TaintToleration", "NodeResourcesFit", "VolumeBinding", "NodeResourcesBalancedAllocation", "ImageLocality")
+SCORING = (
+    "TaintToleration",
+    "NodeResourcesFit",
+    "VolumeBinding",
+    "DynamicResources",
+    "NodeResourcesBalancedAllocation",
+    "ImageLocality",
+)
 NOT_HELPFUL = "preemption: 0/2 nodes are available: 2 Preemption is not helpful for scheduling."
 
 

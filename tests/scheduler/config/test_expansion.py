@@ -220,13 +220,13 @@ def test_no_profiles_are_one_with_every_default_plugin(registry: Registry) -> No
         assert weights(config) == SCORE
 
 
-def test_without_a_document_resource_claims_are_left_out(registry: Registry) -> None:
-    config = default_config(registry=registry)
+def test_without_a_document_resource_claims_can_be_left_out(registry: Registry) -> None:
+    config = default_config(registry=registry, dynamic_resources=False)
 
     assert "DynamicResources" not in config.profiles[0].plugin_names()
     assert "GangScheduling" in config.profiles[0].plugin_names()
     assert config.gates == FeatureGates.BASE
-    assert "DynamicResources" in default_config(registry=registry, dynamic_resources=True).profiles[0].plugin_names()
+    assert "DynamicResources" in default_config(registry=registry).profiles[0].plugin_names()
 
 
 def test_gates_append_the_group_plugins(registry: Registry) -> None:

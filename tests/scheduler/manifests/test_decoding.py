@@ -568,16 +568,13 @@ class TestTheRest:
     def test_deciding_fields_that_are_not_modelled_are_named_once(self) -> None:
         decoder = Decoder()
         spec = {
-            "volumes": [{"name": "d", "persistentVolumeClaim": {"claimName": "data"}}],
+            "volumes": [{"name": "d", "persistentVolumeClaim": {"claimName": "data"}}, {"name": "e", "cinder": {}}],
             "resourceClaims": [{"name": "gpu", "resourceClaimName": "c"}],
         }
         pod = read(pod_manifest(spec), decoder, where="f.yaml")
         read(pod_manifest(spec, name="q"), decoder, where="f.yaml")
-        assert (pod.spec.claims, pod.spec.resource_claims) == (("data",), ("gpu",))
-        assert pod.spec.unsupported == ("volumes[].persistentVolumeClaim", "resourceClaims")
+        assert (pod.spec.claims, pod.spec.resource_claims) == (("data",), ("c",))
+        assert pod.spec.unsupported == ("volumes[].cinder",)
         assert decoder.warnings == [
-            "f.yaml: Pod/p: spec.volumes[].persistentVolumeClaim: is not modelled: "
-            "no claim is ever bound, so VolumeBinding refuses the pod (1 more)",
-            "f.yaml: Pod/p: spec.resourceClaims: is not modelled: "
-            "ignored, or refused where the plugin DynamicResources is enabled (1 more)",
+            "f.yaml: Pod/p: spec.volumes[].cinder: in-tree volumes do not count towards CSI attach limits (1 more)",
         ]

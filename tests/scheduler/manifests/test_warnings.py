@@ -182,9 +182,9 @@ CASES = (
     ),
     Case("a queue without a weight has the default", queue()),
     Case(
-        "a volume with a claim made for the pod is a claim",
-        pod(volumes=[{"name": "v", "ephemeral": {"volumeClaimTemplate": {"spec": {}}}}]),
-        ("Pod/p: spec.volumes[].ephemeral: is not modelled: no claim is ever bound, so VolumeBinding refuses the pod",),
+        "an in-tree volume has no attach limit",
+        pod(volumes=[{"name": "v", "cinder": {"volumeID": "x"}}]),
+        ("Pod/p: spec.volumes[].cinder: in-tree volumes do not count towards CSI attach limits",),
     ),
 )
 
@@ -220,4 +220,4 @@ def test_a_decoder_that_was_told_of_no_gates_says_nothing_of_them() -> None:
 
 def test_a_claim_made_for_a_pod_bears_the_name_of_its_volume() -> None:
     (read,) = Decoder().decode(pod(volumes=[{"name": "v", "ephemeral": {"volumeClaimTemplate": {"spec": {}}}}]))
-    assert read.spec.claims == ("v",)  # type: ignore[union-attr]
+    assert [each.claim_name("p") for each in read.spec.claim_templates] == ["p-v"]

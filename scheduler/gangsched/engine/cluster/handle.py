@@ -7,12 +7,16 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from attrs import define, field
 
 from gangsched.engine.cluster.world import World
+from gangsched.engine.model.decisions import DeallocateClaim
+from gangsched.engine.model.outbox import Outbox
 from gangsched.engine.model.trace import Tracer
 from gangsched_framework.accounting.accounts import Accounts
+from gangsched_framework.claims.devices import ResourceClaim
 from gangsched_framework.framework import Framework
 from gangsched_framework.handle import Clock, Nominations
 from gangsched_framework.objects import Namespace, Pod, PodDisruptionBudget, SelectorOwner
 from gangsched_framework.state.hierarchy import Forest
+from gangsched_framework.state.object_store import Lister, T
 from gangsched_framework.state.snapshot import Snapshot
 
 
@@ -34,6 +38,7 @@ class EngineHandle:
     feature_gates: Mapping[str, bool]
     tracer: Tracer
     give_up: Callable[[BaseException], None]
+    outbox: Outbox
     oracle: bool = False
     rehearsal: bool = False
     frameworks: dict[str, Framework] = field(factory=dict)
@@ -64,6 +69,13 @@ class EngineHandle:
     @property
     def lister_version(self) -> int:
         return self.world.listed
+
+    def lister(self, kind: type[T]) -> Lister[T]:
+        return self.snapshot.store.lister(kind)
+
+    def deallocate_claim(self, claim: ResourceClaim) -> None:
+        if not self.rehearsal:
+            self.outbox.emit(DeallocateClaim(claim.key, claim.uid, claim.reserved_for))
 
     def newest(self, pod: Pod) -> Pod | None:
         return self.world.pods.get(pod.key)

@@ -13,6 +13,7 @@ from attrs import define, field
 
 from gangsched.engine.cluster.nominator import Nominator
 from gangsched_framework.accounting.accounts import Accounts
+from gangsched_framework.claims.stored import Stored
 from gangsched_framework.objects import (
     EntityKey,
     Namespace,
@@ -27,6 +28,7 @@ from gangsched_framework.saved_state import State
 from gangsched_framework.state.hierarchy import Forest
 from gangsched_framework.state.node_order import zone_of
 from gangsched_framework.state.node_table import NodeTable
+from gangsched_framework.state.object_store import ObjectStore
 from gangsched_framework.state.snapshot import Snapshot
 
 
@@ -61,6 +63,9 @@ class World:
     nominator: Nominator = field(init=False)
     on_pod_left: list[Callable[[str], object]] = field(factory=list)
     """Called with the key of a pod that is deleted from its node, or shows another one."""
+    store: ObjectStore = field(factory=ObjectStore)
+    on_claims_changed: list[Callable[[Pod | Stored | None, Pod | Stored | None], object]] = field(factory=list)
+    """Called with (old, new) after a change in ``store``, and when a pod with claims comes or goes."""
 
     def __attrs_post_init__(self) -> None:
         self.nominator = Nominator(self.pods.get, self.touch)
@@ -316,6 +321,7 @@ class World:
     def export_state(self) -> State:
         return {
             "objects": {kind: objects.copy() for kind, objects in self._objects_by_kind().items()},
+            "store": self.store.export_state(),
             "assumed": self._assumed.copy(),
             "table": self.table.export_state(),
             "forest": self.forest.export_state(),
@@ -329,6 +335,7 @@ class World:
             self.keep_accounts(snapshot).restore_state(state["accounts"])
         for kind, objects in state["objects"].items():
             self._objects_by_kind()[kind].update(objects)
+        self.store.restore_state(state.get("store", {}))
         self._assumed.update(state["assumed"])
         self.table.restore_state(state["table"])
         self.forest.restore_state(state["forest"])

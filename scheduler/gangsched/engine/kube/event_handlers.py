@@ -6,7 +6,9 @@ from collections.abc import Callable, Mapping
 
 from attrs import define
 
+from gangsched.engine.cluster.store import event_of
 from gangsched.engine.cluster.world import World
+from gangsched_framework.claims.stored import Stored
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.events import Action, ClusterEvent, Resource
 from gangsched_framework.objects import (
@@ -60,6 +62,8 @@ class EventHandlers:
             known = obj.name in self.world.queues
             self.world.set_queue(obj.name, obj)
             self.queue.move_all(_QUEUE_UPDATE if known else _QUEUE_ADD, None, None)
+        elif isinstance(obj, Stored):
+            self._set_stored(obj, obj)
         else:
             self._store(obj)[_store_key(obj)] = obj
 
@@ -92,6 +96,8 @@ class EventHandlers:
         elif isinstance(known, Queue):
             self.world.set_queue(known.name, None)
             self.queue.move_all(_QUEUE_DELETE, None, None)
+        elif isinstance(known, Stored):
+            self._set_stored(known, None)
         else:
             del self._store(known)[_store_key(known)]
 
@@ -111,6 +117,8 @@ class EventHandlers:
             return self.world.forest.group(obj.key)
         if isinstance(obj, Queue):
             return self.world.queues.get(obj.name)
+        if isinstance(obj, Stored):
+            return self.world.store.delivered(type(obj), obj.key)
         return self._store(obj).get(_store_key(obj))
 
     def _set_group(self, new: Group) -> None:
@@ -154,6 +162,8 @@ class EventHandlers:
         """A pod appears."""
         if pod.terminal:
             return
+        if pod.spec.has_claims:
+            self._claims_changed(None, pod)
         takes_part = self.world.add_pod(pod)
         if pod.node_name:
             self.queue.move_all(_POD_ADD, None, pod)
@@ -178,6 +188,8 @@ class EventHandlers:
                 self.queue.delete(old)
             self.queue.move_all(_POD_ADD, None, new)
         elif not self.world.update_pod(old, new):
+            if new.spec.has_claims:
+                self._claims_changed(old, new)
             self._update_queued(old, new)
 
     def update_status(self, pod: Pod, node_name: str, status: PodStatus) -> None:
@@ -204,6 +216,12 @@ class EventHandlers:
             self.queue.move_all(_POD_DELETE, old, None, _at_most(old.priority))
 
     def _delete_pod(self, pod: Pod) -> None:
+        self._remove_pod(pod)
+        if pod.spec.has_claims:
+            self.forget_claims(pod)
+            self._claims_changed(pod, None)
+
+    def _remove_pod(self, pod: Pod) -> None:
         if pod.node_name:
             self.world.delete_pod(pod)
             self.queue.move_all(_POD_DELETE, pod, None)
@@ -220,6 +238,32 @@ class EventHandlers:
         """A tenant asks for less or gives way: others may deserve more (an event of its own, as no other tells it)."""
         if self.world.accounts is not None:
             self.queue.move_all(_QUEUE_UPDATE, None, None)
+
+    # --- volumes and devices ----------------------------------------------------------------------------------------
+
+    def _set_stored(self, obj: Stored, new: Stored | None) -> None:
+        store, kind = self.world.store, type(obj)
+        old, shown = store.delivered(kind, obj.key), store.lister(kind).get(obj.key)
+        store.set((kind, obj.key), new)
+        self._wake_for(shown, store.lister(kind).get(obj.key))
+        self._claims_changed(old, new)
+
+    def forget_claims(self, pod: Pod) -> None:
+        """Revert the pod's assumed writes, and requeue the pods that wait for what this frees."""
+        store = self.world.store
+        targets = [write.target for write in store.assumed(pod.uid)]
+        before = [store.lister(kind).get(key) for kind, key in targets]
+        store.forget(pod.uid)
+        for (kind, key), old in zip(targets, before, strict=True):
+            self._wake_for(old, store.lister(kind).get(key))
+
+    def _wake_for(self, old: Stored | None, new: Stored | None) -> None:
+        if (event := event_of(old, new)) is not None:
+            self.queue.move_all(event, old, new)
+
+    def _claims_changed(self, old: Pod | Stored | None, new: Pod | Stored | None) -> None:
+        for listener in self.world.on_claims_changed:
+            listener(old, new)
 
     # --- objects without events -------------------------------------------------------------------------------------
 

@@ -17,6 +17,7 @@ from gangsched.engine.model.decisions import (
 )
 from gangsched.engine.model.outbox import Outbox
 from gangsched.engine.model.results import NOMINATION_CLEARED, Failure
+from gangsched_framework.claims.writes import ClaimWrite
 from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.framework import Framework
 from gangsched_framework.handle import Clock
@@ -58,11 +59,16 @@ class Committer:
             return Failure(status, NOMINATION_CLEARED)
         if world.nominator.node_of:
             world.nominator.delete(pod)
+        claims: tuple[ClaimWrite, ...] = ()
         if not framework.capabilities.for_spec[pod.spec].binds_plainly:
             failure = self._ask_binding_plugins(framework, state or CycleState(), pod, node)
             if failure is not None:
                 return failure
-        bind = Bind(pod.key, pod.uid, node)
+            claims = world.store.assumed(pod.uid)
+            if not world.is_assumed(pod):  # it was deleted during its cycle, so no later event would free them
+                world.store.forget(pod.uid)
+                claims = ()
+        bind = Bind(pod.key, pod.uid, node, claims)
         self.outbox.emit(bind)
         return bind
 

@@ -23,7 +23,11 @@ class Outcome:
 
     def __init__(self, session: Session, world: World, now: int) -> None:
         self._session, self._world, self._now = session, world, now
-        binds = [Bind(task.pod.key, task.pod.uid, task.node_name) for task in session.binds]
+        binds = [
+            Bind(task.pod.key, task.pod.uid, task.node_name, world.store.assumed(task.pod.uid))
+            for task in session.binds
+        ]
+        self.binds = binds
         self.decisions: list[Decision] = [*binds]
         for victim, preemptor in session.evictions:
             job = preemptor.job

@@ -155,7 +155,8 @@ class VolcanoScheduler:
         outcome = self._outcome(session, self._changed)
         session.snapshot.rollback(0)
         diagnosed, self._changed, self._due = self._changed, {}, None
-        for task in session.binds:
+        for task, bind in zip(session.binds, outcome.binds, strict=True):
+            world.store.assume(bind.uid, bind.claims)
             world.assume(task.pod, task.node_name)
             self.binding[task.pod.key, task.pod.uid] = task.pod, task.node_name
             self._touch(task.job.key)

@@ -6,6 +6,7 @@ import hashlib
 
 from attrs import evolve
 
+from gangsched.manifests.claims.of_pods import claim_templates, with_claim_templates, without_replaced_volumes
 from gangsched.manifests.errors import Step, describe, found, missing
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.workloads.exclusive import exclusive
@@ -29,8 +30,7 @@ def expand_leader_worker_set(workload: Workload) -> list[ClusterObject]:
     if size < 1:
         raise found(describe(size), "at least 1, the leader", *_PATH, "size")
     workload.reserve(replicas * size, "spec", "replicas")
-    if templates.get("volumeClaimTemplates"):
-        workload.unmodelled("spec.leaderWorkerTemplate.volumeClaimTemplates")
+    claims = claim_templates(templates, *_PATH)
     leader_first = spec.get("startupPolicy") == "LeaderReady"
     if leader_first:
         workload.unmodelled("spec.startupPolicy")
@@ -43,14 +43,15 @@ def expand_leader_worker_set(workload: Workload) -> list[ClusterObject]:
         leader = f"{name}-{group}"
         workers = [_member(leader, number, name, group, size, number) for number in range(1, size)]
         pods = workload.pods(
-            templates[leader_field],
+            without_replaced_volumes(templates[leader_field], claims),
             (*_PATH, leader_field),
             [_member(name, group, name, group, size, 0)],
             Owner("apps/v1", "StatefulSet", name),
         )
         owner = Owner("apps/v1", "StatefulSet", leader)
-        pods += workload.pods(templates["workerTemplate"], (*_PATH, "workerTemplate"), workers, owner)
-        pods = _with_topology(workload, pods, templates.get("subGroupPolicy") or {})
+        worker_template = without_replaced_volumes(templates["workerTemplate"], claims)
+        pods += workload.pods(worker_template, (*_PATH, "workerTemplate"), workers, owner)
+        pods = _with_topology(workload, with_claim_templates(pods, claims), templates.get("subGroupPolicy") or {})
         evidence = f"the annotation {QUEUE_NAME}" if queue else ""
         # With LeaderReady the workers are created later, so CreatePodGroupIfNotExists asks for the leader only.
         gang = Gang(leader, 1 if leader_first else size, evidence, queue=queue, min_resources=total_requests(pods))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from gangsched.manifests.claims.of_pods import claim_templates, with_claim_templates, without_replaced_volumes
 from gangsched.manifests.workloads.gangs import with_min_member
 from gangsched.manifests.workloads.workload import Member, Workload, require_matching_labels
 from gangsched_framework.objects import ClusterObject
@@ -17,10 +18,10 @@ def expand_stateful_set(workload: Workload) -> list[ClusterObject]:
     workload.reserve(replicas, "spec", "replicas")
     if workload.context.strict:
         require_matching_labels(spec)
-    if spec.get("volumeClaimTemplates"):
-        workload.unmodelled("spec.volumeClaimTemplates")
+    claims = claim_templates(spec, "spec")
+    template = without_replaced_volumes(spec.get("template"), claims)
     members = (stateful_member(name, ordinal) for ordinal in range(first, first + replicas))
-    pods = workload.pods(spec.get("template"), _PATH, members, workload.owner)
+    pods = with_claim_templates(workload.pods(template, _PATH, members, workload.owner), claims)
     return with_min_member(workload, pods, workload.meta.name, workload.meta.annotations)
 
 

@@ -226,5 +226,6 @@ def signature_of(spec: PodSpec) -> tuple[Hashable, Hashable]:
         spec.topology_spread_constraints,
         spec.claims,
         spec.resource_claims,
+        spec.has_claims,
     )
     return wanted, rest

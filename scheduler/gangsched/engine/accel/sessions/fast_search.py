@@ -88,7 +88,7 @@ class FastSearch(Search):
     def _label_blind(self, task: TaskInfo) -> bool:
         """Whether the task's spec alone decides which nodes take it."""
         spec = task.pod.spec
-        own = spec.has_affinity or spec.topology_spread_constraints or spec.claims or spec.resource_claims
+        own = spec.has_affinity or spec.topology_spread_constraints or spec.has_claims
         return not own and not self._table.affinity_pods
 
     # --- nodes ------------------------------------------------------------------------------------------------------

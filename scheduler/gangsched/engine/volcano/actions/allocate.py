@@ -68,7 +68,8 @@ def _visit(session: Session, search: Search, job: JobInfo, sheet: _Worksheet) ->
             continue
         if task.role and task.role in sheet.failed_roles:
             continue
-        refused = caches.setdefault(task.role, {}) if task.role and use_cache else None
+        # Tasks of one role may have volumes on different nodes, so one's refusals say nothing about the next.
+        refused = caches.setdefault(task.role, {}) if task.role and use_cache and not task.pod.spec.has_claims else None
         node = search.best_node(task, refused)
         if node is None:
             record_fit_errors(session, search, task, refused)

@@ -1,0 +1,5 @@
+"""DynamicResources: allocates devices to a pod's ResourceClaims (docs/claims.md)."""
+
+from gangsched_plugins.dynamic_resources.plugin import DynamicResources
+
+__all__ = ["DynamicResources"]

@@ -1,0 +1,122 @@
+"""Which devices a node can reach, and which of them a request selects. Says nothing about who holds them."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from operator import attrgetter
+
+from attrs import define, field, frozen
+
+from gangsched_framework.claims.devices import Counters, Device, DeviceClass, DeviceID, DeviceRequest, ResourceSlice
+from gangsched_framework.handle import Handle
+from gangsched_framework.objects import Node, Taint
+from gangsched_plugins.common.claims import selects
+from gangsched_plugins.common.tolerations import untolerated_hard_taint
+
+_MAX_REQUESTS = 64
+"""Selections kept for a node."""
+
+
+@frozen
+class Pool:
+    """The newest generation of a pool. ``problem`` says why its devices cannot be allocated."""
+
+    name: str
+    devices: Sequence[Device]
+    counters: Counters
+    problem: str
+
+
+@frozen
+class Selection:
+    """The devices of a node that a request selects, with those for which a selector fails (``errors``)."""
+
+    devices: Sequence[Device]
+    errors: Mapping[DeviceID, str]
+
+
+@define(eq=False)
+class NodeDevices:
+    node: Node
+    pools: Mapping[tuple[str, str], Pool]
+    devices: Sequence[Device]
+    _selections: dict[DeviceRequest, Selection] = field(factory=dict)
+
+    def select(self, request: DeviceRequest, classes: Mapping[str, DeviceClass]) -> Selection:
+        found = self._selections.get(request)
+        if found is None:
+            if len(self._selections) >= _MAX_REQUESTS:
+                self._selections.clear()
+            found = self._selections[request] = _select(self.devices, request, classes[request.device_class])
+        return found
+
+
+class Inventory:
+    """Keeps its answers until a slice or a class changes."""
+
+    def __init__(self, handle: Handle) -> None:
+        self._handle = handle
+        self._versions = (-1, -1)
+        self._nodes: dict[str, NodeDevices] = {}
+        self._pools: dict[tuple[str, str], Pool] = {}
+
+    def refresh(self) -> None:
+        versions = self._handle.lister(ResourceSlice).version, self._handle.lister(DeviceClass).version
+        if versions != self._versions or self._handle.oracle:
+            self._versions, self._nodes, self._pools = versions, {}, {}
+
+    def of(self, node: Node) -> NodeDevices:
+        found = self._nodes.get(node.name)
+        if found is None or found.node is not node:
+            found = self._nodes[node.name] = self._gather(node)
+        return found
+
+    def _gather(self, node: Node) -> NodeDevices:
+        """GatherPools, in the order of driver, pool and slice names."""
+        slices = self._handle.lister(ResourceSlice)
+        keys = {(each.driver, each.pool) for name in (node.name, "") for each in slices.indexed(("node", name))}
+        pools, devices = {}, []
+        for key in sorted(keys):
+            if key not in self._pools:
+                self._pools[key] = _pool(sorted(slices.indexed(("pool", *key)), key=attrgetter("name")))
+            pool = self._pools[key]
+            if near := [d for d in pool.devices if d.node_name in ("", node.name) and selects(d.node_selector, node)]:
+                pools[key] = pool
+                if not pool.problem:
+                    devices += near
+        return NodeDevices(node, pools, devices)
+
+
+def _pool(slices: Sequence[ResourceSlice]) -> Pool:
+    newest = max(slices, key=attrgetter("generation"))
+    slices = [each for each in slices if each.generation == newest.generation]
+    devices = [device for each in slices for device in each.devices]
+    counters = {name: amount for each in slices for name, amount in each.counters.items()}
+    problem = ""
+    if len(slices) != newest.slice_count:
+        problem = "being updated"
+    elif len({d.id for d in devices}) < len(devices) or any(d.consumes.keys() - counters.keys() for d in devices):
+        problem = "invalid"
+    return Pool(f"{newest.driver}/{newest.pool}", devices, counters, problem)
+
+
+def _select(devices: Sequence[Device], request: DeviceRequest, device_class: DeviceClass) -> Selection:
+    verdicts = [(device, _verdict(device, request, device_class)) for device in devices]
+    selected = [device for device, verdict in verdicts if verdict]
+    tolerations = [toleration for toleration, _ in request.tolerations]
+    usable = [d for d in selected if not untolerated_hard_taint((Taint(*taint) for taint in d.taints), tolerations)]
+    if request.count is None and len(usable) < len(selected):
+        usable = []  # a request for all devices cannot leave out a tainted one
+    return Selection(usable, {device.id: verdict for device, verdict in verdicts if isinstance(verdict, str)})
+
+
+def _verdict(device: Device, request: DeviceRequest, device_class: DeviceClass) -> bool | str:
+    """Whether the device is selected, or the error of a selector."""
+    for source, expressions in ((f"class {device_class.name}: ", device_class.selectors), ("", request.selectors)):
+        for index, expression in enumerate(expressions):
+            from gangsched_plugins.dynamic_resources.cel import selector
+
+            if (result := selector(expression).matches(device)) is not True:
+                return result and f"{source}selector #{index}: {result}"
+    qualified = ((name if "/" in name else f"{device.id[0]}/{name}", least) for name, least in request.capacity)
+    return all(device.capacity.get(name, -1) >= least for name, least in qualified)

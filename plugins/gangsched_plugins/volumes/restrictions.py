@@ -1,0 +1,86 @@
+"""VolumeRestrictions: one pod for a ReadWriteOncePod claim, and one writer on a node for an in-line disk."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from attrs import evolve, frozen
+
+from gangsched_framework.claims.of_pod import volume_claims
+from gangsched_framework.cycle_state import CycleState
+from gangsched_framework.events import Action, ClusterEventWithHint, Resource
+from gangsched_framework.objects import Pod
+from gangsched_framework.pod_spec import PodSpec
+from gangsched_framework.state.node_info import NodeInfo
+from gangsched_framework.status import SKIP, Status, unschedulable
+from gangsched_plugins.common.claims import ClaimPlugin, on
+from gangsched_plugins.names import VOLUME_RESTRICTIONS
+from gangsched_plugins.volumes.lookup import claims_of, is_own_claim
+
+_DISK_CONFLICT = unschedulable("node(s) had no available disk")
+_IN_USE = unschedulable(
+    "node(s) unavailable due to PersistentVolumeClaim with ReadWriteOncePod access mode already in-use by another pod"
+)
+
+
+@frozen
+class _Exclusive:
+    """The pod's ReadWriteOncePod claims, and the pods seen to use them. A user counts while it is on its node."""
+
+    pod: Pod
+    claims: frozenset[str]
+    users: tuple[tuple[str, NodeInfo], ...]
+
+
+class VolumeRestrictions(ClaimPlugin):
+    """PreFilter with its extensions, and Filter."""
+
+    name = VOLUME_RESTRICTIONS
+    locality = "global"
+
+    def applies_to(self, spec: PodSpec) -> bool:
+        return bool(spec.disks) or super().applies_to(spec)
+
+    def _prepare(self, pod: Pod) -> _Exclusive | Status:
+        """Does not skip an unused claim: gang preemption removes its user before PreFilter and adds it again later."""
+        claims = claims_of(self._handle, pod, ephemeral=False)
+        if isinstance(claims, Status):
+            return claims
+        keys = frozenset(claim.key for claim in claims if "ReadWriteOncePod" in claim.request.access_modes)
+        if not keys and not pod.spec.disks:
+            return SKIP
+        nodes = self._handle.snapshot.all_nodes if keys else ()
+        users = ((key, node) for node in nodes for key, other in node.pods.items() if _uses(other, keys))
+        return _Exclusive(pod, keys, tuple(users))
+
+    def add_pod(self, state: CycleState, pod: Pod, other: Pod, node: NodeInfo) -> Status | None:
+        prepared = state.read(self._key)
+        if isinstance(prepared, _Exclusive) and _uses(other, prepared.claims):
+            state.write(self._key, evolve(prepared, users=(*prepared.users, (other.key, node))))
+        return None
+
+    def remove_pod(self, state: CycleState, pod: Pod, other: Pod, node: NodeInfo) -> Status | None:
+        return None
+
+    def _check(self, prepared: _Exclusive, node: NodeInfo) -> Status | None:
+        if prepared.pod.spec.disks and any(_disks_conflict(prepared.pod, other) for other in node.pods.values()):
+            return _DISK_CONFLICT
+        return _IN_USE if any(key in home.pods for key, home in prepared.users) else None
+
+    def events_to_register(self) -> Iterable[ClusterEventWithHint]:
+        yield on(Resource.ASSIGNED_POD, Action.DELETE, _frees_a_volume)
+        yield on(Resource.NODE, Action.ADD)
+        yield on(Resource.PERSISTENT_VOLUME_CLAIM, Action.ADD, is_own_claim)
+
+
+def _uses(pod: Pod, claims: frozenset[str]) -> bool:
+    return pod.spec.has_claims and not claims.isdisjoint(volume_claims(pod))
+
+
+def _disks_conflict(pod: Pod, other: Pod) -> bool:
+    pairs = ((ours, theirs) for theirs in other.spec.disks for ours in pod.spec.disks)
+    return any(disk == same and not (read_only and also) for (disk, read_only), (same, also) in pairs)
+
+
+def _frees_a_volume(pod: Pod, deleted: Pod, new: None) -> bool:
+    return _disks_conflict(pod, deleted) or _uses(deleted, frozenset(volume_claims(pod)))

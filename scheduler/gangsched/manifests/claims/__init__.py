@@ -1,0 +1,1 @@
+"""Readers of volumes, devices and their claims."""

@@ -1,0 +1,105 @@
+"""Claims among the objects of one read: their order, references that lead nowhere, and the kinds a dump left out."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from gangsched.manifests.context import Context
+from gangsched_framework.claims.devices import (
+    DeviceClass,
+    DeviceObject,
+    ResourceClaim,
+    ResourceClaimTemplate,
+    ResourceSlice,
+)
+from gangsched_framework.claims.of_pod import resource_claims, volume_claims
+from gangsched_framework.claims.stored import Stored
+from gangsched_framework.claims.volumes import PersistentVolume, PersistentVolumeClaim, StorageClass
+from gangsched_framework.objects import ClusterObject, Pod
+from gangsched_framework.pod_spec import VolumeRequest
+from gangsched_framework.state.object_store import T
+
+_VOLUMES = "pvc,pv,storageclasses,csinodes,csidrivers,csistoragecapacities,volumeattachments"
+_DEVICES = "resourceclaims,resourceclaimtemplates,resourceslices,deviceclasses"
+
+
+def with_claims_first(context: Context, objects: list[ClusterObject]) -> list[ClusterObject]:
+    """The simulated controllers act at once, so volumes must come before their claims, and claims before pods."""
+    stored = {(type(obj), obj.key): obj for obj in objects if isinstance(obj, Stored)}
+    pods = [obj for obj in objects if isinstance(obj, Pod) and obj.spec.has_claims and not obj.terminal]
+    _References(context, list(stored.values())).check(pods)
+    if not stored:
+        return objects
+    return [*sorted(stored.values(), key=_rank), *(obj for obj in objects if not isinstance(obj, Stored))]
+
+
+def _rank(obj: Stored) -> int:
+    if isinstance(obj, PersistentVolumeClaim):
+        return 1 if obj.volume_name else 2
+    return 0
+
+
+class _References:
+    """Warns once for each kind that pending pods miss. A kind that an earlier read held is not checked."""
+
+    def __init__(self, context: Context, stored: Sequence[Stored]) -> None:
+        self._context = context
+        self._stored = {(type(obj), obj.key): obj for obj in stored}
+        self._earlier = set(context.claim_kinds)
+        context.claim_kinds.update((type(obj).__name__, None) for obj in stored)
+
+    def check(self, pods: Sequence[Pod]) -> None:
+        created = {f"{p.namespace}/{t.claim_name(p.name)}": t.request for p in pods for t in p.spec.claim_templates}
+        for pod in pods:
+            self._context.where, self._context.label = "", f"Pod/{pod.name}"
+            if pod.node_name:
+                self._check_assigned(pod)
+                continue
+            for key in volume_claims(pod):
+                self._check_volume(key, created.get(key))
+            for key, template in resource_claims(pod).items():
+                if template:
+                    found = self._find(ResourceClaimTemplate, f"{pod.namespace}/{template}") is not None
+                else:
+                    found = (claim := self._find(ResourceClaim, key)) is not None and claim.allocation is None
+                if found and (hint := self._hint(DeviceClass) or self._hint(ResourceSlice)):
+                    self._context.warn_once("no devices", f"needs devices{hint}")
+
+    def _check_assigned(self, pod: Pod) -> None:
+        given = (self._stored.get((ResourceClaim, key)) for key in resource_claims(pod))
+        if pod.spec.resource_claim_templates or any(isinstance(c, ResourceClaim) and not c.allocation for c in given):
+            self._context.warn_once("unallocated", "has a node but no allocated ResourceClaim, so it holds no device")
+
+    def _check_volume(self, key: str, request: VolumeRequest | None) -> None:
+        """``request`` is that of the template, if a simulated controller would create the claim."""
+        if request is None or (PersistentVolumeClaim, key) in self._stored:
+            if (claim := self._find(PersistentVolumeClaim, key)) is None:
+                return
+            if claim.volume_name:
+                self._find(PersistentVolume, claim.volume_name)
+                return
+            request = claim.request
+            if claim.from_server and request.storage_class:
+                self._find(StorageClass, request.storage_class)
+                return
+        if self._hint(PersistentVolume):  # an existing volume could serve the claim without any class
+            if request.storage_class:
+                self._find(StorageClass, request.storage_class)
+            elif hint := self._hint(StorageClass):
+                self._context.warn_once("no default class", f"needs a volume{hint}")
+
+    def _find(self, kind: type[T], key: str) -> T | None:
+        found = self._stored.get((kind, key))
+        what = f'{kind.__name__.lower()} "{key.rpartition("/")[2]}"'
+        if found is None and kind.__name__ not in self._earlier:
+            self._context.warn_once(f"missing {kind.__name__}", f"{what} not found{self._hint(kind)}")
+        elif getattr(found, "deleting", False) and kind is not PersistentVolume:
+            self._context.warn_once(f"deleting {kind.__name__}", f"{what} is being deleted")
+        return found if isinstance(found, kind) else None
+
+    def _hint(self, kind: type[Stored]) -> str:
+        """What to dump, if the input has no object of the kind."""
+        if kind.__name__ in self._context.claim_kinds:
+            return ""
+        resources = _DEVICES if issubclass(kind, DeviceObject) else _VOLUMES
+        return f"; the input holds no {kind.__name__}. Add the output of: kubectl get {resources} -A -o yaml"
