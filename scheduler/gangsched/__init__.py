@@ -21,12 +21,15 @@ if TYPE_CHECKING:
     from gangsched.engine.model.report import CycleReport, GroupVerdict, PodVerdict, Refused
     from gangsched.engine.model.settings import Settings
     from gangsched.engine.scheduler import Scheduler
+    from gangsched.experiments.comparison import Comparison, compare
+    from gangsched.experiments.sweeps import Sweep, sweep
     from gangsched.host import Host
     from gangsched.runs.replay import Replay, replay_trace
     from gangsched_framework.errors import GangschedError
 
 __all__ = [
     "Bind",
+    "Comparison",
     "CycleReport",
     "Decision",
     "Engine",
@@ -45,9 +48,12 @@ __all__ = [
     "SetCondition",
     "SetGroupCondition",
     "Settings",
+    "Sweep",
+    "compare",
     "default_config",
     "load_config",
     "replay_trace",
+    "sweep",
 ]
 
 _MODULES = (
@@ -60,6 +66,8 @@ _MODULES = (
     "gangsched.engine.scheduler",
     "gangsched.host",
     "gangsched.runs.replay",
+    "gangsched.experiments.comparison",
+    "gangsched.experiments.sweeps",
 )
 """Searched in this order for a name of ``__all__``; what only some users need comes last."""
 

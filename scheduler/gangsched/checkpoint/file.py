@@ -6,15 +6,13 @@ import gzip
 import hashlib
 import json
 import os
-import shutil
-import tempfile
 import zlib
 from collections.abc import Iterator
 from contextlib import contextmanager
-from pathlib import Path
 from typing import Any
 
 from gangsched.checkpoint.codec import decode, encode
+from gangsched.documents.writing import write_whole
 from gangsched_framework.errors import GangschedError, InputError, unreadable
 from gangsched_framework.saved_state import State
 
@@ -33,22 +31,7 @@ def write_checkpoint(path: str | os.PathLike[str], state: State) -> None:
     text = _compact({"format": FORMAT, "version": VERSION, "sha256": _checksum(content), "content": content})
     if len(text) > MAX_BYTES:
         raise InputError(name, None, f"cannot be written: the state exceeds the limit of {MAX_BYTES:,} bytes")
-    target = Path(os.path.realpath(name))  # a symbolic link stays one
-    try:
-        if target.exists() and not target.is_file():
-            raise InputError(name, None, "cannot be written: it is not a regular file")
-        # A file made inside a temporary directory gets the usual permissions, unlike one from mkstemp.
-        with tempfile.TemporaryDirectory(prefix=".checkpoint-", dir=target.parent) as folder:
-            partial = Path(folder, target.name)
-            with partial.open("wb") as file:
-                file.write(gzip.compress(text, compresslevel=3, mtime=0))
-                file.flush()
-                os.fsync(file.fileno())
-            if target.exists():
-                shutil.copymode(target, partial)
-            partial.replace(target)
-    except OSError as problem:
-        raise InputError(name, None, f"cannot be written: {(problem.strerror or str(problem)).lower()}") from None
+    write_whole(name, gzip.compress(text, compresslevel=3, mtime=0))
 
 
 @contextmanager

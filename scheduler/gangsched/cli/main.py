@@ -22,6 +22,8 @@ VERBS = {
     "explain": "gangsched.cli.explain:explain",
     "top": "gangsched.cli.top:top",
     "replay": "gangsched.cli.replay:replay",
+    "compare": "gangsched.cli.compare:compare",
+    "sweep": "gangsched.cli.compare:sweep",
     "conform": "gangsched.cli.conform:conform",
     "bench": "gangsched.cli.bench:bench",
     "config": "gangsched.cli.config:config",

@@ -22,6 +22,7 @@ from gangsched.cli.options import (
 )
 from gangsched.cli.output import print_document, print_text, screen_width, show_cycles
 from gangsched.cli.progress import Progress
+from gangsched.cli.report import Reporting, replay_and_report, report_option
 from gangsched.collector import calm_collector
 from gangsched.config import parse_choices
 from gangsched.manifests import InputError
@@ -62,13 +63,17 @@ class PodKey(click.ParamType[str]):
         return "/".join(names if len(names) == 2 else ("default", *names))
 
 
-@click.command()
+@click.command(cls=Reporting)
 @click.argument("trace", metavar="TRACE")
 @click.option("--format", type=Words(("auto", *FORMATS)), default="auto", show_default=True)
 @click.option("--columns", metavar="FIELD=NAME,…", help="Job tables: like submit=arrival,duration=took:min,gpus=cards.")
 @click.option("--nodes", metavar="FILE|COUNTxSHAPE", help="Nodes at time 0, as manifests, a table or like 80x8gpu.")
 @click.option("--queues", metavar="FILE", help="Queues at time 0, as manifests; then shares are reported, too.")
 @click.option("--until", type=Moment(), help="End after this time: seconds, or like 1d12h.")
+@click.option(
+    "--load", type=float, default=1, metavar="FACTOR", help="Job tables: jobs arrive this many times as fast."
+)
+@click.option("--seed", type=click.IntRange(min=0), metavar="N", help="Job tables: resample the jobs, as sweep does.")
 @policy_option
 @retry_option
 @config_option
@@ -77,6 +82,7 @@ class PodKey(click.ParamType[str]):
 @groups_option
 @click.option("-o", "--output", type=Words(["table", "json"]), default="table", show_default=True)
 @click.option("--out", type=click.Path(path_type=Path), metavar="DIR", help="Write the run folder to DIR.")
+@report_option
 @click.option("--lenient", is_flag=True, help="Skip and count bad lines instead of stopping at the first.")
 @click.option("--check", is_flag=True, help="Check every binding: no node over-committed, no gang below its minimum.")
 @click.option("--pod-per-gpu", is_flag=True, help="Job tables: one pod for each GPU.")
@@ -113,6 +119,7 @@ def replay(
     groups: str,
     explain: str | None,
     why: tuple[str, ...],
+    report: str | None,
     traced: bool,
     verbose: bool,
     **asked: Any,
@@ -144,7 +151,8 @@ def replay(
 
     try:
         with calm_collector():
-            played = replay_trace(**asked, on_start=start, on_instant=instant if why else progress)
+            asked |= {"on_start": start, "on_instant": instant if why else progress}
+            played = replay_trace(**asked) if report is None else replay_and_report(asked, report, progress)
     except CheckFailed as problem:
         click.echo(f"check failed: {problem}", err=True)
         context.exit(1)

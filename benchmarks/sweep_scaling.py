@@ -1,0 +1,21 @@
+"""The wall time of one sweep in one process and in two. Needs two idle cores."""
+
+import time
+from pathlib import Path
+
+from gangsched import sweep
+
+TRACE = Path(__file__).parent.parent / "examples" / "philly-10-days.csv.gz"
+
+
+def timed(processes):
+    start = time.perf_counter()
+    result = sweep(TRACE, "64x8gpu", policies=["fifo", "sjf"], seeds=4, until="4d", processes=processes, quiet=True)
+    assert not result.failures, result.failures
+    return time.perf_counter() - start, result.runs
+
+
+if __name__ == "__main__":
+    (two, parallel), (one, serial) = timed(2), timed(1)  # the parallel sweep pays for any warm-up
+    assert parallel == serial
+    print(f"{len(serial)} runs: {one:.1f} s in one process, {two:.1f} s in two: {one / two:.2f}x (goal: at least 1.7)")

@@ -1,0 +1,133 @@
+"""``gangsched compare`` and ``gangsched sweep``: several replays in one command."""
+
+from __future__ import annotations
+
+import os
+import sys
+from collections.abc import Sequence
+from typing import Any
+
+import click
+from click.core import ParameterSource
+
+from gangsched.cli.inputs import warn
+from gangsched.cli.options import Words
+from gangsched.cli.output import print_document, print_text, screen_width
+from gangsched.cli.replay import replay
+from gangsched.cli.report import Reporting, report_option, write_report
+from gangsched.collector import calm_collector
+from gangsched.config import parse_choices
+from gangsched.config.policies import POLICIES
+from gangsched.experiments import comparison, sweeps
+from gangsched.experiments.policies import Options, parse_policy
+from gangsched.manifests.errors import found
+from gangsched.runs.folder import write_csv
+from gangsched.runs.tables import Row
+
+_OF_REPLAY = (
+    *("format", "columns", "queues", "until", "retry", "plugins", "gates", "groups"),
+    *("lenient", "pod_per_gpu", "evicted", "grace"),
+)
+
+
+def _shared_options(*of_replay: str) -> list[click.Parameter]:
+    policy = f"One of {', '.join(POLICIES)}; a configuration file; or a mix like fifo+mine.py:Pack. May be repeated."
+    config = "A configuration under every policy. Repeat it to compare configurations."
+    parallel = "Replays at a time.  [default: one for each CPU]"
+    return [
+        click.Option(["--policy", "policies"], multiple=True, metavar="POLICY", help=policy),
+        click.Option(["-c", "--config", "configs"], multiple=True, metavar="FILE", help=config),
+        *(option for option in replay.params if option.name in (*_OF_REPLAY, *of_replay)),
+        click.Option(["-j", "--processes"], type=click.IntRange(min=1), metavar="N", help=parallel),
+        click.Option(["-o", "--output"], type=Words(["table", "json", "csv"]), default="table", show_default=True),
+    ]
+
+
+def _arguments(policies: Sequence[str], configs: Sequence[str], gates: str, groups: str, **rest: Any) -> Options:
+    """The shared options as arguments of ``compare`` and ``sweep``: each policy runs on each configuration."""
+    named = {}
+    for config in configs or [""]:
+        for text in policies or [None]:
+            own = {} if text is None else parse_policy(text)
+            name = "+".join(filter(None, [config if len(configs) > 1 else "", text])) or config or "kube"
+            named[name] = {**own, "config": [config, *own.get("config", ())]} if config else own
+    return {**rest, "policies": named, "feature_gates": gates, "group_scheduling": parse_choices(groups)}
+
+
+def _print_csv(rows: Sequence[Row]) -> None:
+    header = dict.fromkeys(name for row in rows for name in row)
+    write_csv(sys.stdout, list(header), (header | row for row in rows))
+
+
+@click.command(cls=Reporting, params=_shared_options("nodes", "load", "seed"))
+@click.argument("sources", metavar="[TRACE] [RUN_FOLDER]…", nargs=-1, required=True)
+@report_option
+@click.pass_context
+def compare(context: click.Context, /, sources: tuple[str, ...], output: str, report: str | None, **asked: Any) -> None:
+    """Compare policies on one TRACE, or run folders that replay --out wrote.
+
+    For two runs, the first decision that differs is shown too.
+
+    \b
+    gangsched compare jobs.csv --nodes 64x8gpu --policy fifo --policy easy
+    gangsched compare before/ after/ --report report.html
+    """
+    folders = [name for name in sources if os.path.isdir(name)]
+    traces = [name for name in sources if name not in folders]
+    for name in traces:
+        if name != "-" and not os.path.exists(name):
+            raise found("no such file or folder", "a trace or a run folder", where=name)
+    if len(traces) > 1:
+        raise click.UsageError(f"found {len(traces)} traces, allowed one; gangsched sweep takes several")
+    for option in context.command.params:
+        typed = context.get_parameter_source(option.name or "") is ParameterSource.COMMANDLINE
+        if typed and not traces and option.name in asked.keys() - {"processes"}:
+            raise click.UsageError(f"{option.opts[-1]} needs a TRACE, as run folders are not replayed")
+    with calm_collector():
+        result = comparison.compare(*traces, runs=folders, causes=report is not None, **_arguments(**asked))
+        warn(result.warnings)
+        if report is not None:
+            write_report(result, report)
+    if output == "json":
+        print_document(result.document(), "json")
+    elif output == "csv":
+        _print_csv(result.table)
+    else:
+        print_text(result.text(screen_width()))
+
+
+def _factors(context: click.Context, option: click.Parameter, texts: tuple[str, ...]) -> list[float]:
+    return [click.FLOAT.convert(part, option, context) for text in texts for part in text.split(",")] or [1]
+
+
+@click.command(params=_shared_options())
+@click.argument("traces", metavar="TRACE…", nargs=-1, required=True)
+@click.option("--nodes", multiple=True, metavar="FILE|COUNTxSHAPE", help="A cluster, like 80x8gpu. May be repeated.")
+@click.option("--load", "loads", multiple=True, callback=_factors, metavar="FACTOR,…", help="Arrival rates: 0.8,1,1.2.")
+@click.option("--seeds", type=click.IntRange(min=1), metavar="N", help="Replay N resamples of the jobs, for intervals.")
+@click.option("--scheduler", metavar="ADDRESS", help="Run on the Dask cluster of this scheduler.")
+@click.option("--cache", metavar="DIR", default=".gangsched-sweep", show_default=True, help="Keeps finished runs.")
+@click.option("--no-cache", is_flag=True, help="Neither read nor keep finished runs.")
+@click.option("--per-run", is_flag=True, help="With -o csv: one row for each run, in place of the means.")
+def sweep(output: str, cache: str, no_cache: bool, per_run: bool, **asked: Any) -> int:
+    """Replay every combination of traces, policies, clusters, loads and seeds.
+
+    Prints means with 95 % confidence intervals; -o csv and -o json have every metric. Run the same command again to
+    resume. Exit code 1 if a run failed.
+
+    \b
+    gangsched sweep jobs.csv --policy fifo --policy sjf --load 1,1.5 --seeds 5
+    """
+    if per_run and output == "table":
+        raise click.UsageError("--per-run needs -o csv")
+    result = sweeps.sweep(cache=None if no_cache else cache, **_arguments(**asked))
+    if output == "json":
+        print_document({"table": result.table, "runs": result.runs, "reused": result.reused}, "json")
+    elif output == "csv":
+        _print_csv(result.runs if per_run else result.table)
+    else:
+        print_text(repr(result))
+    if result.failures:
+        count = f"{len(result.failures):,} of {len(result.runs):,}"
+        print_text(f"{count} runs failed; the first: {result.failures[0]['error']}", err=True)
+    return 1 if result.failures else 0

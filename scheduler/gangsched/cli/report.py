@@ -1,0 +1,61 @@
+"""``--report FILE.html``, for ``replay`` and ``compare``."""
+
+from __future__ import annotations
+
+import shlex
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from gangsched.cli.output import print_text
+from gangsched.cli.progress import Progress
+from gangsched.runs.replay import Replay, replay_trace
+
+if TYPE_CHECKING:
+    from gangsched.experiments.comparison import Comparison
+
+_COMMAND_LINE = "gangsched.command_line"
+
+
+class Reporting(click.Command):
+    """A command that keeps its arguments as they were typed, for the report."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        ctx.meta[_COMMAND_LINE] = shlex.join(["gangsched", self.name or "", *args])
+        return super().parse_args(ctx, args)
+
+
+def _checked(_context: click.Context, _option: click.Parameter, path: str | None) -> str | None:
+    if path is not None:
+        from gangsched.experiments.page import check_report
+
+        check_report(path)
+    return path
+
+
+report_option = click.option(
+    "--report", metavar="FILE.html", callback=_checked, help="Write charts and tables to one self-contained page."
+)
+
+
+def replay_and_report(asked: dict[str, Any], path: str, progress: Progress) -> Replay:
+    """``replay_trace``, and the report of that one run. A plain replay does not pay for these imports."""
+    from gangsched.experiments.causes import causes_of_longest_waits
+    from gangsched.experiments.comparison import Comparison
+    from gangsched.experiments.inputs import rereadable
+    from gangsched.experiments.policies import listed
+    from gangsched.experiments.run import Run
+
+    with rereadable([asked]) as (options,):
+        replay = replay_trace(**{**options, "queues": options["queues"] or []})
+        progress.end()
+        run = Run.of(asked["policy"] or "+".join(listed(asked["config"])) or "kube", asked, replay)
+        print_text("finding the causes of the longest waits", err=True)
+        run.causes = causes_of_longest_waits(run, {**options, "on_start": None})
+    write_report(Comparison([run]), path)
+    return replay
+
+
+def write_report(comparison: Comparison, path: str) -> None:
+    comparison.write_report(path, click.get_current_context().meta[_COMMAND_LINE])
+    print_text(f"wrote {path}", err=True)

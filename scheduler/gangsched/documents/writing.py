@@ -1,0 +1,30 @@
+"""Writes a file atomically."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import tempfile
+from pathlib import Path
+
+from gangsched_framework.errors import InputError
+
+
+def write_whole(name: str, content: bytes) -> None:
+    """After any failure the file holds its old content or the new one. Raises InputError."""
+    target = Path(os.path.realpath(name))  # a symbolic link stays one
+    try:
+        if target.exists() and not target.is_file():
+            raise InputError(name, None, "cannot be written: it is not a regular file")
+        # A file made inside a temporary directory gets the usual permissions, unlike one from mkstemp.
+        with tempfile.TemporaryDirectory(prefix=".gangsched-", dir=target.parent) as folder:
+            partial = Path(folder, target.name)
+            with partial.open("wb") as file:
+                file.write(content)
+                file.flush()
+                os.fsync(file.fileno())
+            if target.exists():
+                shutil.copymode(target, partial)
+            partial.replace(target)
+    except OSError as problem:
+        raise InputError(name, None, f"cannot be written: {(problem.strerror or str(problem)).lower()}") from None

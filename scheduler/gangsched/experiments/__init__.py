@@ -1,0 +1,1 @@
+"""Several replays at once: comparisons, sweeps and the HTML report."""

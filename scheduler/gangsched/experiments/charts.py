@@ -1,0 +1,188 @@
+"""The charts of the report, drawn with matplotlib as SVG. Series are resampled, so their size is bounded."""
+
+from __future__ import annotations
+
+import io
+import warnings
+from collections.abc import Callable, Sequence
+from typing import Any
+
+import numpy as np
+from matplotlib import style
+from matplotlib.figure import Figure
+from matplotlib.lines import Line2D
+from matplotlib.ticker import MaxNLocator, PercentFormatter
+from numpy.typing import NDArray
+
+from gangsched.experiments.run import Run
+from gangsched.runs.tables import Row
+from gangsched_framework.errors import on_one_line
+
+POINTS = 300
+MOST_QUEUES = 24
+
+Floats = NDArray[np.float64]
+
+_COLOURS = ("#0072b2", "#d55e00", "#009e73", "#cc79a7", "#e69f00", "#56b4e9", "#000000", "#7f3c8d", "#8c8c8c")
+_TICKS = {0: "0", 1: "1 s", 10: "10 s", 60: "1 min", 600: "10 min", 3600: "1 h", 21_600: "6 h", 86_400: "1 d"}
+_TICKS |= {604_800: "7 d", 2_592_000: "30 d", 31_536_000: "365 d"}
+_STYLE: Any = {
+    "svg.fonttype": "none",
+    "svg.hashsalt": "gangsched",  # equal runs give equal files
+    "text.parse_math": False,  # a name may hold dollar signs
+    "font.sans-serif": ["DejaVu Sans"],
+    "font.size": 9,
+    "lines.linewidth": 1.2,
+    "axes.spines.top": False,
+    "axes.spines.right": False,
+    "axes.grid": True,
+    "axes.axisbelow": True,
+    "axes.titley": 1.0,
+    "grid.color": "#e8e8e8",
+}
+
+
+def svg(draw: Callable[..., Figure], *arguments: Any) -> str:
+    """One of the charts below as an ``<svg>`` element."""
+    text = io.StringIO()
+    with style.context(["default", _STYLE]), warnings.catch_warnings():
+        warnings.filterwarnings(
+            "ignore", "Glyph .* missing|Matplotlib currently does not"
+        )  # the browser draws the text
+        draw(*arguments).savefig(text, format="svg", metadata=dict.fromkeys(("Creator", "Date", "Format", "Type")))
+    return "<svg" + text.getvalue().partition("<svg")[2]
+
+
+def waiting_cdf(runs: Sequence[Run]) -> Figure:
+    figure, (axes,) = _figure(runs)
+    waits = [np.sort([job["wait"] for job in run.jobs if job["wait"] is not None]) for run in runs]
+    longest = 1.2 * max(each.max(initial=10) for each in waits)
+    times = np.concatenate(([0], np.geomspace(0.1, longest, POINTS)))
+    for number, (run, each) in enumerate(zip(runs, waits, strict=True)):
+        started = np.searchsorted(each, times, side="right") / max(len(run.jobs), 1)
+        axes.plot(times, started, color=_colour(number))
+    axes.set_xscale("symlog", linthresh=1, linscale=0.3)
+    axes.set_xticks(list(_TICKS), _TICKS.values())
+    axes.minorticks_off()
+    axes.set(xlim=(0, longest), xlabel="wait", ylabel="jobs placed within this wait")
+    axes.set_ylim(max(axes.get_ylim()[0], -0.005), 1.005)
+    axes.yaxis.set_major_formatter(PercentFormatter(1))
+    return figure
+
+
+def waiting_by_size(runs: Sequence[Run], by_size: Sequence[Row]) -> Figure:
+    figure, (axes,) = _figure(runs)
+    jobs = {row["size"]: row["jobs"] for row in reversed(by_size)}
+    sizes, names, width = (
+        list(dict.fromkeys(row["size"] for row in by_size)),
+        [run.name for run in runs],
+        0.8 / len(runs),
+    )
+    longest = max((row["wait_mean"] or 0 for row in by_size), default=0)
+    unit, seconds = _time_unit(longest)
+    for row in by_size:
+        number = names.index(row["run"])
+        at, height = sizes.index(row["size"]) - 0.4 + (number + 0.5) * width, (row["wait_mean"] or 0) / seconds
+        axes.bar(at, height, width * 0.92, color=_colour(number))
+        if row["never_placed"]:
+            axes.text(at, 0, f" {row['never_placed']:,} never placed", rotation=90, ha="center", va="bottom", size=8)
+    axes.set_xticks(range(len(sizes)), [f"{size}\nn = {jobs[size]:,}" for size in sizes])
+    measured = "GPUs" if by_size and by_size[0]["unit"] == "gpus" else "pods"
+    axes.set(xlabel=f"{measured} per job", ylabel=f"mean wait ({unit})", ylim=(0, 1.05 * longest / seconds or 1))
+    axes.grid(visible=False, axis="x")
+    return figure
+
+
+def over_time(runs: Sequence[Run], end: float) -> Figure:
+    figure, (use, backlog) = _figure(runs, rows=2, height=2.3)
+    edges, (unit, seconds) = np.linspace(0, end, POINTS + 1), _time_unit(end)
+    gpus = all(run.summary["gpu_utilisation"] and any(pod["gpus"] for pod in run.pods) for run in runs)
+    for number, run in enumerate(runs):
+        waiting = span_means([(job["created"], until, 1) for job, until in run.waits()], edges)
+        for axes, means in ((use, usage(run, edges, gpus)), (backlog, waiting)):
+            axes.plot(_middles(edges) / seconds, means, color=_colour(number))
+    use.set(ylabel="GPU utilisation" if gpus else "running pods", xlim=(0, end / seconds), ylim=(0, None))
+    if gpus:
+        use.yaxis.set_major_formatter(PercentFormatter(1))
+    backlog.set(xlabel=f"time ({unit})", ylabel="waiting jobs", xlim=(0, end / seconds), ylim=(0, None))
+    return figure
+
+
+def usage(run: Run, edges: Floats, gpus: bool) -> Floats:
+    """GPUs in use as a part of the run's mean capacity, or else running pods."""
+    spans = []
+    for pod in run.pods:
+        if pod["bound"] is not None:
+            until = next(time for time in (pod["finished"], pod["deleted"], run.end) if time is not None)
+            spans.append((pod["bound"], until, (pod["gpus"] or 0) if gpus else 1))
+    capacity = span_means(spans, np.array([0, run.end]))[0] / run.summary["gpu_utilisation"] if gpus else 1
+    return span_means(spans, edges) / capacity
+
+
+def queue_shares(runs: Sequence[Run], queues: Sequence[str], resource: str, end: float) -> Figure:
+    across = min(len(queues), 2)
+    figure, panels = _figure(runs, rows=-(-len(queues) // across), across=across, height=1.7)
+    edges, (unit, seconds) = np.linspace(0, end, POINTS // 3 + 1), _time_unit(end)
+    for number, run in enumerate(runs):
+        times = sorted({row["time"] for row in run.shares})
+        following = dict(zip(times, [*times[1:], run.end], strict=False))
+        samples: dict[str, list[Row]] = {}
+        for row in run.shares:
+            if row["resource"] == resource:
+                samples.setdefault(on_one_line(str(row["queue"])), []).append(row)
+        for axes, queue in zip(panels, map(on_one_line, queues), strict=False):
+            for column, line in (("allocated", "-"), ("deserved", ":")) if queue in samples else ():
+                spans = [(row["time"], following[row["time"]], row[column]) for row in samples[queue]]
+                axes.plot(_middles(edges) / seconds, span_means(spans, edges), line, color=_colour(number))
+    for axes, queue in zip(panels, queues, strict=False):
+        axes.set(xlim=(0, end / seconds), ylim=(0, None))
+        axes.set_title(_short(queue), loc="left", size=9, weight="bold")
+        axes.yaxis.set_major_locator(MaxNLocator(3))
+    for axes in panels[len(queues) :]:
+        axes.remove()
+    figure.supxlabel(f"time ({unit})", size=9)
+    figure.supylabel(resource, size=9)
+    return figure
+
+
+def span_means(spans: Sequence[tuple[float, float, float]], edges: Floats) -> Floats:
+    """The mean total between neighbouring edges, of spans given as (start, end, amount)."""
+    starts, ends, amounts = np.array([(0, edges[-1], 0), *spans], float).T
+    times, changes = np.concatenate((starts, ends)), np.concatenate((amounts, -amounts))
+    order = np.argsort(times)
+    integral = np.concatenate(([0], np.cumsum(np.cumsum(changes[order])[:-1] * np.diff(times[order]))))
+    means: Floats = np.diff(np.interp(edges, times[order], integral)) / np.diff(edges)
+    return means
+
+
+def _figure(runs: Sequence[Run], rows: int = 1, across: int = 1, height: float = 2.7) -> tuple[Figure, list[Any]]:
+    """Panels under a legend of the runs. Margins are fixed, because automatic layout draws everything twice."""
+    labels = [_short(run.name) for run in runs]
+    in_a_row = 110 // (max(map(len, labels)) + 10)
+    top, bottom = 0.3 + 0.22 * -(-len(runs) // in_a_row), 0.65
+    total = rows * height + top + bottom
+    figure = Figure((9, total))
+    figure.subplots_adjust(0.09, bottom / total, 0.98, 1 - top / total, wspace=0.15, hspace=0.75 / height)
+    handles = [Line2D([], [], color=_colour(number), linewidth=4) for number in range(len(runs))]
+    legend = figure.legend(handles, ["run"] * len(runs), loc="upper center", ncols=in_a_row, frameon=False)
+    for text, label in zip(legend.get_texts(), labels, strict=True):
+        text.set_text(label)  # set afterwards, as matplotlib may drop a label that starts with an underscore
+    return figure, list(figure.subplots(rows, across, squeeze=False).flat)
+
+
+def _middles(edges: Floats) -> Floats:
+    return (edges[:-1] + edges[1:]) / 2
+
+
+def _time_unit(longest: float) -> tuple[str, int]:
+    units = (("days", 86_400), ("hours", 3600), ("minutes", 60))
+    return next((unit for unit in units if longest >= 3 * unit[1]), ("seconds", 1))
+
+
+def _colour(number: int) -> str:
+    return _COLOURS[number % len(_COLOURS)]
+
+
+def _short(name: str) -> str:
+    text = on_one_line(name)
+    return text if len(text) <= 44 else f"{text[:20]}…{text[-23:]}"

@@ -1,0 +1,198 @@
+"""``compare``: one trace under several policies, or runs that are already finished, side by side."""
+
+from __future__ import annotations
+
+import io
+import os
+import sys
+import warnings
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import closing, redirect_stderr
+from functools import cached_property
+from typing import Any
+
+from gangsched.documents.writing import write_whole
+from gangsched.experiments.causes import causes_of_longest_waits
+from gangsched.experiments.difference import difference_lines, first_difference
+from gangsched.experiments.inputs import rereadable
+from gangsched.experiments.metrics import DEFINITIONS, METRICS, measure, shown, size_columns, size_unit, waits_by_size
+from gangsched.experiments.page import check_report, report_page
+from gangsched.experiments.policies import Options, Policies, listed, named_policies
+from gangsched.experiments.run import Run, read_run
+from gangsched.experiments.workers import in_processes, usable_cpus
+from gangsched.manifests.errors import found
+from gangsched.report.columns import columns
+from gangsched.runs.replay import File, Replay, replay_trace
+from gangsched.runs.tables import Row
+from gangsched_framework.errors import GangschedWarning, on_one_line
+
+
+class Comparison:
+    """Runs side by side. ``table`` and ``by_size`` are lists of dicts for ``pandas.DataFrame``; times are seconds."""
+
+    def __init__(self, runs: Sequence[Run]) -> None:
+        self.runs = list(runs)
+
+    @cached_property
+    def by_size(self) -> list[Row]:
+        """One row per class of gang sizes and run."""
+        unit = size_unit(run.jobs for run in self.runs)
+        rows = [{"run": run.name, **row} for run in self.runs for row in waits_by_size(run.jobs, unit)]
+        return sorted(rows, key=lambda row: row["up_to"])
+
+    @cached_property
+    def table(self) -> list[Row]:
+        """One row per run, with every metric."""
+        return [
+            {
+                "run": run.name,
+                **measure(run.summary, run.jobs),
+                "decisions_hash": run.summary["decisions_hash"],
+                **dict.fromkeys(size_columns(self.by_size)),
+                **size_columns(row for row in self.by_size if row["run"] == run.name),
+            }
+            for run in self.runs
+        ]
+
+    @cached_property
+    def first_difference(self) -> Row | None:
+        """None unless there are exactly two runs and they differ."""
+        return first_difference(*self.runs) if len(self.runs) == 2 else None
+
+    def document(self) -> dict[str, Any]:
+        """What ``gangsched compare -o json`` prints."""
+        tables = {"runs": self.table, "by_size": self.by_size, "first_difference": self.first_difference}
+        return {**tables, "warnings": self.warnings, "definitions": DEFINITIONS}
+
+    @property
+    def warnings(self) -> list[str]:
+        traces = {run.trace_sha256 for run in self.runs} - {None}
+        differ = len(traces) > 1 or len({len(run.jobs) for run in self.runs}) > 1
+        return ["these runs did not replay the same trace, or not the same part of it"] if differ else []
+
+    def write_report(self, path: File, command: str = "") -> None:
+        """Write one self-contained HTML file. It names ``command`` as the way to reproduce it."""
+        check_report(path)
+        notes = [*(f"Warning: {text}." for text in self.warnings), *self._difference()]
+        page = report_page(self.runs, self._cells(), self.by_size, notes, command)
+        os.makedirs(os.path.dirname(os.path.abspath(path)), exist_ok=True)
+        write_whole(os.fspath(path), page.encode())
+
+    def text(self, width: int = 120) -> str:
+        """The table for people. Runs that do not fit in ``width`` continue in another block."""
+        titles, *runs = zip(*self._cells(), strict=True)
+
+        def block(part: list[tuple[str, ...]]) -> str:
+            return columns(list(zip(titles, *part, strict=True)), right=range(1, len(part) + 1))
+
+        parts = [runs[:1]]
+        for run in runs[1:]:
+            if block([*parts[-1], run]).index("\n") > width:
+                parts.append([])
+            parts[-1].append(run)
+        return "\n\n".join(filter(None, [*map(block, parts), "\n".join(map(on_one_line, self._difference()))]))
+
+    def __repr__(self) -> str:
+        return self.text()
+
+    def _difference(self) -> list[str]:
+        return difference_lines(self.first_difference) if len(self.runs) == 2 else []
+
+    def _cells(self) -> list[list[str]]:
+        lines = [["", *(run.name for run in self.runs)]]
+        for name, metric in METRICS.items():
+            if any(row[name] is not None for row in self.table):
+                lines.append([metric.title, *(shown(row[name], metric.unit) for row in self.table)])
+        sizes: dict[str, dict[str, str]] = {}
+        for row in self.by_size:
+            unit = ("GPU" if row["unit"] == "gpus" else "pod") + ("" if row["up_to"] == 1 else "s")
+            starved = f" ({row['never_placed']:,} never)" if row["never_placed"] else ""
+            cells = sizes.setdefault(f"mean wait, {row['size']} {unit}", {})
+            cells[row["run"]] = shown(row["wait_mean"], "seconds") + starved
+        return lines + [[title, *(cells.get(run.name, "-") for run in self.runs)] for title, cells in sizes.items()]
+
+
+def compare(
+    trace: File | Iterable[Any] | None = None,
+    nodes: Any = None,
+    *,
+    policies: Policies = "kube",
+    runs: Iterable[File] | Mapping[str, File | Replay] = (),
+    causes: bool = False,
+    processes: int | None = 1,
+    quiet: bool = False,
+    **options: Any,
+) -> Comparison:
+    """Replay ``trace`` under each policy, and put the results beside the finished ``runs`` (docs/compare.md).
+
+    ``options`` go to ``replay_trace``. ``causes`` replays each policy again to explain its longest waits, for the
+    report. ``processes=None`` uses every CPU. Raises GangschedError.
+    """
+    given = runs.items() if isinstance(runs, Mapping) else [(None, each) for each in listed(runs)]
+    finished = [_finished(name, each) for name, each in given]
+    if trace is not None:
+        if "out" in options:
+            raise found("one folder for all policies", 'one for each: policies={"a": {"out": …}}', "out")
+        named = named_policies(policies, {"trace": trace, "nodes": nodes, **options})
+        finished += _replay_all(named, causes, process_count(processes), quiet)
+    if not finished:
+        raise found("nothing to compare", "a trace, finished runs, or both")
+    for number, run in enumerate(finished):
+        while run.name in [earlier.name for earlier in finished[:number]]:
+            run.name += f" ({number + 1})"
+    return Comparison(finished)
+
+
+def _finished(name: str | None, given: object) -> Run:
+    if not isinstance(given, Replay | str | os.PathLike):
+        raise found(f"a {type(given).__name__}", "a run folder or a Replay", "runs")
+    run = Run.of("replay", {}, given) if isinstance(given, Replay) else read_run(given)
+    run.name = run.name if name is None else str(name)
+    return run
+
+
+def _replay_all(named: dict[str, Options], causes: bool, processes: int, quiet: bool) -> list[Run]:
+    done: dict[int, Run] = {}
+    with rereadable(list(named.values())) as every:
+        tasks = [(name, options, causes) for name, options in zip(named, every, strict=True)]
+        if min(processes, len(tasks)) > 1:
+            outcomes = in_processes(_replay_one, tasks, processes)
+        else:
+            outcomes = ((index, _replay_one(*task)) for index, task in enumerate(tasks))
+        told: set[str] = set()
+        with closing(outcomes):
+            for index, outcome in outcomes:
+                if isinstance(outcome, Exception):
+                    raise outcome
+                run, notes = outcome
+                done[index], run.options = run, named[run.name]
+                if not quiet:
+                    lines = [*(note for note in notes if note not in told), f"[{len(done)}/{len(tasks)}] {run.name}"]
+                    print(*map(on_one_line, lines), sep="\n", file=sys.stderr)
+                told.update(notes)
+    return [done[index] for index in sorted(done)]
+
+
+def _replay_one(name: str, options: Options, causes: bool) -> tuple[Run, list[str]]:
+    replay, notes = replay_with_shares(options)
+    run = Run.of(name, {}, replay)
+    if causes:
+        run.causes = causes_of_longest_waits(run, options)
+    return run, notes
+
+
+def replay_with_shares(options: Options) -> tuple[Replay, list[str]]:
+    """Replay, and measure the queues' shares under any policy. Returns what ``replay`` prints on stderr, too."""
+    notes = io.StringIO()
+    with redirect_stderr(notes), warnings.catch_warnings(record=True) as caught:
+        warnings.simplefilter("default", GangschedWarning)
+        replay = replay_trace(**{**options, "queues": options.get("queues") or []})
+    trace = replay.summary["trace"]
+    skipped = [f"skipped lines: {trace['skipped']:,}; the first: {trace['first_skipped']}"] if trace["skipped"] else []
+    return replay, [*notes.getvalue().splitlines(), *(f"warning: {each.message}" for each in caught), *skipped]
+
+
+def process_count(asked: int | None) -> int:
+    if asked is not None and (not isinstance(asked, int) or asked < 1):
+        raise found(repr(asked), "a whole number from 1", "processes")
+    return asked or usable_cpus()

@@ -1,0 +1,63 @@
+"""The first decision in which two runs differ, from their tables of pods."""
+
+from __future__ import annotations
+
+from itertools import zip_longest
+from typing import NamedTuple
+
+from gangsched.experiments.metrics import shown
+from gangsched.experiments.run import Run
+from gangsched.runs.tables import Row
+
+
+class _Step(NamedTuple):
+    time: float
+    action: str
+    node: str
+
+
+def first_difference(one: Run, other: Run) -> Row | None:
+    """The earliest binding or removal of a running pod that only one run has, and each run's next step for that pod.
+
+    Within an instant, a removal comes before a binding, and then the pod that arrived first.
+    """
+    steps = _steps(one), _steps(other)
+    pods = {pod["pod"]: pod for pod in reversed([*one.pods, *other.pods])}
+    differences = []
+    for key, pod in pods.items():
+        for pair in zip_longest(*(each.get(key, ()) for each in steps)):
+            if pair[0] != pair[1]:
+                first = min(filter(None, pair))
+                differences.append((first.time, first.action == "bind", pod["created"], key, pair))
+                break
+    if not differences:
+        return None
+    time, _, _, key, pair = min(differences)
+    name = next((job["name"] for job in (*one.jobs, *other.jobs) if job["job"] == pods[key]["job"]), key)
+    decisions = {run.name: step and step._asdict() for run, step in zip((one, other), pair, strict=True)}
+    return {"time": time, "pod": key, "job": name, "decisions": decisions}
+
+
+def _steps(run: Run) -> dict[str, list[_Step]]:
+    steps: dict[str, list[_Step]] = {}
+    for pod in run.pods:
+        if pod["bound"] is not None:
+            steps.setdefault(pod["pod"], []).append(_Step(pod["bound"], "bind", pod["node"] or ""))
+            if pod["deleted"] is not None:
+                steps[pod["pod"]].append(_Step(pod["deleted"], "remove", pod["node"] or ""))
+    return steps
+
+
+def difference_lines(difference: Row | None) -> list[str]:
+    if difference is None:
+        return ["Both runs bind and evict the same pods, on the same nodes, at the same times."]
+    when = shown(difference["time"], "seconds")
+    lines = [f"First difference, after {when}: pod {difference['pod']} of job {difference['job']}"]
+    removed = any(step and step["action"] == "remove" for step in difference["decisions"].values())
+    for name, step in difference["decisions"].items():
+        if step is None:
+            lines.append(f"  {name} {'lets it run' if removed else 'does not bind it'}")
+        else:
+            verb = "binds it to" if step["action"] == "bind" else "removes it from"
+            lines.append(f"  {name} {verb} {step['node']} at {step['time']:,} s")
+    return lines

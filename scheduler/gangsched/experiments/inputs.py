@@ -1,0 +1,198 @@
+"""Input files for runs that happen more than once, or on another machine."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import os
+import shutil
+import sys
+import tempfile
+import zlib
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, nullcontext, suppress
+from functools import cache
+from importlib.util import find_spec
+from modulefinder import ModuleFinder
+from pathlib import Path
+from typing import Any
+
+from attrs import frozen
+
+from gangsched.config.plugin_loading import plugin_registry, plugin_sources
+from gangsched.experiments.policies import Options, listed
+from gangsched.manifests.errors import found
+from gangsched.manifests.sources import STDIN, manifests_in, standard_input
+from gangsched.replay.nodes import nodes_of
+from gangsched.runs.replay import nanoseconds
+from gangsched_framework.errors import InputError, unreadable
+
+LARGEST_FILE = 2**30
+_FILE_OPTIONS = ("trace", "nodes", "queues", "config")
+_PACKAGES = ("gangsched", "gangsched_framework", "gangsched_plugins", "gangsched_queue")
+_HERE = "<inputs>/"
+
+
+def _map_files(options: Options, change: Callable[[str, Any], Any]) -> Options:
+    changed = dict(options)
+    for name in _FILE_OPTIONS:
+        if (value := options.get(name)) is not None:
+            several = name == "config" and isinstance(value, list | tuple)
+            changed[name] = [change(name, each) for each in value] if several else change(name, value)
+    return changed
+
+
+@contextmanager
+def rereadable(runs: Sequence[Options]) -> Iterator[list[Options]]:
+    """The options of some runs, with a copy in place of each pipe or iterator, which could be read only once."""
+    copies: dict[object, Any] = {}
+
+    def copy(name: str, value: Any) -> Any:
+        if isinstance(value, Iterator):
+            return copies.setdefault(value, list(value))
+        if not isinstance(value, str | os.PathLike):
+            return value
+        if value not in copies and (value == STDIN or (os.path.exists(value) and Path(value).is_fifo())):
+            copies[value] = os.path.join(folder, f"piped-{name}-{len(copies)}")
+            with (
+                nullcontext(standard_input()) if value == STDIN else open(value, "rb") as source,
+                open(copies[value], "wb") as target,
+            ):
+                shutil.copyfileobj(source, target)
+        return copies.get(value, value)
+
+    with tempfile.TemporaryDirectory(prefix="gangsched-") as folder:
+        yield [_map_files(options, copy) for options in runs]
+
+
+@frozen
+class Packed:
+    """The arguments of one replay as JSON, with its files named by their content. ``origins`` is for messages."""
+
+    options: str
+    files: tuple[str, ...]
+    origins: dict[str, str]
+    code: str
+
+    @property
+    def key(self) -> str:
+        """Equal for runs that must give equal results, wherever their files lie."""
+        return _digest(f"{self.code} {self.options}".encode())
+
+    @contextmanager
+    def unpacked(self, blobs: Sequence[bytes]) -> Iterator[tuple[Options, str]]:
+        """The options, with the files written to a temporary folder, and that folder."""
+        with tempfile.TemporaryDirectory(prefix="gangsched-") as folder:
+            for name, blob in zip(self.files, blobs, strict=True):
+                Path(folder, name).parent.mkdir(parents=True, exist_ok=True)
+                Path(folder, name).write_bytes(zlib.decompress(blob))
+            try:
+                yield json.loads(self.options.replace(_HERE, json.dumps(f"{folder}/")[1:-1])), folder
+            finally:  # a Dask worker lives on, and the next sweep may bring other modules of the same names
+                sys.path[:] = [entry for entry in sys.path if not str(entry).startswith(folder)]
+                for name, module in list(sys.modules.items()):
+                    if str(getattr(module, "__dict__", {}).get("__file__")).startswith(folder):
+                        del sys.modules[name]
+
+
+class Packer:
+    """Reads each input of a sweep once. ``blobs`` holds the compressed content of each of ``Packed.files``."""
+
+    def __init__(self) -> None:
+        self.blobs: dict[str, bytes] = {}
+        self._bundles: dict[str, tuple[str, list[str]]] = {}
+        self._code = cache(code_digest)
+        self._is_shape = cache(lambda text: not os.path.exists(text) and nodes_of(text) is not None)
+
+    def pack(self, options: Options) -> Packed:
+        """Raises GangschedError for a missing file, and for an option that cannot be sent to a worker."""
+        files: dict[str, None] = {}
+        origins = {}
+
+        def packed(option: str, value: Any) -> Any:
+            if not isinstance(value, str | os.PathLike) or (option == "nodes" and self._is_shape(str(value))):
+                return value
+            name, members = self._bundle(os.fspath(value), option)
+            files.update(dict.fromkeys(members))
+            origins[name] = os.fspath(value)
+            return _HERE + name
+
+        sent = _map_files(options, packed)
+        plugins = [_plugin_text(each).rpartition(":") for each in plugin_sources(options.get("plugins"))]
+        sent["plugins"] = [f"{packed('plugins', at) if at.endswith('.py') else at}:{cls}" for at, _, cls in plugins]
+        sent |= {
+            name: f"{nanoseconds(sent[name], name)}ns" for name in ("until", "grace") if sent.get(name) is not None
+        }
+        text = json.dumps(sent, sort_keys=True, default=_refuse)
+        return Packed(text, tuple(files), origins, self._code(*installed_plugins(sent)))
+
+    def _bundle(self, path: str, option: str) -> tuple[str, list[str]]:
+        if path not in self._bundles:
+            whole = os.path.abspath(path)
+            members = manifests_in(path) if os.path.isdir(path) and option != "trace" else [path]
+            members += _imported_neighbours(whole) if option == "plugins" else []
+            contents = {os.path.relpath(each, os.path.dirname(whole)): _read(each) for each in members}
+            folder = _digest(repr([(name, _digest(contents[name])) for name in sorted(contents)]).encode())
+            blobs = {f"{folder}/{name}": zlib.compress(content, 1) for name, content in contents.items()}
+            self.blobs |= blobs
+            self._bundles[path] = f"{folder}/{os.path.basename(whole)}", list(blobs)
+        return self._bundles[path]
+
+
+def installed_plugins(options: Options) -> list[str]:
+    """The plugins of packed options that are named by their module, which a worker must have installed."""
+    return [each for each in listed(options["plugins"]) if not each.rpartition(":")[0].endswith(".py")]
+
+
+def code_digest(*plugins: str) -> str:
+    """A digest of gangsched's source and of the modules of ``plugins`` and of entry points.
+
+    A version number would stay the same while somebody edits a checkout.
+    """
+    registry = plugin_registry(plugins)
+    modules = {registry.class_of(name).__module__ for name in registry if registry.is_third_party(name)}
+    files = [getattr(sys.modules.get(module), "__file__", None) for module in sorted(modules)]
+    return _digest(b"".join([_own_digest().encode(), *(_read(file) for file in files if file)]))
+
+
+@cache
+def _own_digest() -> str:
+    roots = [Path(spec.origin).parent for spec in map(find_spec, _PACKAGES) if spec and spec.origin]
+    source = b"".join(file.read_bytes() for root in roots for file in sorted(root.rglob("*.py")))
+    return _digest(source.replace(b"\r\n", b"\n"))
+
+
+def _plugin_text(plugin: type[Any] | str) -> str:
+    if isinstance(plugin, str):
+        return plugin
+    file = getattr(sys.modules.get(plugin.__module__), "__file__", None)
+    if file is None or plugin.__module__ == "__main__" or "." in plugin.__qualname__:
+        raise found(f"class {plugin.__name__}", "a class in a file of its own, which a worker can load", "plugins")
+    in_package = "." in plugin.__module__ or file.endswith("__init__.py")
+    return f"{plugin.__module__ if in_package else file}:{plugin.__name__}"
+
+
+def _imported_neighbours(path: str) -> list[str]:
+    finder = ModuleFinder([os.path.dirname(path)])
+    with suppress(OSError, SyntaxError, ImportError, AttributeError, ValueError):  # loading the plugin reports these
+        finder.run_script(path)
+    return [file for module in finder.modules.values() if (file := getattr(module, "__file__", None))]
+
+
+def _read(path: str) -> bytes:
+    try:
+        size = os.path.getsize(path)
+        if size > LARGEST_FILE:
+            raise InputError(path, None, "found more than 1 GiB, allowed that much in a sweep; compress it with gzip")
+        with open(path, "rb") as stream:
+            return stream.read(size)
+    except OSError as problem:
+        raise InputError(path, None, unreadable(problem)) from None
+
+
+def _refuse(value: object) -> object:
+    raise found(f"a {type(value).__name__}", "paths and plain values, which can be sent to a worker", "sweep")
+
+
+def _digest(content: bytes) -> str:
+    return hashlib.sha256(content).hexdigest()[:32]

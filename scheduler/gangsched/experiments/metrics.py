@@ -1,0 +1,123 @@
+"""The figures by which runs are compared, with their definitions."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from statistics import fmean
+from typing import Any, Literal, NamedTuple
+
+from gangsched.report.columns import duration
+from gangsched.report.queue_summary import jain
+from gangsched.runs.tables import Row
+
+SLOWDOWN_BOUND = 10
+"""Seconds. Without a bound, the shortest jobs would decide the mean slowdown."""
+
+Unit = Literal["count", "seconds", "part", "ratio"]
+
+
+class Metric(NamedTuple):
+    title: str
+    unit: Unit
+
+
+METRICS = {
+    "jobs": Metric("jobs", "count"),
+    "never_placed": Metric("never placed", "count"),
+    "wait_mean": Metric("wait, mean", "seconds"),
+    "wait_p50": Metric("wait, p50", "seconds"),
+    "wait_p90": Metric("wait, p90", "seconds"),
+    "wait_p99": Metric("wait, p99", "seconds"),
+    "wait_max": Metric("wait, max", "seconds"),
+    "completion_mean": Metric("completion, mean", "seconds"),
+    "completion_p99": Metric("completion, p99", "seconds"),
+    "slowdown_mean": Metric("bounded slowdown, mean", "ratio"),
+    "gpu_utilisation": Metric("GPU utilisation", "part"),
+    "gpu_utilisation_until_last_arrival": Metric("GPU utilisation to last arrival", "part"),
+    "cpu_utilisation": Metric("CPU utilisation", "part"),
+    "jain_share": Metric("fairness of shares", "ratio"),
+    "jain_waiting": Metric("fairness of waits", "ratio"),
+    "evictions": Metric("evictions", "count"),
+}
+
+DEFINITIONS = {
+    "job": "A PodGroup, or a pod without one.",
+    "wait": "From a job's arrival until its minimum number of pods runs. Jobs that were never placed are counted "
+    "separately, so read the two together.",
+    "completion": "From a job's arrival to the end of its last pod, for jobs that finished.",
+    "p50, p90, p99": "The smallest value that this percentage of the jobs does not exceed.",
+    "bounded slowdown": f"max(1, completion / max(duration, {SLOWDOWN_BOUND} s)), for jobs that finished.",
+    "utilisation": "What running pods request, divided by what the nodes offer, over the whole run. The figure to the "
+    "last arrival leaves out the tail in which the cluster empties.",
+    "deserved": "A queue's fair part of the cluster, given the weights and the demand of all queues at that moment.",
+    "fairness of shares": "Jain's index of each queue's allocated / deserved while it asked for more than it held. "
+    "1 is even; 1/n means that one of n queues got everything.",
+    "fairness of waits": "Jain's index of the queues' mean waits.",
+    "evictions": "How often a running pod was evicted.",
+    "gang size": "The GPUs of a job; its pods if a run records no GPUs.",
+}
+
+
+def measure(summary: Mapping[str, Any], jobs: Sequence[Row]) -> dict[str, float | None]:
+    """A value for each of ``METRICS``; None where the run has nothing to measure."""
+    waits: dict[str, list[float]] = {}
+    for job in jobs:
+        if job["wait"] is not None:
+            waits.setdefault(job["queue"], []).append(job["wait"])
+    values = {
+        **summary,
+        "jobs": len(jobs),
+        "never_placed": sum(job["placed"] is None for job in jobs),
+        "slowdown_mean": _mean([_slowdown(job) for job in jobs if job["completion"] is not None]),
+        "cpu_utilisation": summary["utilisation"].get("cpu"),
+        "jain_waiting": jain([fmean(each) for each in waits.values()]),
+        "evictions": summary.get("preemption", {}).get("victims", 0),
+    }
+    for prefix, spread in (("wait", summary["waiting_seconds"]), ("completion", summary["completion_seconds"])):
+        values |= {f"{prefix}_{name}": value for name, value in spread.items() if spread["count"]}
+    return {name: None if values.get(name) is None else round(values[name], 6) for name in METRICS}
+
+
+def _slowdown(job: Row) -> float:
+    ran = job["completion"] - (job["wait"] or 0) if job["duration"] is None else job["duration"]
+    return float(max(1, job["completion"] / max(ran, SLOWDOWN_BOUND)))
+
+
+def _mean(values: Sequence[float]) -> float | None:
+    return round(fmean(values), 6) if values else None
+
+
+def size_unit(runs: Iterable[Sequence[Row]]) -> str:
+    """The column that gives a gang's size in all these tables of jobs."""
+    return "gpus" if all(any(job["gpus"] for job in jobs) for jobs in runs) else "pods"
+
+
+def waits_by_size(jobs: Sequence[Row], unit: str) -> list[Row]:
+    """One row for each class of sizes that has jobs: 0, 1, 2, 3-4, 5-8 and so on."""
+    classes: dict[int, list[float | None]] = {}
+    for job in jobs:
+        size = int(-(-(job[unit] or 0) // 1))
+        classes.setdefault(1 << (size - 1).bit_length() if size else 0, []).append(job["wait"])
+    rows = []
+    for most, every in sorted(classes.items()):
+        waits = [wait for wait in every if wait is not None]
+        counts = {"jobs": len(every), "never_placed": len(every) - len(waits)}
+        label = f"{most // 2 + 1}-{most}" if most > 2 else str(most)
+        rows.append({"unit": unit, "size": label, "up_to": most, **counts, "wait_mean": _mean(waits)})
+    return rows
+
+
+def size_columns(sizes: Iterable[Row]) -> dict[str, float | None]:
+    """The rows of ``waits_by_size`` as flat metrics, such as ``wait_mean_5-8_gpus``."""
+    return {f"{name}_{row['size']}_{row['unit']}": row[name] for row in sizes for name in ("wait_mean", "never_placed")}
+
+
+def shown(value: float | None, unit: Unit) -> str:
+    """A value for people."""
+    if value is None:
+        return "-"
+    if unit == "seconds":
+        return duration(round(value * 1e9))
+    if unit == "count":
+        return f"{value:,.1f}".removesuffix(".0")
+    return f"{value:.1%}" if unit == "part" else f"{value:,.{3 if value < 10 else 1}f}"

@@ -1,0 +1,51 @@
+"""The policies of a comparison or a sweep, each as a name and the arguments of ``replay_trace``."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from gangsched.config.plugin_loading import plugin_registry
+from gangsched.config.policies import POLICIES, RETRIES
+from gangsched.manifests.errors import closest, describe, found
+
+Options = dict[str, Any]
+Policies = str | Iterable[str] | Mapping[str, Mapping[str, Any]]
+
+
+def listed(given: Any) -> list[Any]:
+    """None, one value or several, as a list."""
+    if given is None:
+        return []
+    return [given] if isinstance(given, str | Mapping) or not isinstance(given, Iterable) else list(given)
+
+
+def named_policies(policies: Policies, common: Options) -> dict[str, Options]:
+    """Each policy's options on top of the ``common`` ones. Plugins add up. Raises InputError."""
+    own = policies if isinstance(policies, Mapping) else {str(text): parse_policy(text) for text in listed(policies)}
+    if not own or not all(isinstance(each, Mapping) for each in own.values()):
+        raise found(describe(policies), "one or more names, or a dict of options for each name", "policies")
+    return {
+        str(name): {**common, **each, "plugins": [*listed(common.get("plugins")), *listed(each.get("plugins"))]}
+        for name, each in own.items()
+    }
+
+
+def parse_policy(given: object) -> Options:
+    """A preset, a retry mode, configuration files and plugins, joined by ``+``: ``fifo+mine.py:Pack``."""
+    text = str(given)
+    options: Options = {}
+    for part in [text] if os.path.isfile(text) else text.split("+"):
+        if part in POLICIES or part in RETRIES:
+            kind = "policy" if part in POLICIES else "retry"
+            if options.setdefault(kind, part) != part:
+                raise found(f"{options[kind]} and {part}", "one of them; repeat --policy to compare them", "--policy")
+        elif os.path.isfile(part) and not part.endswith(".py"):
+            options.setdefault("config", []).append(part)
+        elif ":" in part or part in plugin_registry():
+            options.setdefault("plugins", []).append(part)
+        else:
+            allowed = f"{', '.join(POLICIES)}, a configuration file or FILE.py:CLASS"
+            raise found(describe(part), allowed, "--policy", hint=closest(part, POLICIES))
+    return options

@@ -1,0 +1,162 @@
+"""One finished run as plain data, from a replay or from a run folder of any release."""
+
+from __future__ import annotations
+
+import csv
+import json
+import math
+import os
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any
+
+from attrs import define, field
+
+from gangsched.experiments.metrics import measure
+from gangsched.experiments.policies import Options
+from gangsched.runs.replay import File, Replay
+from gangsched.runs.tables import Row
+from gangsched_framework.errors import InputError, unreadable
+from gangsched_framework.objects import DEFAULT_QUEUE
+
+_TIMES = ("created", "placed", "bound", "finished", "deleted", "duration", "time")
+_NUMBERS = frozenset({*_TIMES, "pods", "minimum", "row", "gpus", "allocated", "deserved", "share"})
+_NEVER_EMPTY = frozenset({"pod", "created", "pods", "time", "resource", "allocated", "deserved"})
+
+
+@define(repr=False)
+class Run:
+    """The summary and tables of ``Replay``. ``causes`` says, by job, why the longest waits happened."""
+
+    name: str
+    options: Options
+    summary: dict[str, Any]
+    jobs: list[Row]
+    pods: list[Row]
+    shares: list[Row]
+    causes: dict[str, list[Row]] = field(factory=dict)
+    trace_sha256: str | None = None
+
+    @classmethod
+    def of(cls, name: str, options: Options, replay: Replay) -> Run:
+        return cls(name, options, replay.summary, replay.jobs, replay.pods, replay.shares)
+
+    @property
+    def end(self) -> float:
+        return float(self.summary["end_seconds"])
+
+    def waits(self) -> list[tuple[Row, float]]:
+        """Each job and when its wait ended. One that never started waited until its pods were deleted, or the end."""
+        left: dict[str, float] = {}
+        for pod in self.pods:
+            left[pod["job"]] = max(left.get(pod["job"], 0), self.end if pod["deleted"] is None else pod["deleted"])
+        return [(job, left.get(job["job"], self.end) if job["placed"] is None else job["placed"]) for job in self.jobs]
+
+    def longest_waits(self, count: int = 5) -> list[tuple[Row, float]]:
+        waits = [(job, until) for job, until in self.waits() if until > job["created"]]
+        return sorted(waits, key=lambda wait: wait[0]["created"] - wait[1])[:count]
+
+
+def read_run(path: File) -> Run:
+    """Read a folder that ``replay --out`` wrote. Raises InputError."""
+    folder, name = Path(path), os.path.normpath(path)
+    if not all((folder / marker).is_file() for marker in ("summary.json", "run.json")):
+        raise InputError(name, None, "found no summary.json and run.json, allowed a folder that replay --out wrote")
+    with _reading(folder / "run.json") as file:
+        record = json.loads(file.read_bytes())
+        options, digest = {**record["options"], "seed": record["seed"]}, str(record["inputs"][0]["sha256"])
+        for time in ("until", "grace"):
+            options[time] = (options.pop(f"{time}_nanoseconds") or 0) / 1e9 or None
+    pods = _table(folder / "pods.csv", "pod", "group", "node", "created", "bound", "finished", "deleted", "queue")
+    groups = _table(folder / "groups.csv", "group", "pods", "created", "placed", "finished", "queue")
+    with _reading(folder / "summary.json") as file:
+        summary = json.loads(file.read_bytes())
+        measure(summary, [])
+        float(summary["end_seconds"]), dict(summary["definitions"]), summary["decisions_hash"].lower()
+        if len(groups) != summary["gangs"]["submitted"] or len(pods) < summary["pods"]["submitted"]:
+            raise InputError(name, None, "groups.csv or pods.csv does not have the rows that summary.json counts")
+    columns = ("time", "queue", "resource", "allocated", "deserved")
+    shares = _table(folder / "queues.csv", *columns) if "queues" in summary else []
+    return Run(name, options, summary, _jobs(groups, pods, "preemption" in summary), pods, shares, trace_sha256=digest)
+
+
+@contextmanager
+def _reading(file: Path) -> Iterator[Path]:
+    try:
+        yield file
+    except (OSError, ValueError, csv.Error, RecursionError) as problem:
+        raise InputError(str(file), None, unreadable(problem)) from None
+    except (LookupError, TypeError, AttributeError) as problem:
+        raise InputError(str(file), None, f"is not as replay --out writes it: {problem!r}") from None
+
+
+def _table(file: Path, *required: str) -> list[Row]:
+    with _reading(file), file.open(encoding="utf-8-sig", newline="") as stream:
+        reader = csv.reader(stream, strict=True)
+        header = next(reader, [])
+        if absent := [name for name in required if name not in header]:
+            raise InputError(str(file), 1, f"found no column {absent[0]}, allowed the table as replay --out wrote it")
+        try:
+            return [_row(header, cells) for cells in reader if any(cells)]
+        except ValueError as problem:
+            raise InputError(str(file), reader.line_num, str(problem)) from None
+
+
+def _row(header: list[str], cells: list[str]) -> Row:
+    if len(cells) != len(header):
+        raise ValueError(f"found {len(cells)} cells, allowed {len(header)} as in the header")
+    return {column: _value(column, text) for column, text in zip(header, cells, strict=True)}
+
+
+def _value(column: str, text: str) -> str | float | None:
+    if not text:
+        if column in _NEVER_EMPTY:
+            raise ValueError(f"{column}: found an empty cell, allowed a value")
+        return None
+    if column not in _NUMBERS:
+        # write_csv puts an apostrophe before text that a spreadsheet would take for a formula.
+        return text[1:] if text[0] == "'" and text[1:].lstrip().startswith(("=", "+", "-", "@")) else text
+    try:
+        number = float(text)
+    except ValueError:
+        number = math.nan
+    if not math.isfinite(number):
+        raise ValueError(f"{column}: found {text!r}, allowed a number")
+    return int(number) if number.is_integer() else number
+
+
+def _jobs(groups: list[Row], pods: list[Row], evictions: bool) -> list[Row]:
+    """The rows of ``Replay.jobs``. Folders of 0.1.0 have no job, gpus or duration, and no namespace in ``group``."""
+    members: dict[str, list[Row]] = {group["group"]: [] for group in groups}
+    alone: list[list[Row]] = []
+    latest: dict[str, list[Row]] = {}
+    for pod in pods:
+        group = f"{pod['pod'].partition('/')[0]}/{(pod['group'] or '').rpartition('/')[2]}"
+        pod["job"] = group if group in members else f"pod/{pod['pod']}"
+        pod.setdefault("gpus", None)
+        runs = latest.get(pod["pod"])
+        if group in members:
+            members[group].append(pod)
+        elif evictions and runs and runs[-1]["bound"] is not None and runs[-1]["deleted"] == pod["created"]:
+            runs.append(pod)  # an evicted pod restarts at the instant it is gone
+        else:
+            latest[pod["pod"]] = [pod]
+            alone.append(latest[pod["pod"]])
+    jobs = [_job({**group, "job": group["group"]}, members[group["group"]]) for group in groups]
+    return jobs + [
+        _job({**runs[0], "pods": 1, "placed": runs[0]["bound"], "finished": runs[-1]["finished"]}, runs)
+        for runs in alone
+    ]
+
+
+def _job(row: Row, pods: list[Row]) -> Row:
+    ran = (pod["finished"] - pod["bound"] for pod in pods if None not in (pod["finished"], pod["bound"]))
+    return {
+        **{key: row.get(key) for key in ("job", "pods", "gpus", "created", "placed", "finished", "why")},
+        "name": row.get("name") or str(row["job"]).rpartition("/")[2],
+        "queue": row["queue"] or (pods and pods[0]["queue"]) or DEFAULT_QUEUE,
+        "duration": row["duration"] if "duration" in row else max(ran, default=None),
+        "wait": None if row["placed"] is None else row["placed"] - row["created"],
+        "completion": None if row["finished"] is None else row["finished"] - row["created"],
+    }

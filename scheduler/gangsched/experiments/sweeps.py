@@ -1,0 +1,230 @@
+"""``sweep``: traces × policies × clusters × loads × seeds, in parallel, with a cache of finished runs."""
+
+from __future__ import annotations
+
+import json
+import math
+import os
+import sys
+import tempfile
+import threading
+import time
+from collections.abc import Callable, Iterable
+from contextlib import closing
+from functools import cached_property
+from itertools import product
+from pathlib import Path
+from typing import Any
+
+from gangsched.documents.writing import write_whole
+from gangsched.experiments.comparison import process_count, replay_with_shares
+from gangsched.experiments.inputs import Packed, Packer, code_digest, installed_plugins, rereadable
+from gangsched.experiments.intervals import mean_interval
+from gangsched.experiments.metrics import METRICS, measure, shown, size_columns, size_unit, waits_by_size
+from gangsched.experiments.policies import Policies, listed, named_policies
+from gangsched.experiments.workers import in_processes, on_dask
+from gangsched.manifests.errors import InputError, found
+from gangsched.replay.tables.variation import Variation
+from gangsched.report.columns import columns
+from gangsched.runs.replay import File
+from gangsched.runs.tables import Row
+from gangsched_framework.errors import GangschedError, on_one_line
+
+MOST_RUNS = 100_000
+AXES = ("trace", "policy", "nodes", "load")
+TABLE_COLUMNS = (*AXES, "metric", "n", "mean", "ci_low", "ci_high")
+
+_HEADLINES = {
+    "wait_mean": "MEAN WAIT",
+    "slowdown_mean": "SLOWDOWN",
+    "gpu_utilisation_until_last_arrival": "GPU USE",
+    "never_placed": "UNPLACED",
+}
+_NOT_METRICS = (*AXES, "seed", "error", "decisions_hash")
+_ONE_AT_A_TIME = threading.Lock()
+"""The threads of a Dask worker share sys.modules and sys.stderr, and would gain nothing under the GIL."""
+
+
+class Sweep:
+    """A finished sweep. ``runs`` has one row per run, in the order of the grid; ``reused`` came from the cache."""
+
+    def __init__(self, runs: list[Row], reused: int) -> None:
+        self.runs = runs
+        self.reused = reused
+        self.failures = [run for run in runs if run["error"] is not None]
+
+    @cached_property
+    def table(self) -> list[Row]:
+        """One row per setting and metric: the mean over the seeds, and its 95 % confidence interval."""
+        samples: dict[tuple[Any, ...], list[float]] = {}
+        for run in self.runs:
+            for name, value in run.items():
+                if name not in _NOT_METRICS and value is not None:
+                    samples.setdefault((*_setting(run), name), []).append(value)
+        return [dict(zip(TABLE_COLUMNS, key, strict=False)) | mean_interval(each) for key, each in samples.items()]
+
+    def __repr__(self) -> str:
+        axes = [axis for axis in AXES if axis == "policy" or len({run[axis] for run in self.runs}) > 1]
+        cells = {(_setting(row), row["metric"]): row for row in self.table}
+        lines = [[*map(str.upper, axes), "RUNS", *_HEADLINES.values()]]
+        for setting, run in {_setting(run): run for run in self.runs}.items():
+            count = cells.get((setting, "jobs"), {"n": 0})["n"]
+            figures = (_with_interval(cells.get((setting, name))) for name in _HEADLINES)
+            lines.append([*(str(run[axis]) for axis in axes), str(count), *figures])
+        return columns(lines, right=range(len(axes), len(lines[0])))
+
+
+def _setting(row: Row) -> tuple[Any, ...]:
+    return tuple(row[axis] for axis in AXES)
+
+
+def _with_interval(row: Row | None) -> str:
+    if row is None:
+        return "-"
+    unit, half = METRICS[row["metric"]].unit, (row["ci_high"] or row["mean"]) - row["mean"]
+    return shown(row["mean"], unit) + (f" ± {shown(half, unit)}" if half else "")
+
+
+def sweep(
+    traces: File | Iterable[File],
+    nodes: File | Iterable[File] | None = None,
+    *,
+    policies: Policies = "kube",
+    loads: float | Iterable[float] = 1,
+    seeds: int | Iterable[int] | None = None,
+    processes: int | None = None,
+    scheduler: str | None = None,
+    cache: File | None = None,
+    quiet: bool = False,
+    **options: Any,
+) -> Sweep:
+    """Replay every combination (docs/compare.md). ``seeds=5`` means 1 to 5; ``options`` go to ``replay_trace``.
+
+    Raises GangschedError for bad arguments and missing files. A run that fails is listed in ``Sweep.failures``.
+    """
+    tell = (lambda _: None) if quiet else _tell
+    named, processes = named_policies(policies, options), process_count(processes)
+    if clash := [name for each in named.values() for name in ("trace", "nodes", "load", "seed", "out") if name in each]:
+        raise found(f"the option {clash[0]}", "traces, nodes, loads, seeds and cache as arguments", "sweep")
+    grid = _grid(traces, list(named), nodes, loads, seeds)
+    packer = Packer()
+    with rereadable([{**run, "policy": None, **named[run["policy"]]} for run in grid]) as every:
+        packed = [packer.pack(each) for each in every]
+    store = _Cache(cache)
+    results = {each.key: result for each in packed if (result := store.read(each.key)) is not None}
+    reused = sum(each.key in results for each in packed)
+    todo = list(
+        {each.key: (run, each) for run, each in zip(grid, packed, strict=True) if each.key not in results}.values()
+    )
+    tell(f"runs: {len(grid):,}" + (f", of which {reused:,} are already in {cache}" if cache else ""))
+    progress = _Progress(len(todo), tell)
+    for result in results.values():
+        progress.tell_notes(result)
+    tasks = [(each, *(packer.blobs[file] for file in each.files)) for _, each in todo]
+    outcomes = on_dask(_run, tasks, scheduler, tell) if scheduler and tasks else in_processes(_run, tasks, processes)
+    with closing(outcomes):
+        for index, outcome in outcomes:
+            run, key = todo[index][0], todo[index][1].key
+            if isinstance(outcome, Exception):
+                error = str(outcome) if isinstance(outcome, GangschedError) else f"{type(outcome).__name__}: {outcome}"
+                results[key] = {"notes": [], "row": {"error": error, "decisions_hash": None}}
+            else:
+                results[key] = outcome
+                store.write(key, outcome)
+            progress.ended(run, results[key])
+    return Sweep([run | results[each.key]["row"] for run, each in zip(grid, packed, strict=True)], reused)
+
+
+def _grid(traces: Any, policies: list[str], nodes: Any, loads: Any, seeds: Any) -> list[Row]:
+    is_frame = hasattr(traces, "columns")  # a DataFrame iterates over its column names
+    traces, nodes = listed(traces), listed(nodes)
+    if is_frame or not all(isinstance(each, str | os.PathLike) for each in traces + nodes):
+        raise found("rows or objects", "paths of traces, and paths or COUNTxSHAPE for nodes", "sweep")
+    if seeds is not None and not isinstance(seeds, Iterable):
+        seeds = range(1, (Variation(seed=seeds).seed or 0) + 1)[: MOST_RUNS + 1]
+    axes: list[list[Any]] = [
+        [*map(os.fspath, traces)],
+        policies,
+        [*map(os.fspath, nodes)] or [None],
+        [Variation(load=load).load for load in listed(loads)],
+        [Variation(seed=seed).seed for seed in listed(seeds)] or [None],
+    ]
+    distinct = [dict.fromkeys(axis) for axis in axes]  # a repeated value would narrow the intervals
+    count = math.prod(map(len, distinct))
+    if not 1 <= count <= MOST_RUNS:
+        raise found("too many runs" if count else "no run", f"1 to {MOST_RUNS:,}", "sweep")
+    return [dict(zip((*AXES, "seed"), values, strict=True)) for values in product(*distinct)]
+
+
+def _run(packed: Packed, *blobs: bytes) -> Row:
+    """One run, in a worker. Its notes are what a replay would print on stderr."""
+    with _ONE_AT_A_TIME, packed.unpacked(blobs) as (options, folder):
+
+        def with_own_paths(text: str) -> str:
+            for name, origin in packed.origins.items():
+                text = text.replace(f"{folder}/{name}", origin)
+            return text
+
+        if code_digest(*installed_plugins(options)) != packed.code:
+            raise GangschedError("the worker has another version of gangsched or of an installed plugin")
+        try:
+            replay, notes = replay_with_shares(options)
+        except GangschedError as problem:
+            raise GangschedError(with_own_paths(str(problem))) from None
+    metrics = measure(replay.summary, replay.jobs) | size_columns(waits_by_size(replay.jobs, size_unit([replay.jobs])))
+    row = {"error": None, "decisions_hash": replay.summary["decisions_hash"], **metrics}
+    return {"row": row, "notes": [*map(with_own_paths, notes[:100])]}
+
+
+class _Cache:
+    """A folder with one JSON file for each finished run. A file that cannot be read is a run still to do."""
+
+    def __init__(self, path: File | None) -> None:
+        self._folder = None if path is None else Path(path)
+        if self._folder is not None:
+            try:
+                self._folder.mkdir(parents=True, exist_ok=True)
+                tempfile.TemporaryFile(dir=self._folder).close()
+            except OSError as problem:
+                raise InputError(f"cannot write to {path}: {problem.strerror}", "--cache") from None
+
+    def read(self, key: str) -> Row | None:
+        if self._folder is None:
+            return None
+        try:
+            result: Row = json.loads((self._folder / f"{key}.json").read_bytes())
+            return result if {"error", *METRICS} <= set(result["row"]) and "notes" in result else None
+        except (OSError, ValueError, LookupError, TypeError):
+            return None
+
+    def write(self, key: str, result: Row) -> None:
+        if self._folder is not None:
+            write_whole(str(self._folder / f"{key}.json"), json.dumps(result).encode())
+
+
+class _Progress:
+    """One line for each run that ends. Notes that many runs share are shown once."""
+
+    def __init__(self, total: int, tell: Callable[[str], None]) -> None:
+        self._total, self._tell = total, tell
+        self._done, self._start = 0, time.monotonic()
+        self._told: set[tuple[str, ...]] = set()
+
+    def tell_notes(self, result: Row) -> None:
+        if (notes := tuple(result["notes"])) not in self._told:
+            self._told.add(notes)
+            for note in notes:
+                self._tell(note)
+
+    def ended(self, run: Row, result: Row) -> None:
+        self.tell_notes(result)
+        self._done += 1
+        left = round((time.monotonic() - self._start) / self._done * (self._total - self._done))
+        parts = [os.path.basename(run["trace"]), run["policy"], run["nodes"], f"load {run['load']:g}"]
+        name = ", ".join(filter(None, [*parts, "" if run["seed"] is None else f"seed {run['seed']}"]))
+        error, rest = result["row"]["error"], f" (about {shown(left, 'seconds')} left)" if left else ""
+        self._tell(f"[{self._done}/{self._total}] {name}{rest if error is None else f' FAILED: {error}'}")
+
+
+def _tell(line: str) -> None:
+    print(on_one_line(line), file=sys.stderr)

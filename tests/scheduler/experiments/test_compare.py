@@ -1,0 +1,143 @@
+"""Comparisons, against figures worked out from the four jobs of conftest.py."""
+
+import csv
+import shlex
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+from gangsched import compare, replay_trace
+from gangsched.experiments.page import replay_command
+from tests.scheduler.cli.command import gangsched, gangsched_json
+
+TWO = ("--nodes", "1x8gpu", "--policy", "fifo", "--policy", "strict-fifo")
+HEAD = "apiVersion: kubescheduler.config.k8s.io/v1\nkind: KubeSchedulerConfiguration\n"
+URGENT = [dict(submit=0, duration=100, gpus=8, priority=1), dict(submit=5, duration=2, gpus=8, priority=9)]
+
+
+def test_metrics_and_the_first_difference():
+    document = gangsched_json("compare", "jobs.csv", *TWO, "-j", "2")
+    fifo, strict = document["runs"]
+    assert (fifo["wait_mean"], strict["wait_mean"]) == (67, 82.333)
+    assert (fifo["wait_mean_5-8_gpus"], strict["wait_mean_5-8_gpus"]) == (201, 99)
+    assert (fifo["never_placed"], fifo["never_placed_9-16_gpus"], fifo["wait_mean_9-16_gpus"]) == (1, 1, None)
+    assert fifo["slowdown_mean"] == pytest.approx((1 + 251 / 50 + 1) / 3)
+    assert fifo["gpu_utilisation"] == round(1600 / (8 * 252), 6)
+    assert fifo["jain_waiting"] == 0.5
+    difference = document["first_difference"]
+    assert (difference["job"], difference["time"], difference["decisions"]["strict-fifo"]["time"]) == ("small", 2, 150)
+    assert document == compare("jobs.csv", "1x8gpu", policies=["fifo", "strict-fifo"]).document()
+
+
+def test_table_and_csv_of_a_piped_trace():
+    trace = Path("jobs.csv").read_text()
+    text = gangsched("compare", "-", *TWO, "-j", "1", stdin=trace).stdout
+    assert "- (1 never)" in text
+    assert "strict-fifo binds it to node-1 at 150 s" in text
+    rows = csv.DictReader(gangsched("compare", "-", *TWO, "-j", "1", "-o", "csv", stdin=trace).stdout.splitlines())
+    assert [(row["run"], float(row["wait_max"])) for row in rows] == [("fifo", 201), ("strict-fifo", 148)]
+
+
+def test_each_run_equals_the_replay_that_its_command_names():
+    policies = ["kube", "kube+on-release", "easy+GPUSharing", "proportion", "volcano"]
+    result = compare("jobs.csv", "1x8gpu", policies=policies, pod_per_gpu=True, seed=0, load=1.5, until="1h")
+    assert max(map(len, result.text(70).splitlines())) <= 70
+    for run in result.runs:
+        replayed = gangsched_json(*shlex.split(replay_command(run.options))[1:])
+        assert replayed["decisions_hash"] == run.summary["decisions_hash"]
+
+
+def test_several_configurations():
+    Path("a.yaml").write_text(HEAD + "retry: on-release\n")
+    Path("b.yaml").write_text(HEAD + "podInitialBackoffSeconds: 900\npodMaxBackoffSeconds: 900\n")
+    a, b = gangsched_json("compare", "jobs.csv", "--nodes", "1x8gpu", "-c", "a.yaml", "-c", "b.yaml", "-j", "1")["runs"]
+    assert (a["run"], b["run"], a["wait_max"]) == ("a.yaml", "b.yaml", 201)
+    assert b["wait_max"] > 201
+
+
+def test_an_eviction_is_a_difference():
+    result = compare(iter(URGENT), "1x8gpu", policies=["kube", "fifo"])
+    assert [row["evictions"] for row in result.table] == [1, 0]
+    assert result.table[1]["slowdown_mean"] == (1 + 97 / 10) / 2
+    assert repr(result).endswith("kube removes it from node-1 at 5 s\n  fifo lets it run")
+
+
+@pytest.mark.parametrize(
+    "gates", ["", "GenericWorkload=false,TopologyAwareWorkloadScheduling=false,CompositePodGroup=false"]
+)
+def test_a_folder_equals_its_replay_also_without_the_columns_that_0_1_0_lacked(gates):
+    replay = replay_trace(URGENT, "1x8gpu", out="run", queues=[], feature_gates=gates)
+    for _ in ("today's columns", "those of 0.1.0"):
+        result = compare(runs={"live": replay, "read": "run"})
+        assert {**result.table[0], "run": "read"} == result.table[1]
+        assert result.first_difference is None
+        for file, count in ((Path("run/pods.csv"), 8), (Path("run/groups.csv"), 9)):
+            lines = file.read_text().replace(",default/", ",").splitlines()
+            file.write_text("".join(",".join(line.split(",")[:count]) + "\n" for line in lines))
+    assert result.by_size[0]["unit"] == "pods"
+
+
+@pytest.mark.parametrize(
+    "file, old, new, message",
+    [
+        ("pods.csv", ",100,", ",soon,", "pods.csv:2: finished: found 'soon'"),
+        ("groups.csv", ",", ";", "groups.csv:1: found no column group"),
+        ("summary.json", '"submitted": 4', '"submitted": 5', "does not have the rows"),
+        ("summary.json", "waiting_seconds", "other", "summary.json: is not as replay --out writes it"),
+        ("run.json", "}", "", "run.json: cannot be read"),
+    ],
+)
+def test_a_damaged_folder_is_refused(file, old, new, message):
+    replay_trace("jobs.csv", "1x8gpu", policy="fifo", out="run")
+    Path("run", file).write_text(Path("run", file).read_text().replace(old, new))
+    result = gangsched("compare", "run")
+    assert result.exit_code == 2
+    assert message in result.stderr
+
+
+@pytest.mark.parametrize(
+    "line, message",
+    [
+        ("compare jobs.csv --policy fiffo", "did you mean fifo?"),
+        ("compare jobs.csv --policy fifo+sjf", "repeat --policy"),
+        ("compare jobs.csv --policy fifo --policy sjf -j 2 --nodes 0x8gpu", "found 0 nodes"),
+        ("compare jobs.csv jobs.csv", "sweep takes several"),
+        ("compare .", "a folder that replay --out wrote"),
+        ("compare . --policy sjf", "--policy needs a TRACE"),
+        ("compare jobs.csv --report jobs.csv", "ends in .html"),
+        ("replay jobs.csv --report jobs.csv/a.html", "a folder that you can write to"),
+        ("replay jobs.csv --load nan", "a factor from 0.01"),
+        ("sweep jobs.csv --load 0,8", "a factor from 0.01"),
+        ("sweep jobs.csv --seeds 1000000000000", "too many runs"),
+        ("sweep jobs.csv absent.csv", "absent.csv: cannot be read"),
+        ("sweep jobs.csv --cache jobs.csv", "cannot write to jobs.csv"),
+    ],
+)
+def test_bad_arguments(line, message):
+    result = gangsched(*line.split())
+    assert (result.exit_code, result.stdout, result.stderr.count("\n")) == (2, "", 1)
+    assert message in result.stderr
+
+
+def test_the_series_of_the_report():
+    from gangsched.experiments import charts
+
+    (run,) = compare("jobs.csv", "1x8gpu", policies="strict-fifo").runs
+    assert charts.usage(run, np.array([0, 100, 200, 350]), True) == pytest.approx([0.5, 0.75, 0.5], abs=1e-5)
+    assert [(job["name"], until) for job, until in run.longest_waits()] == [
+        ("huge", 350),
+        ("small", 150),
+        ("large", 100),
+    ]
+    started = charts.waiting_cdf([run]).axes[0].lines[0].get_ydata()
+    assert (started[0], started[-1]) == (0.25, 0.75)
+
+
+def test_the_report_of_a_replay_has_the_causes_of_why():
+    line = ("replay", "jobs.csv", "--nodes", "1x8gpu", "--policy", "fifo", "--why", "large", "--report", "new/r.html")
+    (cause,) = gangsched_json(*line)["why"][0]["causes"]
+    page = Path("new/r.html").read_text(encoding="utf-8")
+    assert f"<td>3m 21s</td><td>100% {cause['cause']}" in page
+    assert " ".join(line) in page
+    assert page.count("<svg") == 4
