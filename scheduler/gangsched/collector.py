@@ -25,5 +25,6 @@ def calm_collector(*, collect: bool = False) -> Iterator[None]:
     try:
         yield
     finally:
+        gc.freeze()  # with unfreeze, this makes the new objects old, or the next young collection would walk them all
         gc.set_threshold(*before)
         gc.unfreeze()

@@ -14,6 +14,7 @@ from gangsched.engine.model.settings import SECOND
 from gangsched.engine.why_waiting import why_not_queued
 from gangsched_framework.objects import EntityKey, Group, Pod
 from gangsched_framework.queue_state import EntityState, QueueState
+from gangsched_framework.values import value
 from gangsched_queue.stores.backoff import release_time
 
 SUCCESS = "Success"
@@ -21,7 +22,7 @@ PENDING = "Pending"
 """Verdict of what was never tried."""
 
 
-@frozen
+@value
 class PodView:
     """A pod. ``verdict``: ``Success`` when it has a node, the code of its last refusal, or ``Pending``."""
 
@@ -34,7 +35,7 @@ class PodView:
     message: str = ""
 
 
-@frozen
+@value
 class GroupView:
     """A group of a tree; ``depth`` counts from the root. ``bound`` and ``pods`` count the pods below it.
 
@@ -51,7 +52,7 @@ class GroupView:
     scheduled: str = ""
 
 
-@frozen
+@value
 class EntityView:
     """A plain pod or the root of a tree. ``container``: ``active``, ``backoff``, ``parked``, ``incomplete``, '' = none.
 
