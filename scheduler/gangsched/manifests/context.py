@@ -25,6 +25,9 @@ GROUPS = "GenericWorkload"
 OperatorGangs = Literal["auto", "always", "never"]
 """Whether operators are taken to create gangs; ``auto`` = if the job names a gang scheduler or a scheduling policy."""
 
+MAX_PODS = 100_000
+"""Most pods of one object: a slip of the finger must not fill the memory."""
+
 _MOST_NAMED = 10
 
 
@@ -79,6 +82,7 @@ class Context:
     runtime_classes: dict[str, RuntimeClass] = Factory(dict)
     training_runtimes: dict[str, Raw] = Factory(dict)
     operator_gangs: OperatorGangs = "auto"
+    max_pods: int = MAX_PODS
     skipped_workloads: dict[str, SkippedWorkload] = Factory(dict)
     claim_kinds: dict[str, None] = Factory(dict)
     """The volume and device kinds of which an object was read."""

@@ -13,7 +13,7 @@ from gangsched.manifests.marks import warn_of_marks
 from gangsched.manifests.names import DNS_LABEL
 from gangsched.manifests.workloads.exclusive import exclusive
 from gangsched.manifests.workloads.job import INDEX, job_pods, with_job_group, with_pod_group
-from gangsched.manifests.workloads.workload import MAX_PODS, Workload, with_spec
+from gangsched.manifests.workloads.workload import Workload, with_spec
 from gangsched_framework.objects import ClusterObject, Pod
 from gangsched_framework.pod_spec import Requirement
 
@@ -59,8 +59,8 @@ def expand_job_set_spec(workload: Workload, spec: Raw, annotations: Mapping[str,
     for name in filter(unmodelled.get, unmodelled):
         workload.unmodelled(f"spec.{name}")
     total = sum(workload.count(job, "replicas", 1) for job in replicated)
-    if total > MAX_PODS:  # jobs without pods, too, take time
-        raise found(f"{total} jobs", f"at most {MAX_PODS}", "spec", "replicatedJobs")
+    if total > workload.context.max_pods:  # jobs without pods, too, take time
+        raise found(f"{total} jobs", f"at most {workload.context.max_pods}", "spec", "replicatedJobs")
     jobs: list[_Job] = []
     for index, job in enumerate(replicated):
         for replica in range(workload.count(job, "replicas", 1, "spec", "replicatedJobs", index)):

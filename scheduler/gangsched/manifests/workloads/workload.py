@@ -18,9 +18,6 @@ from gangsched.manifests.pods import PodReader
 from gangsched_framework.errors import path_text
 from gangsched_framework.objects import Pod, PodGroup
 
-MAX_PODS = 100_000
-"""Most pods of one object: a slip of the finger must not fill the memory."""
-
 _POD = Scope("Pod", namespaced=True)
 
 
@@ -150,10 +147,10 @@ class Workload:
         return int(value)
 
     def reserve(self, pods: int, *path: Step) -> None:
-        """Refuse more than ``MAX_PODS`` pods altogether, before any is made."""
+        """Refuse more than ``Context.max_pods`` pods altogether, before any is made."""
         self._pods += pods
-        if self._pods > MAX_PODS:
-            raise found(f"{self._pods} pods", f"at most {MAX_PODS} of one object", *path)
+        if self._pods > self.context.max_pods:
+            raise found(f"{self._pods} pods", f"at most {self.context.max_pods} of one object", *path)
 
     def unmodelled(self, field_path: str) -> None:
         """Name a field that decides in a real cluster and nothing here."""
