@@ -41,7 +41,7 @@ def why(engine: Simulator, text: str | None, namespace: str | None) -> Answer | 
     if not waiting or (pods and not jobs.pending(pods)):
         return _running(cluster, str(name), given, pods)
     goal = jobs.goal(waiting[0], part)
-    finding, prover = diagnose(cluster, goal), Prover(engine, goal)
+    finding, prover = diagnose(cluster, goal), Prover(engine, cluster.engine, goal)
     answer = _answer(cluster, goal, finding, str(name), pods)
     if len(given) > 1:
         note = f"Waiting: {len(waiting)} of its {len(given)} gangs. This answer is for {goal.job.name}."

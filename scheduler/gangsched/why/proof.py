@@ -31,8 +31,14 @@ def settled(engine: S, change: Change | None = None) -> S:
 class Prover:
     """Trials start from ``engine`` as the user gave it, so they show what changing the input would do."""
 
-    def __init__(self, engine: Simulator, goal: Goal) -> None:
+    def __init__(self, engine: Simulator, after_run: Simulator, goal: Goal) -> None:
         self.engine, self.goal, self.trials = engine, goal, 0
+        own = {pod.key for pod in goal.pending}
+        self.alone = after_run.evicted == engine.evicted and all(
+            pod.node_name or key in own for key, pod in engine.core.world.pods.items()
+        )
+        """Nothing else was pending, so the run only wrote statuses. Trials start after it and need not repeat that."""
+        self._start = after_run if self.alone else engine
         self.first_tried: Remedy | None = None
         self.small = len(engine.core.world.nodes) + len(engine.core.world.pods) <= SMALL_CLUSTER
 
@@ -43,7 +49,7 @@ class Prover:
     def works(self, remedy: Remedy, start: Simulator | None = None) -> bool:
         self.trials += 1
         self.first_tried = self.first_tried or remedy
-        return self.goal.is_met(settled(start or self.engine, remedy.change).core)
+        return self.goal.is_met(settled(start or self._start, remedy.change).core)
 
     def proved(self, remedy: Remedy) -> Remedy | None:
         return remedy if self.works(remedy) else None

@@ -31,9 +31,7 @@ def wait_for(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Rem
         if prover.works(_ended(others), cluster.engine):
             chosen = others
     # The jobs end after the scheduler has placed all it can. The change must also work if it is made before that.
-    given = prover.engine.core.world.pods
-    same = all(given[key].node_name == pod.node_name for key, pod in cluster.core.world.pods.items())
-    yield _ended(chosen) if same else prover.proved(_ended(chosen))
+    yield _ended(chosen) if prover.alone else prover.proved(_ended(chosen))
 
 
 def _ended(jobs: Sequence[Job]) -> Remedy:
