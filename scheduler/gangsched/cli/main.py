@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import atexit
+import gc
 import importlib
 import io
 import os
@@ -59,6 +61,9 @@ class Gangsched(click.Group):
     ) -> None:
         """Run a command line and leave the process with its exit code."""
         extra["standalone_mode"] = False
+        if args is None:  # the process is ours
+            atexit.register(gc.freeze)  # the system frees a large cluster faster than a last collection would
+            os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")  # numpy starts threads that spin, and we use no BLAS
         with warnings.catch_warnings(action="ignore", category=GangschedWarning):  # each verb prints them itself
             sys.exit(self._run(args, prog_name, extra))
 

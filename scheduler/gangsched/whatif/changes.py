@@ -100,7 +100,8 @@ def drain(engine: Engine, name: str) -> dict[str, str]:
 
 def delete(engine: Engine, text: str, namespace: str | None) -> dict[str, str]:
     """Delete the objects in a file, or a node, queue, pod, group or workload with its pods. Returns as ``drain``."""
-    world, evicted = engine.core.world, {}
+    world = engine.core.world
+    evicted: dict[str, str] = {}
     if os.path.exists(text):
         objects = [*read_files([text], decoder=engine.decoder).objects]
         objects += _pods_of_workloads(engine, objects)

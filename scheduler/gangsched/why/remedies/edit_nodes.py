@@ -68,7 +68,7 @@ def _models(cluster: Cluster, finding: Finding, pods: list[Pod]) -> Iterator[Nod
     if not pods or not nodes.infos:
         return
     slots = np.array([nodes.slots(pod, empty=True) * nodes.allowed(pod) for pod in pods])
-    usable = nodes.allowed(pods[0]) if finding.cause == "pod-too-large" else slots.all(axis=0)
+    usable = nodes.allowed(pods[0]) if finding.cause == "pod-too-large" else slots.min(axis=0) > 0
     in_domain = np.isin(np.arange(len(usable)), finding.domain or [])
     size = nodes.allocatable(next(iter(requests_of(pods[0].spec))))
     order = np.lexsort((-size * (slots[0] == 0), -slots[0], ~in_domain))
@@ -87,7 +87,9 @@ def uncordon(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Rem
     if not finding.left or not any(rule.kind == "cordon" for rule in finding.exclusions):
         return
     nodes, pod = cluster.nodes, finding.left[0]
-    rows = [at for rule, mask in nodes.exclusions(pod).items() if rule.kind == "cordon" for at in np.flatnonzero(mask)]
+    rows = [
+        int(at) for rule, mask in nodes.exclusions(pod).items() if rule.kind == "cordon" for at in np.flatnonzero(mask)
+    ]
     slots = nodes.slots(pod)
     cordoned = [nodes.infos[at].node for at in sorted(rows, key=lambda at: -slots[at])]
 
