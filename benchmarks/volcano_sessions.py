@@ -81,15 +81,16 @@ def philly(scale):
     """Ten days of Philly on 64 nodes: the README's kube replay against sessions with reclaim."""
     until = None if scale == 1 else int(864_000 * scale)
 
-    def replay(config):
-        trace = EXAMPLES / "philly-10-days.csv.gz"
-        return timed(lambda: replay_trace(trace, "64x8gpu", config=EXAMPLES / config, until=until, quiet=True))
+    def replay(config, queues=None):
+        options = {"config": EXAMPLES / config, "queues": queues, "until": until, "quiet": True}
+        return timed(lambda: replay_trace(EXAMPLES / "philly-10-days.csv.gz", "64x8gpu", **options))
 
-    (kube, _), (volcano, result) = replay("philly.yaml"), replay("volcano/philly.conf")
-    victims = len(result.figures.result.evictions.victims)
-    print(
-        f"philly: kube {kube:.1f} s, sessions {volcano:.1f} s, {victims} victims, ratio {volcano / kube:.2f} (goal 4)"
-    )
+    volcano, result = replay("volcano/philly.conf")
+    print(f"philly: sessions {volcano:.1f} s, {len(result.figures.result.evictions.victims)} victims")
+    # A replay under sessions always reports each queue's share over time; a kube replay does so when given queues.
+    for what, queues in (("kube", None), ("kube with the queue report", EXAMPLES / "philly-queues.yaml")):
+        kube, _ = replay("philly.yaml", queues)
+        print(f"  {what} {kube:.1f} s, ratio {volcano / kube:.2f} (goal 4)")
 
 
 def main():

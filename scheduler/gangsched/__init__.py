@@ -17,6 +17,7 @@ if TYPE_CHECKING:
         RecordEvent,
         SetCondition,
         SetGroupCondition,
+        SetGroupPhase,
     )
     from gangsched.engine.model.report import CycleReport, GroupVerdict, PodVerdict, Refused
     from gangsched.engine.model.settings import Settings
@@ -47,6 +48,7 @@ __all__ = [
     "SchedulerConfig",
     "SetCondition",
     "SetGroupCondition",
+    "SetGroupPhase",
     "Settings",
     "Sweep",
     "compare",

@@ -433,7 +433,8 @@ class Engine:
         Under a profile without fair sharing Proportion measures and decides nothing. The first call begins to keep
         accounts, which costs a little from then on.
         """
-        if (volcano := self.core.volcano) is not None:
+        # A kube profile that shares fairly keeps the view unless the user has configured Volcano too.
+        if (volcano := self.core.volcano) is not None and (self.config.volcano is not None or not self.shares_fairly):
             self.core.require_closed("shares")
             with volcano.dry_run() as session:
                 return session_shares(session, volcano.plugins.by_name, volcano.handle)

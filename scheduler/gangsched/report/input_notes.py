@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from gangsched.api import Engine
 from gangsched.manifests import Loaded
 from gangsched_framework.objects import DEFAULT_QUEUE, QUEUE_NAME, ClusterObject, Node, Pod, PodGroup, Queue
+from gangsched_framework.volcano.tiers import VOLCANO
 
 _READ_BY = {
     "capability": ("Proportion", "Capacity"),
@@ -60,3 +61,17 @@ def unheeded_queues(engine: Engine, objects: Sequence[ClusterObject]) -> Iterato
             first = next((name for name, queue in own.items() if getattr(queue, field)), None)
             if first and enabled.isdisjoint(plugins):
                 yield f"Queue/{first}: spec.{field}: is not heeded, as profile {profile} lacks {' or '.join(plugins)}"
+
+
+def unheeded_by_volcano(engine: Engine, objects: Sequence[ClusterObject]) -> Iterator[str]:
+    """Warnings about a Volcano configuration that serves no pod, and about groups that sessions only partly read."""
+    if VOLCANO in engine.core.frameworks:
+        return
+    served = {pod.group_key for pod in objects if isinstance(pod, Pod) and pod.scheduler_name == VOLCANO}
+    if not served and engine.config.volcano is not None:
+        yield f"the Volcano configuration decides nothing, as no pod has schedulerName {VOLCANO}"
+    groups = [obj for obj in objects if isinstance(obj, PodGroup) and obj.key in served]
+    for field, what in (("parent_name", "parent group"), ("topology_key", "topology constraint")):
+        if names := [group.name for group in groups if getattr(group, field)]:
+            more = f" ({len(names) - 1} more)" if len(names) > 1 else ""
+            yield f"PodGroup/{names[0]}: its {what} is not heeded by Volcano sessions{more}"

@@ -561,3 +561,10 @@ def test_a_request_far_above_every_offer_may_grow_without_a_new_division() -> No
     assert table.deserved() is before
     table.set_request("a", [3000, 0])
     assert table.deserved().tolist() == [[3000, 0], [7000, 0]]
+
+
+def test_a_cached_division_serves_a_table_with_another_order_of_resources():
+    total = Amounts(9000, 900, {"a/x": 6000, "a/y": 30000})
+    claims = [Claim("p", 1, total, total), Claim("q", 2, total, total)]
+    for names, first in ((("a/x", "a/y"), [2000, 10000]), (("a/y", "a/x"), [10000, 2000])):
+        assert DeservedTable(("cpu", "memory", *names), total, claims).deserved()[0].tolist() == [3000, 300, *first]

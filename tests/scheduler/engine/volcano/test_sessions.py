@@ -5,11 +5,15 @@ from pathlib import Path
 
 import pytest
 from attrs import evolve
+from click.testing import CliRunner
 
 from gangsched import GangschedError, replay_trace
+from gangsched.cli.run import run
 from gangsched.engine.model.report import SESSION
 from gangsched.engine.model.settings import SECOND
 from gangsched.replay import evictions
+from gangsched.report.input_notes import unheeded_by_volcano
+from gangsched.report.share_metrics import metrics_text
 from gangsched_framework.objects import PodStatus, Queue
 from gangsched_framework.testing import make_node, make_pod
 from gangsched_framework.volcano import Limit, Veto
@@ -166,6 +170,28 @@ def test_a_reclaimer_waits_for_its_terminating_victim_and_takes_no_second():
     [victim] = [pod for pod in engine.core.world.pods.values() if pod.deleting]
     engine.delete(victim)
     assert bound(engine) == ["j-0"]
+
+
+def test_what_sessions_do_not_heed_gets_a_warning():
+    engine = cluster(RECLAIM)
+    assert list(unheeded_by_volcano(engine, job("j"))) == []
+    assert "no pod has schedulerName volcano" in next(unheeded_by_volcano(engine, [make_pod("p").obj()]))
+    assert "topology constraint is not heeded" in next(unheeded_by_volcano(engine, job("j", topology_key="rack")))
+
+
+def test_run_says_once_that_it_uses_the_default_configuration():
+    result = CliRunner().invoke(run, ["-f", str(EXAMPLE), "-o", "json"])
+    assert len(json.loads(result.stdout)["bindings"]) == 4
+    [line] = result.stderr.splitlines()
+    assert "Volcano's default configuration" in line
+
+
+def test_the_metrics_have_volcanos_gauges():
+    pytest.importorskip("prometheus_client")
+    limits = Queue("a", capability=amounts(cpu=9)), Queue("b", guarantee=amounts(cpu=1))
+    lines = metrics_text(cluster(None, *limits, *job("j", phase="Inqueue", min_resources=amounts(cpu=2))).shares)
+    for gauge, value in (("capacity", 9000), ("real_capacity", 3000), ("inqueue", 2000)):
+        assert f'volcano_queue_{gauge}_milli_cpu{{queue_name="a"}} {value}.0' in lines
 
 
 ROWS = [{"submit": at, "duration": 100, "gpus": 4, "queue": name} for at, name in ((0, "a"), (0, "a"), (10, "b"))]

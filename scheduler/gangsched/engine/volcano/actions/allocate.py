@@ -27,8 +27,11 @@ def allocate(session: Session, search: Search) -> None:
             if job.phase == PENDING:
                 job.phase = INQUEUE
     waiting = by_queue(session, search, lambda job: is_schedulable(session, job) and bool(_tasks(job)))
+    if not waiting:
+        return
+    queue_key = session.queue_key if len(waiting) > 1 else lambda _queue: ()
     arrival = sorted(waiting, key=lambda queue: min([job.uid for job in waiting[queue]]))
-    queues = Heap((session.queue_key(queue), queue) for queue in arrival)
+    queues = Heap((queue_key(queue), queue) for queue in arrival)
     heaps = {queue: [(session.job_key(job), job) for job in jobs] for queue, jobs in waiting.items()}
     for jobs in heaps.values():
         heapify(jobs)
@@ -48,7 +51,7 @@ def allocate(session: Session, search: Search) -> None:
             if _visit(session, search, job, sheet) and sheet.tasks:
                 sheets[job] = sheet
                 heappush(jobs, (session.job_key(job), job))
-            key = session.queue_key(queue)
+            key = queue_key(queue)
         queues.push((key, queue))
 
 
