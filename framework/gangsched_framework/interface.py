@@ -115,6 +115,7 @@ class DeclaresPreEnqueueScope(PreEnqueuePlugin, Protocol):
 
     ``pod``: on the pod but for its status, for ever. ``tree``: at any one time it is the same for all members of a tree
     whose leaves are equally deep. A plugin that declares nothing is asked for every member each time.
+    A member with resource claims is always asked again, because its claims may come later.
     """
 
     @property

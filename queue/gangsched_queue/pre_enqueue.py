@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from gangsched_framework.infos import QueuedPodInfo
-from gangsched_framework.objects import EntityKey
+from gangsched_framework.objects import EntityKey, Pod
 from gangsched_framework.runtime.run_queueing import run_pre_enqueue
 from gangsched_framework.state.hierarchy import Forest
 from gangsched_framework.status import Status
@@ -70,7 +70,7 @@ class PreEnqueue:
                 and kind.profile == profile
                 and (leaf in entity.by_leaf or kind.depth == self._depth(entity, leaf))
             )
-        if like and kind is not None:
+        if like and kind is not None and not (info.pod.spec.has_claims and _is_volatile(info.pod)):
             keepers = kind.keepers
             status = run_pre_enqueue(keepers.questions, info.pod)
             plugin = status.plugin if status is not None else ""
@@ -99,6 +99,8 @@ class PreEnqueue:
                 pod = info.pod
                 its = self._kind(pod.scheduler_name, depth)
                 if info.gating_plugin or (kind is not None and kind is not its) or not its.keepers.declared:
+                    return self._check_group(entity)
+                if pod.spec.has_claims and _is_volatile(pod):
                     return self._check_group(entity)
                 status = run_pre_enqueue(its.keepers.questions, pod)
                 if (status.plugin if status is not None else "") not in its.keepers.telling:
@@ -146,7 +148,7 @@ class PreEnqueue:
                 plugin = status.plugin
                 entity.rejected.reject(info, plugin)
             info.gating_plugin = plugin
-            if not keepers.declared:
+            if not keepers.declared or _is_volatile(pod):
                 gates.set_apart().volatile[pod.key] = info
                 if status is not None:
                     gated.append((info, status))
@@ -227,6 +229,11 @@ class PreEnqueue:
 
     def _tree_order(self, info: QueuedPodInfo) -> tuple[tuple[tuple[object, ...], ...], MemberOrder]:
         return self._forest.position(_leaf_of(info)), member_order(info)
+
+
+def _is_volatile(pod: Pod) -> bool:
+    """A pod is gated until its ResourceClaims exist, so its verdict can change while the pod does not."""
+    return bool(pod.spec.resource_claims or pod.spec.resource_claim_templates)
 
 
 def _leaf_of(info: QueuedPodInfo) -> EntityKey:

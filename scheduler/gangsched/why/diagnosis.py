@@ -258,8 +258,8 @@ def _rule_behind(reason: str, pod: Pod) -> str:
         "pod affinity": map(_term_text, spec.pod_affinity.required),
         "topology spread": (f"maxSkew {each.max_skew} over {each.topology_key}" for each in spread),
         "free ports": (f"{port}/{protocol}" for _, protocol, port in spec.host_ports),
-        "volume": spec.claims,
-        "claim": spec.resource_claims,
+        "volume": (*spec.claims, *(each.claim_name(pod.name) for each in spec.claim_templates)),
+        "claim": (*spec.resource_claims, *(f"template {name}" for _, name in spec.resource_claim_templates)),
     }
     named = next((listed(names) for words, names in rules.items() if words in reason.lower()), "")
     return f" ({named})" if named else ""

@@ -1,0 +1,192 @@
+"""Device allocation, selectors and the simulated claim controller, through the Engine."""
+
+import re
+
+import pytest
+
+from gangsched.manifests.allocation import allocation_manifest
+from gangsched_framework.claims.devices import Device, ResourceClaim
+from gangsched_plugins.dynamic_resources import allocator
+from gangsched_plugins.dynamic_resources.cel import Selector
+from tests.claim_manifests import (
+    DRIVER,
+    HOST,
+    RESOURCE,
+    ZONE,
+    claim,
+    claim_template,
+    cluster,
+    devices_of,
+    gang,
+    gpus,
+    manifest,
+    nodes_with,
+    outcome,
+    pod,
+    stored,
+    want,
+)
+
+CANNOT = "3 cannot allocate all claims"
+NUMA = f'device.attributes["{DRIVER}"].numa'
+SAME, DISTINCT = ([{kind: f"{DRIVER}/numa"}] for kind in ("matchAttribute", "distinctAttribute"))
+TAINTED = {"taints": [{"key": "hot", "effect": "NoSchedule"}]}
+HELD = {
+    "devices": {"results": [{"request": "r0", "driver": DRIVER, "pool": "n1", "device": "g0"}]},
+    "nodeSelector": nodes_with(HOST, "n1"),
+}
+HOLDER = claim("h") | {"status": {"allocation": HELD}}
+MEMORY = [{"name": "card", "counters": {"memory": {"value": 8}}}]
+
+
+def partition(size):
+    return {"consumesCounters": [{"counterSet": "card", "counters": {"memory": {"value": size}}}]}
+
+
+CASES = {
+    "count": ([gpus("n1", 0), gpus("n2", 0, 0), claim("c", want(2))], "n2/g0 n2/g1"),
+    "taken": ([gpus("n1", 0), HOLDER, claim("c")], CANNOT),
+    "admin access": ([gpus("n1", 0), HOLDER, claim("c", want(adminAccess=True))], "n1/g0"),
+    "all": ([gpus("n1", 0, 0), HOLDER, gpus("n3", 0, 1), claim("c", want("all"))], "n3/g0 n3/g1"),
+    "match": ([gpus("n1", 0, {}, 1, 1), claim("c", want(2), constraints=SAME)], "n1/g2 n1/g3"),
+    "match across requests": ([gpus("n1", 0, 1, 1), claim("c", want(), want(), constraints=SAME)], "n1/g1 n1/g2"),
+    "distinct": ([gpus("n1", 0, 0, 1), claim("c", want(2), constraints=DISTINCT)], "n1/g0 n1/g2"),
+    "backtracking": ([gpus("n1", 0, 1), claim("c", want(), want(cel=f"{NUMA} == 0"))], "n1/g1 n1/g0"),
+    "fallback": ([gpus("n2", 0), claim("c", [want(2), want()])], "n2/g0"),
+    "first choice scores higher": ([gpus("n1", 0), gpus("n3", 0, 0), claim("c", [want(2), want()])], "n3/g0 n3/g1"),
+    "taint": ([gpus("n1", TAINTED, 0), claim("c")], "n1/g1"),
+    "toleration": ([gpus("n1", TAINTED), claim("c", want(tolerations=[{"operator": "Exists"}]))], "n1/g0"),
+    "counters": ([gpus("n1", *map(partition, (8, 4, 4)), sharedCounters=MEMORY), claim("c", want(2))], "n1/g1 n1/g2"),
+    "incomplete pool": ([gpus("n1", 0, pool={"name": "x", "resourceSliceCount": 2}), claim("c")], CANNOT),
+    "old generation": ([gpus("n1", 0), gpus("n1", name="x", pool={"name": "n1", "generation": 2}), claim("c")], CANNOT),
+    "binding conditions": ([gpus("n1", {"bindingConditions": ["Ready"]}), claim("c")], CANNOT),
+    "class missing": ([claim("c", want(deviceClassName="tpu"))], "request r0: device class tpu does not exist"),
+    "too many": ([claim("c", want(33))], "33 exceeds the claim limit of 32"),
+    "one short": ([gpus("n1", *[0] * 31), claim("c", *[want()] * 32)], CANNOT),
+    "selector error": (
+        [gpus("n1", {}), claim("c", want(cel=f"{NUMA} == 0"))],
+        "claim default/c: selector #0: CEL runtime error: no such key: numa",
+    ),
+}
+
+
+@pytest.mark.parametrize("manifests,expected", CASES.values(), ids=CASES)
+def test_one_claim(manifests, expected):
+    engine = cluster(*manifests, pod("p", claims="c"))
+    said = outcome(engine)
+    if expected.startswith("n"):
+        assert (said, devices_of(engine, "c")) == (expected[:2], expected)
+    else:
+        assert expected in said
+
+
+def test_the_search_is_bounded(monkeypatch):
+    monkeypatch.setattr(allocator, "MAX_STEPS", 200)
+    engine = cluster(gpus("n1", *[0, 1] * 15), claim("c", want(8), want(8), constraints=SAME), pod("p", claims="c"))
+    assert "node n1: timed out trying to allocate devices" in outcome(engine)
+
+
+@pytest.mark.parametrize(
+    "expression,expected",
+    [
+        ("device.driver == 'd' && A.model in ['H100'] && A.ok", True),
+        ("A.model.lowerAscii().matches('^h1') && A.model.startsWith('H')", True),
+        ("C.memory.compareTo(quantity('2k')) >= 0 && C.memory == quantity('2Ki')", True),
+        ("C.memory.sub(1).isLessThan(quantity('1Ki'))", False),
+        ("A.v.isGreaterThan(semver('1.9.5')) && A.v.isGreaterThan(semver('1.10.0-rc.1')) && A.v.minor() == 10", True),
+        ("!has(device.attributes['other'].x) && 'model' in A && !('x' in A) && has(A.ok)", True),
+        ("cel.bind(a, A, a.ok && ['H100'].exists(m, m == a.model))", True),
+        ("device.driver == 'other' && A.x == 1", False),
+        ("A.x == 1 || A.ok", True),
+        ("A.model", "CEL runtime error: the result is not a bool"),
+        ("A.model.nope()", "CEL runtime error: undeclared reference to 'nope'"),
+        ("1 ) 2", "CEL compile error: invalid or unsupported syntax at 1:3"),
+        ("[1,2,3,4].all(i, " * 8 + "true" + ")" * 8, "CEL runtime error: cost limit exceeded"),
+    ],
+)
+def test_selectors(expression, expected, monkeypatch):
+    monkeypatch.setattr("gangsched_plugins.dynamic_resources.cel.MAX_ITERATIONS", 20)
+    attributes = {"d/model": ("string", "H100"), "d/ok": ("bool", True), "d/v": ("version", "1.10.0")}
+    device = Device(("d", "pool", "g0"), attributes=attributes, capacity={"d/memory": 2048 * 10**9})
+    expression = re.sub(r"\bA\b", "device.attributes['d']", expression).replace("C.", "device.capacity['d'].")
+    assert Selector(expression).matches(device) == expected
+
+
+def test_a_selector_that_reads_a_whole_map_tells_devices_apart():
+    selector = Selector("device.attributes['d'].size() == 1")
+    devices = [Device(("d", "pool", "g0"), attributes=each) for each in ({}, {"d/x": ("int", 1)})]
+    assert [selector.matches(device) for device in devices] == [False, True]
+
+
+@pytest.mark.parametrize("scheduler", ["default-scheduler", "volcano"])
+def test_a_failed_gang_frees_its_devices_and_so_does_a_pod_that_leaves(scheduler):
+    members = [pod(name, template="t", group="g", schedulerName=scheduler) for name in "abc"]
+    engine = cluster(gpus("n3", 0, 0), gang("g", 3), *members, claim_template("t"), claim("c", want(2)))
+    engine.apply(pod("p", claims="c", schedulerName=scheduler))
+    assert outcome(engine) == "n3"
+    engine.apply(gpus("n2", 0))
+    outcome(engine)
+    assert list(engine.bindings) == ["default/p"]
+    engine.delete(pod("p"))
+    assert sorted(outcome(engine, name) for name in "abc") == ["n2", "n3", "n3"]
+
+
+def test_a_shared_claim_is_held_until_its_last_pod_leaves():
+    pool = gpus(None, 0, name="net", nodeSelector=nodes_with(ZONE, "b"))
+    engine = cluster(pool, claim("c"), gang("g", 2), *(pod(name, claims="c", cpu=3, group="g") for name in "ab"))
+    assert (outcome(engine, "a"), outcome(engine, "b")) == ("n2", "n3")
+    engine.delete(pod("a"))
+    assert devices_of(engine, "c") == "net/g0"
+    engine.delete(pod("b"))
+    assert devices_of(engine, "c") is None
+
+
+@pytest.mark.parametrize("group", ["", "g"])
+def test_an_unused_allocation_on_the_wrong_node_is_given_up(group):
+    engine = cluster(
+        gpus("n1", 0), gpus("n2", 0), HOLDER, gang("g", 1), pod("p", claims="h", group=group, nodeSelector={ZONE: "b"})
+    )
+    engine.run()
+    assert (engine.bindings, devices_of(engine, "h")) == ({"default/p": "n2"}, "n2/g0")
+
+
+@pytest.mark.parametrize("group", ["", "g"])
+def test_preemption_makes_space_beside_a_free_device_and_takes_none_away(group):
+    full = [pod(name, cpu=4, nodeName=name, claims="h" * (name == "n1")) for name in ("n1", "n2", "n3")]
+    engine = cluster(gpus("n1", 0), gpus("n3", 0), HOLDER, *full, claim("c"), gang("g", 1, priority=9))
+    engine.apply(pod("p", claims="c", priority=9, group=group))
+    engine.run()
+    assert (list(engine.host.evicted), engine.bindings) == (["default/n3"], {"default/p": "n3"})
+
+
+def test_a_pod_is_gated_until_its_status_names_its_claim():
+    engine = cluster(gpus("n2", 0), claim("p-xyz"), pod("p", template="t"))
+    assert outcome(engine) == "gated"
+    engine.apply(
+        pod("p", template="t") | {"status": {"resourceClaimStatuses": [{"name": "own", "resourceClaimName": "p-xyz"}]}}
+    )
+    assert outcome(engine) == "n2"
+
+
+def test_an_unanswered_binding_holds_its_device_and_its_failure_wakes_the_next_pod():
+    engine = cluster(gpus("n2", 0), claim("c"), claim("d"), pod("a", claims="c"), pod("p", claims="d"))
+    engine.core.step()
+    assert CANNOT in outcome(engine)
+    engine.core.bind_failed("default/a", "conflict")
+    assert outcome(engine) == "n2"
+
+
+def test_an_allocation_carries_the_configuration_and_reads_back_the_same():
+    config = [{"opaque": {"driver": DRIVER, "parameters": {"mode": 1}}}]
+    asked = claim("c", want(tolerations=[{"operator": "Exists", "tolerationSeconds": 0}]), config=config)
+    engine = cluster(
+        manifest(RESOURCE, "DeviceClass", "gpu", spec={"config": config}), gpus("n2", 0), asked, pod("p", claims="c")
+    )
+    engine.run()
+    allocation = stored(engine, ResourceClaim, "default/c").allocation
+    written = allocation_manifest(allocation)
+    assert written["devices"]["config"] == [
+        {"source": "FromClass", "requests": ["r0"], **config[0]},
+        {"source": "FromClaim", **config[0]},
+    ]
+    assert engine.decoder.decode(asked | {"status": {"allocation": written}})[0].allocation == allocation
