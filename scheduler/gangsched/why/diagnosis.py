@@ -235,7 +235,10 @@ class _Shortage:
     def _filtered_text(self) -> str:
         pod = self.attempt.pod or self.pod
         reasons = sorted(self.filtered.items(), key=lambda item: (-item[1], item[0]))
-        texts = [f"{count:,} {reason}{_rule_behind(reason, pod)}" for reason, count in reasons]
+        texts = [
+            f"{count:,} node(s) {reason.removeprefix('node(s) ')}{_rule_behind(reason, pod)}"
+            for reason, count in reasons
+        ]
         return f"For {pod.name}, {listed(texts)}." if texts else ""
 
     def _tree(self) -> str:
