@@ -13,6 +13,7 @@ from gangsched.cli.options import (
     gangs_option,
     gates_option,
     groups_option,
+    kubeconfig_options,
     nodes_option,
     plugin_option,
 )
@@ -26,7 +27,8 @@ def cluster_options(command: Command) -> Command:
     text = "File, directory or - (standard input)."
     files = click.option("-f", "--filename", "files", multiple=True, metavar="FILE", help=text)
     more = click.argument("more", nargs=-1, metavar="[FILE]…")
-    for option in (groups_option, gates_option, plugin_option, config_option, gangs_option, nodes_option, more, files):
+    inputs = (gangs_option, nodes_option, kubeconfig_options, more, files)
+    for option in (groups_option, gates_option, plugin_option, config_option, *inputs):
         command = option(command)
     return command
 
@@ -41,12 +43,16 @@ class ClusterOptions:
     plugins: tuple[str, ...]
     gates: str
     groups: str
+    kubeconfig: str | None = None
+    kube_context: str | None = None
 
     def empty_engine(self) -> Engine:
         gates, choices = FeatureGates.parse(self.gates), parse_choices(self.groups)
         return Engine(self.config, plugins=self.plugins, feature_gates=gates, group_scheduling=choices)
 
     def load(self, engine: Engine) -> list[ClusterObject]:
-        if not self.files and not self.more:
-            raise click.UsageError("no cluster given: name manifests with -f FILE")
-        return apply_files(engine, (*self.files, *self.more), self.nodes, self.gangs)
+        if not (self.files or self.more or self.kubeconfig or self.kube_context):
+            raise click.UsageError("no cluster given: name manifests with -f FILE, or use --kubeconfig FILE")
+        return apply_files(
+            engine, (*self.files, *self.more), self.nodes, self.gangs, self.kubeconfig, self.kube_context
+        )

@@ -12,6 +12,7 @@ from gangsched.cli.options import (
     gangs_option,
     gates_option,
     groups_option,
+    kubeconfig_options,
     nodes_option,
     plugin_option,
 )
@@ -37,6 +38,7 @@ _KINDS = {
 @click.argument("more", nargs=-1, metavar="[FILE]…")
 @click.option("-n", "--namespace", default="default", show_default=True, help="Namespace of the pod or group.")
 @click.option("--no-run", is_flag=True, help="Explain the state the files describe, before any cycle.")
+@kubeconfig_options
 @nodes_option
 @gangs_option
 @config_option
@@ -50,6 +52,8 @@ def explain(
     more: tuple[str, ...],
     namespace: str,
     no_run: bool,
+    kubeconfig: str | None,
+    kube_context: str | None,
     nodes: str | None,
     gangs: OperatorGangs,
     config: str | None,
@@ -68,12 +72,12 @@ def explain(
     Exit code 0, also for what waits; 2 for bad input, and for what is not known or was evicted.
     """
     subject = _subject(what, namespace)
-    if not files and not more:
-        raise click.UsageError("nothing to explain: name manifests with -f FILE")
+    if not (files or more or kubeconfig or kube_context):
+        raise click.UsageError("nothing to explain: name manifests with -f FILE, or a cluster with --kubeconfig FILE")
     engine = Engine(
         config, plugins=plugins, feature_gates=FeatureGates.parse(gates), group_scheduling=parse_choices(groups)
     )
-    apply_files(engine, (*files, *more), nodes, gangs)
+    apply_files(engine, (*files, *more), nodes, gangs, kubeconfig, kube_context)
     reports = [] if no_run else engine.run()
     if subject.kind != POD:
         tree = view_tree(engine, reports, subject)

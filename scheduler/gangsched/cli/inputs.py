@@ -10,6 +10,7 @@ from gangsched.api import Engine
 from gangsched.cli.progress import Progress
 from gangsched.manifests import read_files
 from gangsched.manifests.context import OperatorGangs
+from gangsched.manifests.sources import Source
 from gangsched.replay.nodes import named_nodes
 from gangsched.report.input_notes import dump_summary, unheeded_queues
 from gangsched_framework.errors import on_one_line
@@ -17,15 +18,31 @@ from gangsched_framework.objects import ClusterObject
 
 
 def apply_files(
-    engine: Engine, paths: Sequence[str], nodes: str | None, gangs: OperatorGangs = "auto"
+    engine: Engine,
+    paths: Sequence[str],
+    nodes: str | None,
+    gangs: OperatorGangs = "auto",
+    kubeconfig: str | None = None,
+    kube_context: str | None = None,
 ) -> list[ClusterObject]:
-    """Read all manifests, then add ``nodes``, then their objects in file order; what is to be told goes to stderr."""
+    """Read all manifests, then add ``nodes``, then their objects in file order; what is to be told goes to stderr.
+
+    If a cluster is named, its snapshot comes before the files.
+    """
+    cluster: Iterable[Source] = ()
+    if kubeconfig is not None or kube_context is not None:
+        from gangsched.live.kubeconfig import connect
+        from gangsched.live.snapshot import snapshot
+
+        cluster = snapshot(connect(kubeconfig, kube_context), engine.core.frameworks, tell)
     decoder = engine.decoder
     decoder.context.operator_gangs = gangs
     made = [] if nodes is None else named_nodes(nodes, decoder)
     progress = Progress()
     try:
-        loaded = read_files(paths, decoder=decoder, now=engine.now, beside=made, progress=progress.reading)
+        loaded = read_files(
+            paths, decoder=decoder, now=engine.now, beside=made, progress=progress.reading, first=cluster
+        )
     finally:
         progress.end()
     warn((*engine.config.warnings, *decoder.warnings, *unheeded_queues(engine, loaded.objects)))
@@ -39,10 +56,14 @@ def apply_files(
     return [*made, *loaded.objects]
 
 
+def tell(line: str) -> None:
+    click.echo(on_one_line(line), err=True)
+
+
 def warn(warnings: Iterable[str]) -> None:
     """One line a warning."""
     for warning in warnings:
-        click.echo(on_one_line(f"warning: {warning}"), err=True)
+        tell(f"warning: {warning}")
 
 
 def tell_skipped(skipped: Mapping[str, int]) -> None:

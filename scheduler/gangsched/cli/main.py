@@ -26,6 +26,8 @@ VERBS = {
     "replay": "gangsched.cli.replay:replay",
     "compare": "gangsched.cli.compare:compare",
     "sweep": "gangsched.cli.compare:sweep",
+    "record": "gangsched.cli.live:record",
+    "schedule": "gangsched.cli.live:schedule",
     "conform": "gangsched.cli.conform:conform",
     "bench": "gangsched.cli.bench:bench",
     "config": "gangsched.cli.config:config",

@@ -62,6 +62,13 @@ def gangs_option(command: Command) -> Command:
     return click.option("--operator-gangs", "gangs", type=words, default="auto", help=text)(command)
 
 
+def kubeconfig_options(command: Command) -> Command:
+    """``--kubeconfig FILE`` and ``--context NAME``. Without one of them, no command talks to a cluster."""
+    text = "Use the cluster of this context: in --kubeconfig, else in $KUBECONFIG or ~/.kube/config."
+    command = click.option("--context", "kube_context", metavar="NAME", help=text)(command)
+    return click.option("--kubeconfig", metavar="FILE", help="Use the current cluster of this kubeconfig.")(command)
+
+
 def verbose_option(command: Command) -> Command:
     """``-v``."""
     text = "Log every stage of every cycle on stderr."

@@ -14,6 +14,7 @@ from gangsched.cli.options import (
     gangs_option,
     gates_option,
     groups_option,
+    kubeconfig_options,
     nodes_option,
     plugin_option,
     verbose_option,
@@ -33,6 +34,7 @@ _OUTPUTS = ("table", "wide", "json", "yaml")
 @click.option("-f", "--filename", "files", multiple=True, metavar="FILE", help="File, directory or - (standard input).")
 @click.argument("more", nargs=-1, metavar="[FILE]…")
 @click.option("--once", is_flag=True, help="One scheduling cycle only.")
+@kubeconfig_options
 @nodes_option
 @gangs_option
 @config_option
@@ -49,6 +51,8 @@ def run(
     files: tuple[str, ...],
     more: tuple[str, ...],
     once: bool,
+    kubeconfig: str | None,
+    kube_context: str | None,
     nodes: str | None,
     gangs: OperatorGangs,
     config: str | None,
@@ -64,8 +68,8 @@ def run(
     Runs until a whole round of attempts changes nothing. Exit code 0 when every pod has a node, 1 when one has none or
     was evicted or all workloads were skipped, 2 for bad input.
     """
-    if not files and not more:
-        raise click.UsageError("nothing to run: name manifests with -f FILE")
+    if not (files or more or kubeconfig or kube_context):
+        raise click.UsageError("nothing to run: name manifests with -f FILE, or a cluster with --kubeconfig FILE")
     configure_logging(verbose)
     engine = Engine(
         config,
@@ -75,7 +79,7 @@ def run(
         tracing=trace,
         logging=verbose,
     )
-    apply_files(engine, (*files, *more), nodes, gangs)
+    apply_files(engine, (*files, *more), nodes, gangs, kubeconfig, kube_context)
     machine = output in ("json", "yaml")
     if trace:
         show_cycles(engine, on_stderr=machine)

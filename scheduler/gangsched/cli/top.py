@@ -6,7 +6,15 @@ import click
 
 from gangsched.api import Engine
 from gangsched.cli.inputs import apply_files
-from gangsched.cli.options import Words, config_option, gangs_option, gates_option, nodes_option, plugin_option
+from gangsched.cli.options import (
+    Words,
+    config_option,
+    gangs_option,
+    gates_option,
+    kubeconfig_options,
+    nodes_option,
+    plugin_option,
+)
 from gangsched.cli.output import print_document, print_text
 from gangsched.config import FeatureGates
 from gangsched.manifests.context import OperatorGangs
@@ -22,6 +30,7 @@ _OUTPUTS = ("table", "wide", "json", "yaml", "metrics")
 @click.option("-f", "--filename", "files", multiple=True, metavar="FILE", help="File, directory or - (standard input).")
 @click.argument("more", nargs=-1, metavar="[FILE]…")
 @click.option("--no-run", is_flag=True, help="Show the state the files describe, before any cycle.")
+@kubeconfig_options
 @nodes_option
 @gangs_option
 @config_option
@@ -33,6 +42,8 @@ def top(
     files: tuple[str, ...],
     more: tuple[str, ...],
     no_run: bool,
+    kubeconfig: str | None,
+    kube_context: str | None,
     nodes: str | None,
     gangs: OperatorGangs,
     config: str | None,
@@ -51,10 +62,10 @@ def top(
 
     Exit code 0, whoever waits; 2 for bad input.
     """
-    if not files and not more:
-        raise click.UsageError("nothing to show: name manifests with -f FILE")
+    if not (files or more or kubeconfig or kube_context):
+        raise click.UsageError("nothing to show: name manifests with -f FILE, or a cluster with --kubeconfig FILE")
     engine = Engine(config, plugins=plugins, feature_gates=FeatureGates.parse(gates))
-    apply_files(engine, (*files, *more), nodes, gangs)
+    apply_files(engine, (*files, *more), nodes, gangs, kubeconfig, kube_context)
     if not no_run:
         engine.run()
     if output == "metrics":

@@ -228,6 +228,9 @@ class Context:
         if known != group:
             raise found(f"PodGroup {key} of {group}", f"one PodGroup of that name, and there is one of {known}")
 
+    def forget_pod_group(self, key: str) -> None:
+        self._group_apis.pop(key, None)
+
     def learn_priority_class(self, known: PriorityClass) -> None:
         """Make a class known to the objects that follow.
 

@@ -96,8 +96,10 @@ class Decoder:
             error.where = error.where or where
             raise
 
-    def forget(self, kind: str, name: str) -> None:
-        """An object was deleted: a priority class cannot be named any more."""
+    def forget(self, kind: str, name: str, namespace: str = "") -> None:
+        """An object was deleted: a priority class cannot be named any more, and a PodGroup's name is free."""
+        if kind == "PodGroup":
+            self._context.forget_pod_group(f"{namespace}/{name}")
         if kind == "PriorityClass" and name not in (known.name for known in BUILT_IN_CLASSES):
             self._context.forget_priority_class(name)
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import gc
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from itertools import chain
 from typing import IO, Any, NamedTuple
 
 from attrs import frozen
@@ -65,10 +66,12 @@ def read_files(
     now: int = 0,
     beside: Iterable[ClusterObject] = (),
     progress: Progress | None = None,
+    first: Iterable[Source] = (),
 ) -> Loaded:
     """Read manifests from ``paths``: files, directories (their *.yaml, *.yml, *.json in name order), ``-``; also .gz.
 
     A source may hold objects, lists, watch events or the output of ``kubectl cluster-info dump``.
+    The sources in ``first`` are read before the paths.
     Priority and runtime classes are known to all objects, wherever they stand. ``now``: engine time in nanoseconds.
     Objects given twice, nodes and parents of queues that are named and not there are warned about; ``beside`` are
     objects that will be there, too. Raises InputError with file and line, for an unknown class that a strict
@@ -78,7 +81,7 @@ def read_files(
     warned, skipped = len(decoder.warnings), dict(decoder.skipped)
     reading = _Reading(decoder, now, progress)
     with _collector_paused():
-        for source in open_sources(paths, stdin):
+        for source in chain(first, open_sources(paths, stdin)):
             reading.scan(source)
         if not reading.has_documents:
             raise found("no object", "manifests", where=", ".join(map(shown, paths)))

@@ -8,9 +8,10 @@ from typing import Any, Literal, Protocol
 from attrs import frozen
 
 from gangsched.manifests import Decoder
+from gangsched.manifests.kinds import KINDS
 from gangsched_framework.objects import ClusterObject, SelectorOwner
 
-CLUSTER_WIDE = frozenset({"Node", "PriorityClass", "Namespace", "Queue"})
+CLUSTER_WIDE = frozenset(kind.scope.kind for kind in KINDS if not kind.scope.namespaced)
 """Kinds without a namespace."""
 
 
@@ -51,6 +52,8 @@ class TraceHeader:
     start: str = ""
     config: Mapping[str, Any] | None = None
     feature_gates: Mapping[str, bool] = {}
+    recorded: bool = False
+    """Whether ``gangsched record`` wrote the trace."""
 
 
 class EventSource(Protocol):

@@ -16,7 +16,7 @@ from gangsched_framework.errors import GangschedError
 from gangsched_framework.objects import ClusterObject
 
 VERSION = 1
-_HEADER_FIELDS = ("gangsched_trace", "name", "start", "config", "feature_gates")
+_HEADER_FIELDS = ("gangsched_trace", "name", "start", "config", "feature_gates", "recorded")
 _VERBS = ("add", "update", "delete")
 _EVENT_FIELDS = ("t", *_VERBS)
 _IDENTITY_FIELDS = ("apiVersion", "kind", "namespace", "name")
@@ -48,6 +48,7 @@ class NativeTrace:
         try:
             self._header = _header(parse_line(header))
             self._decoder = _decoder(self._header.start)
+            self._decoder.context.has_cluster_pods = self._header.recorded
         except InputError as problem:
             raise self._complaints.at(line, problem) from None
 
@@ -65,7 +66,7 @@ class NativeTrace:
     def events(self) -> Iterator[TraceEvent]:
         """Every event of the trace; what leniency skips is left out."""
         last = 0
-        for line, text in self._text.rest():
+        for line, text in self._whole_lines() if self._header.recorded else self._text.rest():
             try:
                 time, verb, body = _event(parse_line(text))
                 if time < last:
@@ -77,10 +78,26 @@ class NativeTrace:
             last = time
             yield from events
 
+    def _whole_lines(self) -> Iterator[tuple[int, str]]:
+        """The lines of a recording, without a last one that a kill has cut."""
+        lines = self._text.rest()
+        if (last := next(lines, None)) is None:
+            return
+        for following in lines:
+            yield last
+            last = following
+        try:
+            parse_line(last[1])
+        except InputError:
+            place = f"{self._complaints.name}:{last[0]}"
+            self._complaints.tell(f"warning: {place}: the recording was cut in this line, which is left out")
+        else:
+            yield last
+
     def _events_of(self, time: int, line: int, verb: str, body: Any) -> Iterator[TraceEvent]:
         if verb == "delete":
             identity = _identity(body)
-            self._decoder.forget(identity.kind, identity.name)
+            self._decoder.forget(identity.kind, identity.name, identity.namespace)
             if self._newest.pop(identity, None) is None and identity in self._skipped:
                 self._skipped.discard(identity)
                 return
@@ -184,6 +201,7 @@ def _header(value: Mapping[str, Any]) -> TraceHeader:
         _typed(value, "start", str, "a time such as 2026-01-01T00:00:00Z", ""),
         _typed(value, "config", dict, "a KubeSchedulerConfiguration", None),
         gates,
+        _typed(value, "recorded", bool, "true or false", False),
     )
 
 

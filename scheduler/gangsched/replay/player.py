@@ -270,8 +270,10 @@ class Player:
             if current is None:
                 return new  # it has succeeded; the scheduler knows it no longer
             new = updated_pod(current, new)
+            # A recording that was killed gives a pod's duration only when the pod really ended.
+            learns_duration = self.header.recorded and self.ledger.pods[new.key].duration is None
             self.ledger.pod_updated(new, duration)
-            if new.node_name and not current.node_name:
+            if learns_duration or (new.node_name and not current.node_name):
                 self._expect(new.key)
         elif isinstance(new, PodGroup | CompositePodGroup):
             check_group(identity, new)
@@ -288,7 +290,7 @@ class Player:
     def _expect(self, key: str) -> None:
         record = self.ledger.pods[key]
         if record.bound is not None and record.duration is not None:
-            self._departures.expect(record.bound + record.duration, key, record.pod.uid)
+            self._departures.expect(max(record.bound + record.duration, self.ledger.now), key, record.pod.uid)
 
     # --- decisions --------------------------------------------------------------------------------------------------
 

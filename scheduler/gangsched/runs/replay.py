@@ -25,6 +25,7 @@ from gangsched.replay.formats import open_trace
 from gangsched.replay.nodes import Present, named_nodes, read_queues, with_shared_gpus
 from gangsched.replay.player import Player
 from gangsched.replay.reading import sha256_of
+from gangsched.replay.recorded import for_engine
 from gangsched.replay.share_series import HEADER, ShareSeries, csv_row
 from gangsched.replay.tables.trace import TableTrace
 from gangsched.replay.tables.variation import Variation
@@ -137,7 +138,7 @@ def replay_trace(
         log = None if folder is None else OutcomeLog(folder.decisions)
         watch, declare = _each(on_instant, series), series is not None and isinstance(source, TableTrace)
         player = Player(engine, source.header, complaints, check, end, log, watch, evicted, grace_period, declare)
-        result = player.play(source.events(), present)
+        result = player.play(for_engine(source, engine, policy), present)
         _tell_warnings(engine, source.decoder, complaints)
         left_out = source.reader.left_out if isinstance(source, TableTrace) else {}
         replay = Replay(summarise(result, series, left_out), series)

@@ -1,0 +1,130 @@
+"""``gangsched record`` and ``gangsched schedule``. ``gangsched.live`` needs an extra, so it is imported on use."""
+
+from __future__ import annotations
+
+import json
+import signal
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any
+
+import click
+
+from gangsched.api import Engine
+from gangsched.cli.inputs import tell, warn
+from gangsched.cli.options import (
+    Words,
+    config_option,
+    gates_option,
+    groups_option,
+    kubeconfig_options,
+    plugin_option,
+    policy_option,
+)
+from gangsched.cli.output import print_document, print_text
+from gangsched.config import FeatureGates, parse_choices
+from gangsched.engine.model.decisions import RecordEvent
+from gangsched.manifests.names import DNS_LABEL
+from gangsched_framework.errors import on_one_line
+
+_output_option = click.option("-o", "--output", type=Words(("text", "json")), default="text", show_default=True)
+
+
+@click.command()
+@kubeconfig_options
+@click.option("--out", required=True, metavar="FILE", help="The trace to create, such as trace.jsonl.")
+@click.option("--duration", metavar="TIME", help="Stop after that long, such as 90s or 1d12h.  [default: at Ctrl-C]")
+@_output_option
+def record(kubeconfig: str | None, kube_context: str | None, out: str, duration: str | None, output: str) -> None:
+    """Watch a cluster and write a trace that replay plays under any policy.
+
+    Writes nothing to the cluster and never reads Secrets. Environment variables, commands and last-applied annotations
+    are dropped. Exit code 0, also after Ctrl-C; 2 for bad input or a cluster that cannot be read.
+    """
+    from gangsched.live.kubeconfig import connect
+    from gangsched.live.record import record as record_trace
+    from gangsched.runs.replay import nanoseconds
+
+    if out == "-" or out.endswith(".gz"):
+        raise click.UsageError("--out needs a plain file, as the durations are filled in at the end; gzip it then")
+    limit = None if duration is None else nanoseconds(duration, "--duration")
+    with _stop_on_signal() as stop:
+        summary = record_trace(connect(kubeconfig, kube_context), Path(out), limit, stop, tell)
+    if output == "json":
+        print_document(summary, output)
+    else:
+        print_text("{trace}: {events:,} events in {seconds:,.0f} s; pods that ended: {pods_ended:,}".format(**summary))
+
+
+@click.command()
+@kubeconfig_options
+@click.option("--scheduler-name", metavar="NAME", help="Bind the pods with this schedulerName.  [default: gangsched]")
+@click.option("--allow-preemption", is_flag=True, help="Evict pods, of any scheduler, for more important ones.")
+@click.option("--dry-run", is_flag=True, help="Print the decisions and write nothing, not even the Lease.")
+@click.option("--lease-namespace", default="kube-system", show_default=True, metavar="NAME", help="Where the Lease is.")
+@click.option(
+    "--lease-seconds",
+    type=click.IntRange(3, 3600),
+    default=15,
+    show_default=True,
+    metavar="N",
+    help="How long a second copy waits after this one has died.",
+)
+@config_option
+@policy_option
+@plugin_option
+@gates_option
+@groups_option
+@_output_option
+def schedule(allow_preemption: bool, dry_run: bool, plugins: tuple[str, ...], output: str, **given: Any) -> None:
+    """Run as a second scheduler in a real cluster.
+
+    Binds the pods whose schedulerName is its own, writes their conditions and events, and prints one line an event.
+    deploy/rbac.yaml holds the permissions. Exit code 0 after Ctrl-C or SIGTERM; 2 for bad input or a cluster that
+    cannot be read at the start.
+    """
+    from gangsched.live.clock import timestamp
+    from gangsched.live.host import Setup
+    from gangsched.live.kubeconfig import connect
+    from gangsched.live.lease import Lease
+    from gangsched.live.profile import live_config
+    from gangsched.live.serve import serve
+
+    def show(event: RecordEvent) -> None:
+        if output == "json":
+            fields = {"type": event.type, "reason": event.reason, "pod": event.regarding, "note": event.note}
+            click.echo(json.dumps({"time": timestamp(), **fields, "dry_run": dry_run}))
+        else:
+            line = f"{timestamp()[:19]}Z {event.reason} {event.regarding}: {event.note}"
+            click.echo(on_one_line(f"{line} (dry run)" if dry_run else line))
+
+    DNS_LABEL.require(given["lease_namespace"], "--lease-namespace")
+    gates, choices = FeatureGates.parse(given["gates"]), parse_choices(given["groups"])
+    config = Engine(
+        given["config"], policy=given["policy"], plugins=plugins, feature_gates=gates, group_scheduling=choices
+    ).config
+    warn(config.warnings)
+    setup = Setup(live_config(config, given["scheduler_name"], allow_preemption), show, tell, plugins, allow_preemption)
+    client = connect(given["kubeconfig"], given["kube_context"])
+    lease = None if dry_run else Lease(client, given["lease_namespace"], setup.name, given["lease_seconds"])
+    with _stop_on_signal() as stop:
+        serve(client, setup, lease, stop)
+
+
+@contextmanager
+def _stop_on_signal() -> Iterator[threading.Event]:
+    """The first signal asks for an orderly end, and a second one ends the process."""
+    stop = threading.Event()
+
+    def handle(number: int, _frame: object) -> None:
+        signal.signal(number, signal.SIG_DFL)
+        threading.Thread(target=stop.set).start()  # the interrupted thread may hold the event's lock
+
+    before = {number: signal.signal(number, handle) for number in (signal.SIGINT, signal.SIGTERM)}
+    try:
+        yield stop
+    finally:
+        for number, handler in before.items():
+            signal.signal(number, handler)

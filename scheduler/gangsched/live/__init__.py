@@ -1,0 +1,8 @@
+"""A real cluster: snapshots, recordings, and the engine as a second scheduler (docs/cluster.md)."""
+
+from importlib.util import find_spec
+
+from gangsched_framework.errors import GangschedError
+
+if find_spec("lightkube") is None:
+    raise GangschedError("reading a cluster needs lightkube; in the checkout, run: pip install '.[cluster]'")

@@ -1,0 +1,161 @@
+"""Keeps the engine's objects equal to the server's."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Iterable
+from typing import Any
+
+from attrs import evolve
+
+from gangsched.engine.scheduler import Scheduler
+from gangsched.live.informer import Change, Tell
+from gangsched.live.resources import Key, Ref
+from gangsched.manifests import Decoder, InputError
+from gangsched.manifests.groups import COSCHEDULING_API
+from gangsched.updates import sharing_equal_parts
+from gangsched_framework.objects import (
+    ClusterObject,
+    CompositePodGroup,
+    Condition,
+    EntityKey,
+    Pod,
+    PodGroup,
+    replace_condition,
+)
+
+_KINDS = {"pod": "Pod", "podgroup": "PodGroup", "compositepodgroup": "CompositePodGroup"}
+
+
+def key_of(entity: EntityKey) -> Key:
+    return Key(_KINDS[entity.kind], entity.full_name)
+
+
+class Cache:
+    """``refs`` and ``objects`` are what the watches have shown.
+
+    The engine never sees a pending pod of another scheduler, nor a pending pod or a group whose uid is in ``skipped``.
+    """
+
+    def __init__(self, core: Scheduler, decoder: Decoder, name: str, skipped: set[str], tell: Tell) -> None:
+        self._core, self._decoder, self._name, self._skipped, self._tell = core, decoder, name, skipped, tell
+        self.refs: dict[Key, Ref] = {}
+        self.objects: dict[Key, Any] = {}
+        self.assumed: set[str] = set()
+        """Uids of the pods that the engine has placed and the watch has not yet shown on a node."""
+        self._victims: dict[str, Condition] = {}
+        self._priorities: dict[EntityKey, int] = {}
+        """The highest priority that a pod of each group has had."""
+
+    def load(self, changes: Iterable[Change], schedule: Callable[[], None]) -> None:
+        """Take the first list. Partly bound gangs are scheduled before other pods can take their nodes."""
+        pending: list[Pod] = []
+        bound: Counter[EntityKey | None] = Counter()
+        for change in changes:
+            obj = self._decoded(change)
+            if isinstance(obj, Pod) and not obj.node_name:
+                pending.append(obj)
+            elif obj is not None:
+                self._deliver(obj)
+                if isinstance(obj, Pod) and not obj.deleting:
+                    bound[self._root(obj.group_key)] += 1
+        later = []
+        for pod in pending:
+            root = self._root(pod.group_key)
+            group = self.objects[key_of(root)] if root and bound[root] else None
+            if group and group.gang and (isinstance(group, CompositePodGroup) or bound[root] < group.required):
+                self._deliver(pod)
+            else:
+                later.append(pod)
+        schedule()
+        for pod in later:
+            self._deliver(pod)
+
+    def apply(self, change: Change) -> None:
+        ref = change.ref
+        if change.manifest is not None:
+            if (obj := self._decoded(change)) is not None:
+                self._deliver(obj)
+            return
+        self.refs.pop(ref.key, None)
+        self.assumed.discard(ref.uid)
+        self._victims.pop(ref.uid, None)
+        self._decoder.forget(ref.kind, ref.name, ref.namespace)
+        if (obj := self.objects.pop(ref.key, None)) is not None:
+            self._core.delete(obj)
+            if isinstance(obj, PodGroup):
+                self._priorities.pop(obj.key, None)
+
+    def is_current(self, ref: Ref) -> bool:
+        """Whether the object still exists, in any version."""
+        return ref.key in self.refs and self.refs[ref.key].uid == ref.uid
+
+    def has_shown(self, ref: Ref) -> bool:
+        """Whether the watch has reached that version. The versions of one built-in resource are increasing integers."""
+        return not self.is_current(ref) or int(self.refs[ref.key].version) >= int(ref.version)
+
+    def assume_evicted(self, ref: Ref, condition: Condition | None) -> None:
+        """Show a victim as terminating at once, so that its preemptor picks no others. None reverts that."""
+        if self.is_current(ref):
+            if condition is None:
+                self._victims.pop(ref.uid, None)
+            else:
+                self._victims[ref.uid] = condition
+            self._deliver(self.objects[ref.key])
+
+    def _decoded(self, change: Change) -> ClusterObject | None:
+        ref, manifest = change
+        assert manifest is not None
+        self.refs[ref.key] = ref
+        try:
+            decoded = self._decoder.decode(manifest, now=self._core.now, current=self.objects.get(ref.key))
+        except InputError as error:  # one user's odd object must not stop the scheduler
+            self._tell(f"warning: {ref.key.name} is ignored: {error}")
+            return None
+        if not decoded:
+            return None
+        self.objects[ref.key] = decoded[0]
+        return decoded[0]
+
+    def _deliver(self, obj: ClusterObject) -> None:
+        if isinstance(obj, Pod):
+            self._deliver_pod(obj)
+        elif not isinstance(obj, PodGroup | CompositePodGroup):
+            self._core.update(obj)
+        elif obj.uid not in self._skipped:
+            if obj.api_group == COSCHEDULING_API:  # it has no priority of its own
+                obj = evolve(obj, priority=self._priorities.get(obj.key, obj.priority))
+            known = self._core.known(obj)
+            if isinstance(known, PodGroup) and (known.priority, known.gang) != (obj.priority, obj.gang):
+                self._core.delete(known)  # only native groups keep these fixed, as the engine expects
+            self._core.update(obj)
+
+    def _deliver_pod(self, pod: Pod) -> None:
+        if pod.node_name:
+            self.assumed.discard(pod.uid)
+            if pod.scheduler_name != self._name:  # a pod of Volcano would start its sessions
+                pod = evolve(pod, scheduler_name="default-scheduler")
+        elif pod.scheduler_name != self._name or pod.uid in self._skipped:
+            return
+        if (condition := self._victims.get(pod.uid)) is not None and not pod.deleting:
+            status = evolve(pod.status, conditions=replace_condition(pod.status.conditions, condition))
+            pod = evolve(pod, deletion_timestamp=condition.last_transition_time, status=status)
+        if (known := self._core.pod(pod.key)) is not None:
+            pod = sharing_equal_parts(known, pod)
+            if known.group_name != pod.group_name:  # a label or an annotation can change
+                if pod.uid in self.assumed:
+                    pod = evolve(pod, group_name=known.group_name)
+                else:
+                    self._core.delete(known)
+        if pod.group_key and pod.priority > self._priorities.get(pod.group_key, pod.priority - 1):
+            self._priorities[pod.group_key] = pod.priority
+            if (group := self.objects.get(key_of(pod.group_key))) and group.api_group == COSCHEDULING_API:
+                self._deliver(group)
+        self._core.update(pod)
+
+    def _root(self, key: EntityKey | None) -> EntityKey | None:
+        path: list[EntityKey] = []
+        while key is not None and key not in path and (group := self.objects.get(key_of(key))) is not None:
+            path.append(key)
+            key = group.parent_key
+        return path[-1] if path else None

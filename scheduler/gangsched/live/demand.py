@@ -1,0 +1,167 @@
+"""Turns a cluster's changes into trace events that hold its demand, without the decisions of its scheduler."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+from collections.abc import Iterator
+
+from attrs import define
+
+from gangsched.live.client import Manifest
+from gangsched.live.informer import Change, Tell
+from gangsched.live.resources import Key, Ref
+from gangsched.manifests import Decoder, InputError
+from gangsched.replay.annotations import check_group, duration_of
+from gangsched.replay.events import Identity
+from gangsched.updates import merged
+from gangsched_framework.claims.devices import ResourceClaim
+from gangsched_framework.claims.of_pod import resource_claims, volume_claims
+from gangsched_framework.claims.volumes import PersistentVolumeClaim, StorageClass
+from gangsched_framework.durations import DURATION
+from gangsched_framework.objects import ClusterObject, CompositePodGroup, Pod, PodGroup
+
+Event = tuple[str, Manifest]
+"""A verb of the native trace and its body."""
+
+_STATUS = {
+    "Pod": ("resourceClaimStatuses",),
+    "Node": ("allocatable", "capacity", "images", "declaredFeatures"),
+    "Queue": ("state",),
+    **dict.fromkeys(("PodGroup", "CompositePodGroup", "ResourceClaim"), ()),
+    **dict.fromkeys(("Service", "ReplicationController", "ReplicaSet", "StatefulSet"), ()),
+}
+"""The status fields that are recorded. Other kinds keep all of theirs."""
+
+
+@define
+class _Recorded:
+    obj: ClusterObject
+    digest: bytes
+    pod: Manifest | None = None
+    started: int | None = None
+    needed: bool = False
+    """A pod that ran refers to it. A replay may start that pod later, so the deletion is left out."""
+
+
+def with_duration(pod: Manifest, duration: str) -> Manifest:
+    meta = pod["metadata"]
+    return pod | {"metadata": meta | {"annotations": {**(meta.get("annotations") or {}), DURATION: duration}}}
+
+
+class Demand:
+    """Times are milliseconds, and 0 is the first list. ``durations`` has the run time of each ended pod by its uid."""
+
+    def __init__(self, tell: Tell) -> None:
+        self._tell = tell
+        self._decoder = Decoder()
+        self._decoder.context.has_cluster_pods = True
+        self._recorded: dict[Key, _Recorded] = {}
+        self._undeleted: set[Key] = set()
+        """Gone from the cluster and still in the trace, until their name is used again."""
+        self._left_to_replay: set[str] = set()
+        """Uids of the claims that the replayed scheduler binds or allocates."""
+        self.durations: dict[str, str] = {}
+
+    def events(self, change: Change, time: int) -> Iterator[Event]:
+        ref, manifest = change
+        if manifest is None:
+            yield from self._deleted(ref, time)
+            return
+        spec = manifest.get("spec") or {}
+        if ref.uid in self._left_to_replay or (spec.get("claimRef") or {}).get("uid") in self._left_to_replay:
+            return
+        try:
+            yield from self._changed(ref, self._stripped(ref, manifest, time))
+        except InputError as error:  # a replay would stop at this line
+            self._tell(f"warning: {ref.key.name} is not recorded: {error}")
+        known = self._recorded.get(ref.key)
+        if known and isinstance(known.obj, Pod) and spec.get("nodeName") and known.started is None:
+            known.started = time
+            if not known.obj.node_name:
+                self._need(known.obj)
+
+    def _stripped(self, ref: Ref, manifest: Manifest, time: int) -> Manifest:
+        known, kept = self._recorded.get(ref.key), _STATUS.get(ref.kind)
+        meta = {name: value for name, value in manifest["metadata"].items() if not name.startswith("deletion")}
+        manifest = manifest | {"metadata": meta}
+        if ref.kind == "Pod" and kept:
+            first_seen = known.pod if known and known.pod else manifest
+            if first_seen["spec"].get("nodeName"):
+                kept = (*kept, "phase", "startTime")
+            else:
+                manifest["spec"] = {name: value for name, value in manifest["spec"].items() if name != "nodeName"}
+        elif time == 0 and ref.kind in ("ResourceClaim", "PodGroup"):
+            kept = None
+        if kept is not None:
+            manifest["status"] = {name: value for name, value in (manifest.get("status") or {}).items() if name in kept}
+        return manifest
+
+    def _changed(self, ref: Ref, manifest: Manifest) -> Iterator[Event]:
+        unversioned = manifest | {"metadata": manifest["metadata"] | {"resourceVersion": "", "generation": 0}}
+        digest = hashlib.sha256(json.dumps(unversioned, sort_keys=True).encode()).digest()
+        known = self._recorded.get(ref.key)
+        if known is not None and known.digest == digest:
+            return
+        obj = self._decoder.decode(manifest)[0]
+        if isinstance(obj, Pod):
+            duration_of(Identity.of(obj), obj)
+        elif isinstance(obj, PodGroup | CompositePodGroup):
+            check_group(Identity.of(obj), obj)
+        if known is not None and _can_update(known.obj, obj):
+            yield "update", manifest
+        else:
+            if known is not None or ref.key in self._undeleted:
+                self._undeleted.discard(ref.key)
+                yield _deletion(ref)
+            yield "add", manifest
+        known = self._recorded.setdefault(ref.key, _Recorded(obj, digest))
+        known.obj, known.digest, known.pod = obj, digest, manifest if isinstance(obj, Pod) else None
+        if isinstance(obj, ResourceClaim) or self._waits_for_scheduler(obj):
+            self._left_to_replay.add(ref.uid)
+
+    def _waits_for_scheduler(self, obj: ClusterObject) -> bool:
+        if not isinstance(obj, PersistentVolumeClaim) or obj.volume_name:
+            return False
+        known = self._recorded.get(Key("StorageClass", obj.request.storage_class or ""))
+        return known is not None and isinstance(known.obj, StorageClass) and known.obj.waits_for_consumer
+
+    def _deleted(self, ref: Ref, time: int) -> Iterator[Event]:
+        known = self._recorded.pop(ref.key, None)
+        self._decoder.forget(ref.kind, ref.name, ref.namespace)
+        if known is None:
+            return
+        if known.pod is not None and known.started is not None:
+            duration = self.durations[ref.uid] = f"{max(1, time - known.started) / 1000:.3f}s"
+            yield "update", with_duration(known.pod, duration)
+        elif not known.needed:
+            yield _deletion(ref)
+            return
+        self._undeleted.add(ref.key)
+
+    def _need(self, obj: ClusterObject) -> None:
+        keys = []
+        if isinstance(obj, Pod):
+            keys.append(Key("PodGroup", f"{obj.namespace}/{obj.group_name}"))
+            keys += [Key("PersistentVolumeClaim", name) for name in volume_claims(obj)]
+            keys += [Key("ResourceClaim", name) for name in resource_claims(obj)]
+        elif isinstance(obj, PodGroup | CompositePodGroup):
+            keys.append(Key("CompositePodGroup", f"{obj.namespace}/{obj.parent_name}"))
+        elif isinstance(obj, PersistentVolumeClaim):
+            keys.append(Key("PersistentVolume", obj.volume_name))
+        for known in map(self._recorded.get, keys):
+            if known is not None and not known.needed:
+                known.needed = True
+                self._need(known.obj)
+
+
+def _can_update(old: ClusterObject, new: ClusterObject) -> bool:
+    try:
+        merged(old, new)
+    except InputError:
+        return False
+    return True
+
+
+def _deletion(ref: Ref) -> Event:
+    return "delete", {"kind": ref.kind, **({"namespace": ref.namespace} if ref.namespace else {}), "name": ref.name}

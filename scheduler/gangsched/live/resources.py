@@ -1,0 +1,110 @@
+"""The only resources that are ever read. deploy/rbac.yaml grants exactly these."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from attrs import frozen
+
+from gangsched.live.client import Manifest
+
+
+@frozen
+class Resource:
+    """``versions`` are tried in order. Without a ``required`` resource no answer would be of any use."""
+
+    kind: str
+    plural: str
+    group: str = ""
+    versions: tuple[str, ...] = ("v1",)
+    required: bool = False
+    field_selector: str = ""
+
+    @property
+    def api_versions(self) -> list[str]:
+        return [f"{self.group}/{version}".removeprefix("/") for version in self.versions]
+
+    def __str__(self) -> str:
+        return f"{self.plural}.{self.group}".removesuffix(".")
+
+
+NATIVE = "scheduling.k8s.io"
+_STORAGE, _DEVICES, _VOLCANO = "storage.k8s.io", ("resource.k8s.io", ("v1", "v1beta2")), "scheduling.volcano.sh"
+
+WATCHED = (
+    Resource("Node", "nodes", required=True),
+    Resource("Namespace", "namespaces"),
+    Resource("PriorityClass", "priorityclasses", NATIVE),
+    Resource("PodDisruptionBudget", "poddisruptionbudgets", "policy"),
+    # The default topology spreading uses the selectors of these four.
+    Resource("Service", "services"),
+    Resource("ReplicationController", "replicationcontrollers"),
+    Resource("ReplicaSet", "replicasets", "apps"),
+    Resource("StatefulSet", "statefulsets", "apps"),
+    Resource("StorageClass", "storageclasses", _STORAGE),
+    Resource("CSINode", "csinodes", _STORAGE),
+    Resource("CSIDriver", "csidrivers", _STORAGE),
+    Resource("CSIStorageCapacity", "csistoragecapacities", _STORAGE),
+    Resource("VolumeAttachment", "volumeattachments", _STORAGE),
+    Resource("PersistentVolume", "persistentvolumes"),
+    Resource("PersistentVolumeClaim", "persistentvolumeclaims"),
+    Resource("DeviceClass", "deviceclasses", *_DEVICES),
+    Resource("ResourceSlice", "resourceslices", *_DEVICES),
+    Resource("ResourceClaim", "resourceclaims", *_DEVICES),
+    Resource("Queue", "queues", _VOLCANO, ("v1beta1",)),
+    Resource("CompositePodGroup", "compositepodgroups", NATIVE, ("v1beta1", "v1alpha3")),
+    Resource("PodGroup", "podgroups", NATIVE, ("v1beta1", "v1alpha3", "v1alpha2")),
+    Resource("PodGroup", "podgroups", "scheduling.x-k8s.io", ("v1alpha1",)),
+    Resource("PodGroup", "podgroups", _VOLCANO, ("v1beta1",)),
+    # As in kube-scheduler, a pod that finishes looks deleted.
+    Resource("Pod", "pods", required=True, field_selector="status.phase!=Succeeded,status.phase!=Failed"),
+)
+"""An object comes after those that it refers to. Of PodGroups with one name, the first API counts."""
+
+SNAPSHOT = (
+    *WATCHED[:-1],
+    Resource("RuntimeClass", "runtimeclasses", "node.k8s.io"),
+    Resource("ResourceClaimTemplate", "resourceclaimtemplates", *_DEVICES),
+    Resource("Job", "jobs", "batch"),
+    Resource("Pod", "pods", required=True),
+)
+"""Also what added manifests may refer to, the Jobs between pods and their workloads, and finished pods."""
+
+_PLURALS = {resource.kind: resource.plural for resource in SNAPSHOT}
+
+
+def collection_path(api_version: str, plural: str, namespace: str = "") -> str:
+    root = "apis" if "/" in api_version else "api"
+    return f"/{root}/{api_version}/{f'namespaces/{namespace}/' if namespace else ''}{plural}"
+
+
+class Key(NamedTuple):
+    """``name`` is ``namespace/name``, or the name of a cluster-wide object."""
+
+    kind: str
+    name: str
+
+
+class Ref(NamedTuple):
+    """One version of one object."""
+
+    api_version: str
+    kind: str
+    namespace: str
+    name: str
+    uid: str
+    version: str
+
+    @classmethod
+    def of(cls, manifest: Manifest) -> Ref:
+        meta = manifest["metadata"]
+        names = (manifest["apiVersion"], manifest["kind"], meta.get("namespace", ""), meta["name"])
+        return cls(*names, meta["uid"], meta["resourceVersion"])
+
+    @property
+    def key(self) -> Key:
+        return Key(self.kind, f"{self.namespace}/{self.name}".removeprefix("/"))
+
+    @property
+    def path(self) -> str:
+        return f"{collection_path(self.api_version, _PLURALS[self.kind], self.namespace)}/{self.name}"

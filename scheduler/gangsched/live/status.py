@@ -1,0 +1,93 @@
+"""Writes conditions, nominations and events without flooding the server: a gang that waits fails every few seconds."""
+
+from __future__ import annotations
+
+import socket
+import uuid
+from collections.abc import Callable
+from functools import partial
+
+from gangsched.engine.model.decisions import RecordEvent
+from gangsched.engine.model.settings import SECOND
+from gangsched.live import writes
+from gangsched.live.client import Manifest
+from gangsched.live.clock import Clock
+from gangsched.live.informer import Tell
+from gangsched.live.resources import Ref
+from gangsched.live.writer import Urgency, Writer
+from gangsched_framework.objects import Condition
+
+_REPEAT_EVENT = 1800 * SECOND
+"""A server keeps an event for an hour by default."""
+_BACKLOG = 10_000
+"""With that many writes waiting, events are only printed."""
+_ACTIONS = {"Scheduled": "Binding", "Preempted": "Preempting"}
+
+
+class StatusWriter:
+    def __init__(
+        self, writer: Writer, clock: Clock, name: str, show: Callable[[RecordEvent], None], tell: Tell
+    ) -> None:
+        self._writer, self._clock, self._name, self._show, self._tell = writer, clock, name, show, tell
+        self._instance = f"{name}-{socket.gethostname()}"[:128]
+        self._next: dict[str, Manifest] = {}
+        """By uid, while a patch is under way: the one to send after it."""
+        self._last_event: dict[str, tuple[RecordEvent, int]] = {}
+
+    def set(self, ref: Ref, condition: Condition | None, nominated: str | None = None) -> None:
+        status: Manifest = {} if condition is None else {"conditions": [self.manifest(condition)]}
+        if nominated is not None:
+            status["nominatedNodeName"] = nominated or None
+        if ref.uid in self._next:
+            self._next[ref.uid] |= status
+        else:
+            self._send(ref, status)
+
+    def manifest(self, condition: Condition) -> Manifest:
+        fields = {name: getattr(condition, name) for name in ("type", "status", "reason", "message")}
+        if condition.observed_generation:
+            fields["observedGeneration"] = condition.observed_generation
+        return fields | {"lastTransitionTime": self._clock.timestamp(condition.last_transition_time)}
+
+    def event(self, pod: Ref, event: RecordEvent) -> None:
+        now, last = self._clock.now(), self._last_event.get(pod.uid)
+        if last is not None and last[0] == event and now < last[1] + _REPEAT_EVENT:
+            return
+        self._last_event[pod.uid] = event, now
+        self._show(event)
+        if self._writer.unanswered < _BACKLOG:
+            done = partial(self.warn_if_failed, f"an event of {pod.key.name}")
+            self._writer.submit(Urgency.EVENT, partial(self._create_event, pod, event, now), done)
+
+    def forget(self, uid: str) -> None:
+        self._last_event.pop(uid, None)
+
+    def warn_if_failed(self, what: str, failure: str | None) -> None:
+        if failure is not None:
+            self._tell(f"warning: cannot write {what}: {failure}")
+
+    def _send(self, ref: Ref, status: Manifest) -> None:
+        def done(failure: str | None) -> None:
+            self.warn_if_failed(f"the status of {ref.kind} {ref.key.name}", failure)
+            if (following := self._next.pop(ref.uid)) and following != status:
+                self._send(ref, following)
+
+        self._next[ref.uid] = {}
+        self._writer.submit(Urgency.STATUS, partial(writes.set_status, ref, status), done)
+
+    def _create_event(self, pod: Ref, event: RecordEvent, time: int, writer: Writer) -> None:
+        named = {"namespace": pod.namespace, "name": pod.name, "uid": pod.uid}
+        manifest = {
+            "apiVersion": "events.k8s.io/v1",
+            "kind": "Event",
+            "metadata": {"namespace": pod.namespace, "name": f"{pod.name[:200].rstrip('.-')}.{uuid.uuid4().hex}"},
+            "eventTime": self._clock.timestamp(time),
+            "reportingController": self._name[:63].rstrip(".-"),
+            "reportingInstance": self._instance,
+            "regarding": {"apiVersion": "v1", "kind": "Pod", **named},
+            "action": _ACTIONS.get(event.reason, "Scheduling"),
+            "type": event.type,
+            "reason": event.reason,
+            "note": event.note,
+        }
+        writes.create_event(manifest, writer)

@@ -1,0 +1,142 @@
+"""The requests behind each decision. All are safe to repeat, and none can hit a new object of the same name."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from gangsched.engine.model.decisions import DeallocateClaim
+from gangsched.live.client import ApiError, Manifest
+from gangsched.live.resources import Ref, collection_path
+from gangsched.live.writer import Writer
+from gangsched.manifests.allocation import allocation_manifest
+from gangsched_framework.claims.writes import BindVolume, ClaimWrite, ProvisionVolume, ReserveClaim
+
+_CONFLICTS = 8
+_SELECTED_NODE = "volume.kubernetes.io/selected-node"
+_FINALIZER = "resource.kubernetes.io/delete-protection"
+
+
+def bind(pod: Ref, node: str, writer: Writer) -> None:
+    binding = {"apiVersion": "v1", "kind": "Binding", "metadata": {"name": pod.name, "uid": pod.uid}}
+    try:
+        writer.request("POST", f"{pod.path}/binding", binding | {"target": {"kind": "Node", "name": node}})
+    except ApiError:
+        # An earlier attempt may have succeeded without an answer; the repeated one then gets 409.
+        if _current(pod, writer)["spec"].get("nodeName") != node:
+            raise
+
+
+def evict(pod: Ref, condition: Manifest, writer: Writer) -> None:
+    """As kube-scheduler does: set DisruptionTarget, then delete with the pod's own grace period."""
+    set_status(pod, {"conditions": [condition]}, writer, also_bound=True)
+    try:
+        writer.request("DELETE", pod.path, {"preconditions": {"uid": pod.uid}})
+    except ApiError as error:
+        if error.code not in (404, 409):  # gone, or replaced
+            raise
+
+
+def set_status(ref: Ref, status: Manifest, writer: Writer, *, also_bound: bool = False) -> None:
+    """Patch the status. The version guards it, so that a late PodScheduled=False cannot follow the binding."""
+
+    def patch(current: Manifest) -> Manifest | None:
+        return {"status": status} if also_bound or not current.get("spec", {}).get("nodeName") else None
+
+    try:
+        _update(ref, "/status", patch, writer, {"metadata": {"resourceVersion": ref.version}})
+    except ApiError as error:
+        if error.code != 404:
+            raise
+
+
+def create_event(event: Manifest, writer: Writer) -> None:
+    try:
+        writer.request("POST", collection_path(event["apiVersion"], "events", event["metadata"]["namespace"]), event)
+    except ApiError as error:
+        if error.code != 409:  # an earlier attempt created it
+            raise
+
+
+def write_claim(target: Ref, write: ClaimWrite, pod: Ref, writer: Writer) -> Ref:
+    """Returns a version of ``target`` that shows the write. Raises ApiError if it shows a rival's instead."""
+    if isinstance(write, BindVolume):
+        return Ref.of(_update(target, "", lambda volume: _claim_ref(volume, write), writer))
+    if isinstance(write, ProvisionVolume):
+        return Ref.of(_update(target, "", lambda claim: _selected_node(claim, write), writer))
+    protected = _update(target, "", _finalizer, writer)
+    return Ref.of(_update(target, "/status", lambda claim: _reservation(claim, write, pod), writer, protected))
+
+
+def deallocate(ref: Ref, decision: DeallocateClaim, writer: Writer) -> None:
+    def patch(claim: Manifest) -> Manifest | None:
+        status = claim.get("status") or {}
+        if {each["uid"] for each in status.get("reservedFor", ())} != set(decision.reserved_for):
+            return None
+        return {"status": {"allocation": None, "reservedFor": None, "devices": None}}
+
+    _update(ref, "/status", patch, writer)
+
+
+def _claim_ref(volume: Manifest, write: BindVolume) -> Manifest | None:
+    namespace, name = write.claim.split("/")
+    claim = {"namespace": namespace, "name": name, "uid": write.claim_uid}
+    if taken := volume["spec"].get("claimRef"):
+        if any(taken.get(field, value) != value for field, value in claim.items()):
+            raise ApiError(f"volume {write.volume} was given to another claim", 409)
+        return None
+    return {
+        "metadata": {"annotations": {"pv.kubernetes.io/bound-by-controller": "yes"}},
+        "spec": {"claimRef": {"apiVersion": "v1", "kind": "PersistentVolumeClaim", **claim}},
+    }
+
+
+def _selected_node(claim: Manifest, write: ProvisionVolume) -> Manifest | None:
+    selected = claim["metadata"].get("annotations", {}).get(_SELECTED_NODE)
+    if selected and selected != write.node:
+        raise ApiError(f"claim {write.claim} is being provisioned for node {selected}", 409)
+    return None if selected else {"metadata": {"annotations": {_SELECTED_NODE: write.node}}}
+
+
+def _finalizer(claim: Manifest) -> Manifest | None:
+    return None if _FINALIZER in claim["metadata"].get("finalizers", ()) else {"metadata": {"finalizers": [_FINALIZER]}}
+
+
+def _reservation(claim: Manifest, write: ReserveClaim, pod: Ref) -> Manifest | None:
+    status = claim.get("status") or {}
+    patch: Manifest = {"reservedFor": [{"resource": "pods", "name": pod.name, "uid": pod.uid}]}  # merged by uid
+    if "allocation" not in status:
+        return {"status": patch | {"allocation": allocation_manifest(write.allocation)}}
+    results = status["allocation"].get("devices", {}).get("results", ())
+    if {(each["driver"], each["pool"], each["device"]) for each in results} != {d.id for d in write.allocation.devices}:
+        raise ApiError(f"claim {write.claim} was given other devices", 409)
+    return None if any(each["uid"] == pod.uid for each in status.get("reservedFor", ())) else {"status": patch}
+
+
+def _current(ref: Ref, writer: Writer) -> Manifest:
+    current = writer.request("GET", ref.path)
+    if current["metadata"]["uid"] != ref.uid:
+        raise ApiError(f"{ref.kind} {ref.key.name} was deleted and created again", 404)
+    return current
+
+
+def _update(
+    ref: Ref,
+    subresource: str,
+    patch_for: Callable[[Manifest], Manifest | None],
+    writer: Writer,
+    current: Manifest | None = None,
+) -> Manifest:
+    """Read, decide and patch that version; on a conflict, start again. ``current`` saves the first read."""
+    for _ in range(_CONFLICTS):
+        current = current or _current(ref, writer)
+        patch = patch_for(current)
+        if patch is None:
+            return current
+        patch.setdefault("metadata", {})["resourceVersion"] = current["metadata"]["resourceVersion"]
+        try:
+            return writer.request("PATCH", ref.path + subresource, patch)
+        except ApiError as error:
+            if error.code != 409:
+                raise
+            current = None
+    raise ApiError(f"{ref.kind} {ref.key.name} changed {_CONFLICTS} times while it was being written", 409)
