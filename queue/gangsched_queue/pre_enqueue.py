@@ -133,7 +133,7 @@ class PreEnqueue:
             self._ask_cohorts(entity, answers)
         if gates.unseen:
             newcomers, gates.unseen = gates.unseen, {}
-            self._ask_members(entity, newcomers.values(), answers)
+            gated += self._ask_members(entity, newcomers.values(), answers)
         return self._last_gated(entity, gated)
 
     def _ask_members(self, entity: QueuedPodGroupInfo, infos: Iterable[QueuedPodInfo], answers: Answers) -> list[Gated]:
@@ -148,7 +148,9 @@ class PreEnqueue:
                 plugin = status.plugin
                 entity.rejected.reject(info, plugin)
             info.gating_plugin = plugin
-            if not keepers.declared or _is_volatile(pod):
+            # While a tree plugin refuses a member, that plugin is asked first and the member's claims do not matter.
+            volatile = _is_volatile(pod)
+            if not keepers.declared or (volatile and plugin not in keepers.tree):
                 gates.set_apart().volatile[pod.key] = info
                 if status is not None:
                     gated.append((info, status))
@@ -158,7 +160,9 @@ class PreEnqueue:
                 continue
             depth = self._depth(entity, _leaf_of(info))
             answers[name, depth] = plugin, status
-            key = name, depth, plugin, keepers.speaks_for_all(first, plugin)
+            if volatile and gates.apart is not None:
+                gates.apart.leave(pod.key)
+            key = name, depth, plugin, not volatile and keepers.speaks_for_all(first, plugin)
             cohort = gates.cohorts.get(key) or self._new_cohort(entity, key)
             cohort.status = status
             cohort.enter(info, keepers.tree, self._tree_order)

@@ -168,6 +168,15 @@ def test_a_pod_is_gated_until_its_status_names_its_claim():
     assert outcome(engine) == "n2"
 
 
+def test_a_claim_that_goes_while_a_gang_gathers_gates_it():
+    engine = cluster(gpus("n2", 0), claim("c"), gang("g", 3), pod("p", claims="c", group="g"))
+    engine.delete(claim("c"))
+    engine.apply(pod("q", group="g"), pod("r", group="g"))
+    assert [each.gated_by for each in engine.queue_state().parked] == ["DynamicResources"]
+    engine.apply(claim("c"))
+    assert outcome(engine) == "n2"
+
+
 def test_an_unanswered_binding_holds_its_device_and_its_failure_wakes_the_next_pod():
     engine = cluster(gpus("n2", 0), claim("c"), claim("d"), pod("a", claims="c"), pod("p", claims="d"))
     engine.core.step()

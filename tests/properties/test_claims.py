@@ -127,7 +127,7 @@ def play(seed, copy, oracle=False):
     return decided
 
 
-@pytest.mark.parametrize("seeds", [range(2), pytest.param(range(2, 40), marks=pytest.mark.slow)], ids=["few", "many"])
+@pytest.mark.parametrize("seeds", [range(4), pytest.param(range(4, 40), marks=pytest.mark.slow)], ids=["few", "many"])
 def test_stories(seeds, tmp_path):
     def copy(engine, step):
         if step != 7:

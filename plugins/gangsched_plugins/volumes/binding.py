@@ -44,6 +44,8 @@ class _Claims:
     affinities: list[tuple[NodeTerm, ...]] = field(factory=list)
     volume_missing: bool = False
     waiting: list[tuple[PersistentVolumeClaim, StorageClass]] = field(factory=list)
+    choices: dict[str, _Choice] = field(factory=dict)
+    """By node: what Filter found, for Score."""
 
 
 @define
@@ -94,7 +96,10 @@ class VolumeBinding(ClaimWriter):
         if not (prepared.affinities or prepared.waiting or prepared.volume_missing):
             return None
         choice = self._find(prepared, node.node)
-        return choice if isinstance(choice, Status) else None
+        if isinstance(choice, Status):
+            return choice
+        prepared.choices[node.name] = choice
+        return None
 
     def _find(self, claims: _Claims, node: Node) -> _Choice | Status:
         """FindPodVolumes."""
@@ -146,9 +151,7 @@ class VolumeBinding(ClaimWriter):
         claims = self._prepared(state, pod) if pod.spec.has_claims else None
         if not isinstance(claims, _Claims) or not claims.waiting:
             return 0
-        choice = self._choose(claims, node.node)
-        if isinstance(choice, str):
-            return 0
+        choice = claims.choices.get(node.name, _NOTHING_TO_BIND)
         classes: dict[str, tuple[int, int]] = {}
         for claim, source in choice.static or choice.dynamic:
             if source is not None:
