@@ -1,0 +1,49 @@
+"""What the page may ask of the server."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from gangsched.builder.documents import get
+from gangsched.builder.exchange import export, import_sources
+from gangsched.builder.fairness import fairness
+from gangsched.builder.recorder import record
+from gangsched.builder.remedies import why
+from gangsched.builder.rows import FieldError
+from gangsched.builder.scenario import expand
+from gangsched.manifests.sources import source_of
+from gangsched_framework.errors import GangschedError
+
+Document = Mapping[str, Any]
+_ONE_AT_A_TIME = threading.Lock()
+"""Engines share caches and are not written for threads."""
+
+
+def _import(request: Document) -> Document:
+    """A file's name is only shown in errors; its text comes with the request."""
+    files = request.get("files")
+    if not isinstance(files, list) or not all(isinstance(get(file, "text"), str) for file in files):
+        raise GangschedError("files must be a list of names and texts")
+    return import_sources(source_of(str(file.get("name")), file["text"]) for file in files)
+
+
+ACTIONS: Mapping[str, Callable[[Document], Document]] = {
+    "cycle": lambda request: record(expand(request.get("rows"))),
+    "fairness": lambda request: fairness(expand(request.get("rows"))),
+    "why": lambda request: why(expand(request.get("rows")), str(request.get("name"))),
+    "export": lambda request: export(expand(request.get("rows"))),
+    "import": _import,
+}
+
+
+def answer(action: str, request: Document) -> Document:
+    """Bad input is normal while someone types, so it is an answer too: a ``problem`` with its row and field."""
+    try:
+        with _ONE_AT_A_TIME:
+            return ACTIONS[action](request)
+    except FieldError as error:
+        return {"problem": {"message": str(error), "row": error.row, "field": error.field}}
+    except GangschedError as error:
+        return {"problem": {"message": str(error)}}

@@ -1,0 +1,67 @@
+"""Copies the engine's objects and its scheduling queue to the board."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from gangsched.builder.board import Board, Item
+from gangsched.engine.model.settings import SECOND
+from gangsched.engine.scheduler import Scheduler
+from gangsched.why.documents import amounts_of
+from gangsched.why.wording import per_unit
+from gangsched_framework.objects import ClusterObject, CompositePodGroup, Node, Pod, PodGroup
+from gangsched_framework.queue_state import EntityState, QueueState
+from gangsched_framework.resources import PODS, Resources
+
+
+def key_of(obj: ClusterObject) -> str:
+    if isinstance(obj, PodGroup | CompositePodGroup):
+        return obj.key
+    return obj.entity_key if isinstance(obj, Pod) else f"{type(obj).__name__.lower()}/{obj.name}"
+
+
+def show_objects(board: Board, objects: Iterable[ClusterObject]) -> None:
+    for obj in objects:
+        key = key_of(obj)
+        if isinstance(obj, Node):
+            board.update(key, type="node", name=obj.name, labels=dict(obj.labels), amounts=_amounts(obj.allocatable))
+        elif isinstance(obj, Pod):
+            board.update(key, type="pod", name=obj.name, parent=obj.group_key, amounts=_amounts(obj.usage.requested))
+            board.update(key, state="finished" if obj.terminal else "arrived", node="")
+        elif isinstance(obj, PodGroup | CompositePodGroup):
+            board.update(key, type="group", name=obj.name, parent=obj.parent_key, state="", note="", placement="")
+            board.update(key, composite=isinstance(obj, CompositePodGroup), minimum=obj.minimum)
+            board.update(key, topology=obj.topology_key, priority=obj.effective_priority)
+
+
+def show_between_cycles(board: Board, core: Scheduler) -> None:
+    """Replace the marks of the last cycle with what the cluster holds now."""
+    for pod in core.world.pods.values():
+        nominated = pod.status.nominated_node_name
+        state = "bound" if pod.node_name else "nominated" if nominated else "pending"
+        board.update(pod.entity_key, state=state, node=pod.node_name or nominated)
+    for group in core.world.forest.groups():
+        board.update(group.key, state="", note="", placement="")
+    show_queue(board, core.queue_state())
+
+
+def show_queue(board: Board, state: QueueState) -> None:
+    board.update(
+        "queue",
+        activeQ=[_entity(entity) for entity in state.active],
+        backoffQ=[_entity(entity) for entity in state.backoff],
+        unschedulable=[_entity(entity) for entity in state.parked],
+        incomplete=[{"key": key, "pods": len(pods), "note": "no root"} for key, pods in state.incomplete.items()],
+        pending=[{"key": key, "pods": len(pods), "note": ""} for key, pods in state.pending.items()],
+    )
+
+
+def _entity(entity: EntityState) -> Item:
+    note = f"gated by {entity.gated_by}" if entity.gated_by else ""
+    if entity.expires is not None:  # the backoff queue is flushed once a second, after the expiry
+        note = f"until {entity.expires // SECOND + 1} s"
+    return {"key": entity.key, "pods": sum(map(len, entity.members.values())) or 1, "note": note}
+
+
+def _amounts(resources: Resources) -> dict[str, float]:
+    return {name: stored / per_unit(name) for name, stored in amounts_of(resources).items() if name != PODS}

@@ -1,0 +1,63 @@
+"""Reads and changes manifests by path, and writes them as YAML. No function changes its arguments."""
+
+from __future__ import annotations
+
+import re
+from typing import Any
+
+import yaml
+
+Manifest = dict[str, Any]
+Path = tuple[str | int, ...]
+
+
+def get(document: Any, *path: str | int) -> Any:
+    """The value at ``path``, or None."""
+    for step in path:
+        if isinstance(step, int):
+            document = document[step] if isinstance(document, list) and step < len(document) else None
+        else:
+            document = document.get(step) if isinstance(document, dict) else None
+    return document
+
+
+def put(document: Any, path: Path, value: Any) -> Any:
+    """``document`` with ``value`` at ``path``. None removes the key, and the mappings that this leaves empty."""
+    if not path:
+        return value
+    step = path[0]
+    child = put(get(document, step), path[1:], value)
+    if isinstance(step, int):
+        items = document if isinstance(document, list) else []
+        return [*items[:step], child, *items[step + 1 :]]
+    changed = {**(document if isinstance(document, dict) else {}), step: child}
+    if value is None and not child:
+        del changed[step]
+    return changed
+
+
+def merge_patch_between(old: Manifest, new: Manifest) -> Manifest:
+    """The JSON merge patch that turns ``old`` into ``new``."""
+    patch: Manifest = {key: None for key in old if key not in new}
+    for key, value in new.items():
+        if value != old.get(key):
+            nested = isinstance(value, dict) and isinstance(old.get(key), dict)
+            patch[key] = merge_patch_between(old[key], value) if nested else value
+    return patch
+
+
+class _Dumper(yaml.SafeDumper):
+    def ignore_aliases(self, data: Any) -> bool:
+        return True
+
+    def represent_str(self, data: str) -> yaml.ScalarNode:
+        # PyYAML leaves 1e3, 08 and n unquoted, but kubectl does not read them as text.
+        style = '"' if re.match(r"[-+.\d]|[yYnN]\Z", data) else None
+        return self.represent_scalar("tag:yaml.org,2002:str", data, style)
+
+
+_Dumper.add_representer(str, _Dumper.represent_str)
+
+
+def as_yaml(*documents: Manifest) -> str:
+    return yaml.dump_all(documents, Dumper=_Dumper, sort_keys=False)

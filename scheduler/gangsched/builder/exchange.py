@@ -1,0 +1,109 @@
+"""Imports and exports YAML. ``gangsched run`` knows no stages, so annotations carry them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Any
+
+from gangsched.builder import limits
+from gangsched.builder.documents import Manifest, Path, as_yaml, get, put
+from gangsched.builder.reading import LimitedDecoder, SizeLimit, index_of, read, warnings_of
+from gangsched.builder.rows import ANNOTATIONS
+from gangsched.builder.scenario import TIMING, Entry, fold, last_stage
+from gangsched.builder.simulation import Simulation
+from gangsched.manifests.errors import InputError
+from gangsched.manifests.kinds import kind_of
+from gangsched.manifests.lists import is_list, list_item, list_items
+from gangsched.manifests.sources import Source
+from gangsched_framework.errors import GangschedError
+
+_PREFIX = "gangsched-builder/"
+_OUTCOME: Path = (*ANNOTATIONS, f"{_PREFIX}outcome")
+_OUTCOME_FIELDS: dict[str, Path] = {"bound": ("spec", "nodeName"), "ended": ("status", "phase")}
+"""What the export writes into a pod to stand for earlier stages. The import removes it again."""
+
+
+def import_sources(sources: Iterable[Source]) -> dict[str, Any]:
+    """The rows of some files, and notes for the user. Raises GangschedError with file and line."""
+    manifests, places, notes = [], [], list[str]()
+    size, decoder = SizeLimit(), LimitedDecoder()
+    for source in sources:
+        limits.require_at_most(len(source.text), limits.MAX_BYTES, "bytes of manifests")
+        for manifest, document, path in _manifests(source, notes):
+            size.count(manifest)
+            manifests.append(manifest)
+            places.append((source, document, path))
+    try:
+        read(manifests, decoder)
+    except InputError as error:
+        source, document, path = places[index_of(error)]
+        error.where = source.place(document, (*path, *error.path))
+        raise
+    # Secrets and other kinds that decide nothing must not end up in a shared address.
+    if decoder.skipped:
+        notes += [f"Left out, as they are not scheduled: {', '.join(sorted(decoder.skipped))}.", *warnings_of(decoder)]
+    entries = [_entry(manifest) for manifest in manifests if kind_of(decoder.context, manifest)]
+    if not entries:
+        raise GangschedError("found no nodes, pods, groups or workloads to import")
+    return {"rows": fold(entries), "notes": notes}
+
+
+def export(entries: Sequence[Entry]) -> dict[str, str]:
+    """YAML on which ``gangsched run`` ends as the scenario does. It fixes as few pods to nodes as that takes."""
+    wanted, stages = Simulation(entries).play().nodes_of_pods(), last_stage(entries)
+    note = "gangsched run -f scenario.yaml puts every pod where the builder does."
+    for played in sorted({0, stages - 1, stages}):
+        nodes = Simulation(entries).play(played).nodes_of_pods()
+        at_once = [
+            Entry(_exported(entry, played, nodes), {**entry.row, **dict.fromkeys(TIMING, "")}) for entry in entries
+        ]
+        if Simulation(at_once).play().nodes_of_pods() == wanted:
+            note += f" It has no stages, so pods bound by the end of stage {played} carry a nodeName." if played else ""
+            return _file(note, (entry.manifest for entry in at_once))
+    note = "Warning: gangsched run applies all stages at once, and ends differently for this scenario."
+    return _file(note, (_exported(entry, 0, {}) for entry in entries))
+
+
+def _file(note: str, manifests: Iterable[Manifest]) -> dict[str, str]:
+    return {"note": note, "yaml": f"# {note}\n{as_yaml(*manifests)}"}
+
+
+def _exported(entry: Entry, played: int, nodes: Mapping[str, str]) -> Manifest:
+    """The manifest as it stands after ``played`` stages, which left the pods on ``nodes``."""
+    manifest = entry.manifest
+    for field, text in entry.timing.items():
+        manifest = put(manifest, (*ANNOTATIONS, _PREFIX + field), text)
+    if entry.row["kind"] == "pods" and get(manifest, "status", "phase") not in ("Succeeded", "Failed"):
+        if entry.until or (entry.stage <= played and entry.key not in nodes):
+            manifest = put(put(manifest, _OUTCOME, "ended"), _OUTCOME_FIELDS["ended"], "Succeeded")
+        elif nodes.get(entry.key) and not get(manifest, *_OUTCOME_FIELDS["bound"]):
+            manifest = put(put(manifest, _OUTCOME, "bound"), _OUTCOME_FIELDS["bound"], nodes[entry.key])
+    return manifest
+
+
+def _entry(manifest: Manifest) -> Entry:
+    if written := _OUTCOME_FIELDS.get(get(manifest, *_OUTCOME)):
+        manifest = put(put(manifest, written, None), _OUTCOME, None)
+    timing = {field: text for field in TIMING if (text := get(manifest, *ANNOTATIONS, _PREFIX + field))}
+    for field in timing:
+        manifest = put(manifest, (*ANNOTATIONS, _PREFIX + field), None)
+    return Entry(manifest, timing)
+
+
+def _manifests(source: Source, notes: list[str]) -> Iterator[tuple[Manifest, int, Path]]:
+    """Each object of a file, with the number of its document and its path in there."""
+
+    def repeated(key: str, line: int) -> None:
+        notes.append(f'{source.name}:{line}: key "{key}" is repeated; the last value counts.')
+
+    for piece in source.pieces(repeated):
+        content, document = piece.content, piece.document
+        if piece.item is not None:
+            yield dict(list_item(piece.header, piece.item, content)), document, ("items", piece.item)
+        elif isinstance(content, dict) and is_list(content):
+            yield from ((dict(item), document, ("items", at)) for at, item in enumerate(list_items(content)))
+        elif isinstance(content, dict) and "object" not in content:  # a watch event wraps its object
+            yield content, document, ()
+        elif content is not None:
+            message = "expected an object with apiVersion and kind, not a plain value or a watch event"
+            raise InputError(message, where=source.place(document, ()))

@@ -1,0 +1,52 @@
+"""The fairness view: the scenario's objects, all at once, under the policies proportion, drf and hdrf."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+from attrs import asdict, evolve
+
+from gangsched.builder.scenario import Entry
+from gangsched.builder.simulation import Observer, Simulation
+from gangsched.engine.model.report import CycleReport
+from gangsched_framework.objects import Pod
+from gangsched_framework.resources import PODS
+from gangsched_framework.volcano.tiers import VOLCANO
+
+
+def fairness(entries: Sequence[Entry]) -> dict[str, Any]:
+    """For each policy, the final shares and the order in which jobs started."""
+    return {policy: _under(policy, entries) for policy in ("proportion", "drf", "hdrf")}
+
+
+def _under(policy: str, entries: Sequence[Entry]) -> dict[str, Any]:
+    engine = Simulation(entries, policy=policy)
+    engine.observer = starts = _Starts(engine)
+    for obj in engine.objects:
+        # A Volcano session would follow its own configuration instead of the policy.
+        if isinstance(obj, Pod) and obj.scheduler_name == VOLCANO:
+            obj = evolve(obj, scheduler_name="default-scheduler")
+        engine.apply(obj)
+    engine.run()
+    return {**asdict(evolve(engine.shares(), jobs=())), "order": starts.order}
+
+
+class _Starts(Observer):
+    """Notes each job that binds pods, with the dominant share of its queue afterwards."""
+
+    def __init__(self, engine: Simulation) -> None:
+        self._engine = engine
+        self.order: list[dict[str, Any]] = []
+
+    def cycle_ended(self, report: CycleReport) -> None:
+        if not any(verdict.node for verdict in report.pods.values()):
+            return
+        shares = self._engine.shares()
+        name = next(job.queue for job in shares.jobs if job.key == report.entity)
+        held = next(queue.allocated for queue in shares.queues if queue.name == name)
+        parts = [
+            (held.get(resource, 0) / total, resource) for resource, total in shares.total.items() if resource != PODS
+        ]
+        share, dominant = max(parts, default=(0, ""))
+        self.order.append({"job": report.entity.name, "queue": name, "share": share, "dominant": dominant})

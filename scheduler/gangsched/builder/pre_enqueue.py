@@ -1,0 +1,59 @@
+"""The steps of PreEnqueue: readiness from the leaves up to the root, then the queue's verdict."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from gangsched.builder.board import Board, names
+from gangsched.builder.cluster_view import show_queue
+from gangsched.engine.scheduler import Scheduler
+from gangsched.why.wording import counted
+from gangsched_framework.hierarchy import Forest, HierarchyError
+from gangsched_framework.objects import ClusterObject, CompositePodGroup, EntityKey, Group, Pod, PodGroup
+
+
+def show_pre_enqueue(board: Board, core: Scheduler, added: Sequence[ClusterObject]) -> None:
+    """Show the trees that have new pods or groups."""
+    forest, queue = core.world.forest, core.queue_state()
+    changed = [obj.group_key for obj in added if isinstance(obj, Pod) and obj.group_key]
+    changed += [obj.key for obj in added if isinstance(obj, PodGroup | CompositePodGroup)]
+    roots = list(dict.fromkeys(filter(None, map(forest.root, changed))))
+    for root in roots:
+        _count_upwards(board, forest, root)
+    show_queue(board, queue)
+    _refuse_broken_trees(board, forest, changed)
+    for entity in (*queue.active, *queue.backoff, *queue.parked):
+        if entity.gated_by:
+            detail = f"{entity.gated_by}: {entity.reason}. It waits as unschedulable and costs no cycle."
+            board.step("preenqueue", f"PreEnqueue holds {names(entity.key)} back", detail, [entity.key])
+        elif entity.key in roots:
+            detail = "The root is ready, so the tree is queued as one entity, even with pods of groups that are not."
+            board.step("preenqueue", f"PreEnqueue admits {names(entity.key)}", detail, [entity.key])
+
+
+def _count_upwards(board: Board, forest: Forest, root: EntityKey) -> None:
+    groups = [info.group for info in forest.tree(root).walk()]
+    for group in sorted(groups, key=lambda group: -forest.depth(group.key)):
+        count, noun = _members(forest, group)
+        state = "ready" if forest.ready(group.key) else "not ready"
+        board.update(group.key, state=state, note=f"has {counted(count, noun)}")
+        detail = f"It has {counted(count, noun)} and needs {group.required}."
+        if group.parent_name:
+            detail += f" It {'counts' if state == 'ready' else 'does not count'} towards {group.parent_name}."
+        board.step("preenqueue", f"{group.name} is {state}", detail, [group.key])
+
+
+def _members(forest: Forest, group: Group) -> tuple[int, str]:
+    if isinstance(group, PodGroup):
+        return len(forest.pods(group.key)), "pod"
+    return sum(map(forest.ready, forest.children(group.key))), "ready group"
+
+
+def _refuse_broken_trees(board: Board, forest: Forest, groups: Sequence[EntityKey]) -> None:
+    """A chain of parents may be a cycle, be too long, or name a group that does not exist."""
+    for key in dict.fromkeys(groups):
+        try:
+            forest.quorum(key)
+        except HierarchyError as problem:
+            board.update(key, state="refused")
+            board.step("preenqueue", f"{names(key)} is refused", f"No pod below it can be tried: {problem}.", [key])

@@ -1,0 +1,195 @@
+"""Records a simulation as the steps that the page shows."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+from typing import Any
+
+from gangsched.builder.board import Board, names
+from gangsched.builder.cluster_view import key_of, show_between_cycles, show_objects, show_queue
+from gangsched.builder.pre_enqueue import show_pre_enqueue
+from gangsched.builder.scenario import Entry
+from gangsched.builder.simulation import Observer, Simulation
+from gangsched.builder.walk import Walk
+from gangsched.engine.model.decisions import Evict
+from gangsched.engine.model.report import SESSION, CycleReport, Refused
+from gangsched.engine.model.settings import SECOND
+from gangsched.why.wording import counted
+from gangsched_framework.infos import PoppedEntity, PoppedPodGroupInfo
+from gangsched_framework.objects import ClusterObject
+from gangsched_framework.queue_state import QueueState
+from gangsched_framework.status import Code, Status
+
+_REQUEUED = {
+    "activeQ": "The cycle made progress, so it is retried at once, without backoff.",
+    "backoffQ": "The attempt failed, so it is retried after a backoff that doubles with each failure.",
+    "unschedulable": "It waits for a cluster event that could help it.",
+}
+
+
+def record(entries: Sequence[Entry]) -> dict[str, Any]:
+    """The steps of a scenario, what still waits at its end, and the row of each object."""
+    engine = Simulation(entries, tracing=True)
+    engine.observer = recorder = Recorder(engine)
+    engine.play()
+    waiting = recorder.finish()
+    rows = {entry.key.replace("node/default/", "node/"): entry.row["id"] for entry in entries}
+    warnings = engine.input_warnings
+    if engine.volcano_note:
+        warnings.append("Volcano runs with its default configuration, which neither preempts nor reclaims.")
+    elif any(entry.row["kind"] == "queue" for entry in entries):
+        warnings.append("kube-scheduler ignores queues. The Fairness view shows their effect.")
+    return {"steps": recorder.board.steps, "waiting": waiting, "rowOf": rows, "warnings": warnings}
+
+
+class Recorder(Observer):
+    def __init__(self, engine: Simulation) -> None:
+        self.board, self._core = Board(), engine.core
+        self._cycles = 0
+        self._arrivals: tuple[Sequence[ClusterObject], QueueState] | None = None
+
+    def stage_began(self, stage: int, added: Sequence[ClusterObject], deleted: Sequence[ClusterObject]) -> None:
+        board = self.board
+        board.moment["stage"] = stage
+        show_objects(board, added)
+        for obj in deleted:
+            board.update(key_of(obj), state="finished", node="", note="")
+        self._prepare_cycle()
+        if board.steps:
+            parts = [f"{verb} {_kinds(objects)}" for verb, objects in (("adds", added), ("ends", deleted)) if objects]
+            title = f"Stage {stage} {' and '.join(parts) or 'changes nothing'}"
+            detail = "Bound pods stay on their nodes and count towards the minimum of their groups."
+            board.step("later", title, detail, map(key_of, added))
+        else:
+            show_queue(board, QueueState())  # the page fills the queue once it has shown PreEnqueue
+            detail = "A tree is queued only when its root is ready. Step forwards to count from the leaves up."
+            board.step("preenqueue", f"Start with {_kinds(added) or 'an empty cluster'}", detail)
+        show_pre_enqueue(board, self._core, added)
+
+    def popped(self, entity: PoppedEntity) -> None:
+        board = self.board
+        self._prepare_cycle()
+        members = list(entity.members()) if isinstance(entity, PoppedPodGroupInfo) else [entity]
+        for info in members:
+            board.update(info.pod.entity_key, state="queued", node="")
+        for key in board.subtree(entity.key):
+            if board.items[key]["type"] == "group":
+                queued, others = len(board.pods(key, "queued")), len(board.pods(key, "bound", "pending"))
+                board.update(key, note=f"{queued} of {counted(queued + others, 'pod')} queued")
+        detail = "A pod without a group has a cycle of its own."
+        if isinstance(entity, PoppedPodGroupInfo):
+            detail = "The cycle sees the whole tree, but tries only the pods that are queued now."
+            if bound := board.pods(entity.key, "bound"):
+                detail += f" Already bound, and counted towards the minimums: {names(*bound)}."
+        board.step("pop", f"Pop {names(entity.key)} with {counted(len(members), 'pod')}", detail, [entity.key])
+
+    def arrived_during_cycle(self, added: Sequence[ClusterObject]) -> None:
+        self._arrivals = added, self._core.queue_state()
+
+    def cycle_ended(self, report: CycleReport) -> None:
+        if report.entity == SESSION:
+            self._prepare_cycle()
+            self._show_evictions(report)
+            detail = "These pods name the scheduler volcano. A session handles all jobs at once and walks no tree."
+            self.board.step("walk", "Volcano runs a session", detail, (f"pod/{pod}" for pod in report.pods))
+        else:
+            Walk(self.board, report).show()
+            self._show_evictions(report)
+            self._show_final_status(report)
+            self._show_arrivals()
+            self._show_requeue(report)
+        self._cycles += 1
+
+    def finish(self) -> list[str]:
+        """Add the last step. Returns the keys of the groups and single pods that still wait."""
+        board, world = self.board, self._core.world
+        show_between_cycles(board, self._core)
+        for group in world.forest.groups():
+            bound, left = len(board.pods(group.key, "bound")), len(board.pods(group.key, "pending", "nominated"))
+            state = ("partly running" if left else "running") if bound else "waiting" if left else "no pods"
+            board.update(group.key, state=state, note=f"{bound} of {bound + left} bound" if bound + left else "")
+        pending = [pod for pod in world.pods.values() if not pod.node_name]
+        title = f"Result: {len(world.pods) - len(pending)} of {counted(len(world.pods), 'pod')} bound"
+        board.step("later", title, "More cycles would change nothing. Add pods or nodes to go on from here.")
+        keys = (
+            pod.group_key if pod.group_key and world.forest.group(pod.group_key) else pod.entity_key for pod in pending
+        )
+        return list(dict.fromkeys(keys))
+
+    def _prepare_cycle(self) -> None:
+        self.board.moment.update(cycle=self._cycles + 1, seconds=self._core.now // SECOND)
+        show_between_cycles(self.board, self._core)
+
+    def _show_evictions(self, report: CycleReport) -> None:
+        victims = [f"pod/{decision.pod}" for decision in report.decisions if isinstance(decision, Evict)]
+        for victim in victims:
+            self.board.update(victim, state="evicted", node="")
+        if victims:
+            detail = "They have a lower priority. The preemptor is nominated now, and binds in a later cycle."
+            self.board.step("walk", f"Preemption evicts {names(*victims)}", detail, victims)
+        elif reason := next((step.text for step in report.trace if step.kind == "post-filter"), ""):
+            self.board.step("walk", "Preemption does not help", reason, [report.entity])
+
+    def _show_final_status(self, report: CycleReport) -> None:
+        board = self.board
+        for pod, outcome in report.pods.items():
+            if not isinstance(outcome, Refused):
+                board.update(f"pod/{pod}", state="bound", node=outcome.node)
+            elif outcome.nominated:
+                board.update(f"pod/{pod}", state="nominated", node=outcome.nominated)
+            elif board.items[f"pod/{pod}"]["state"] in ("queued", "assumed"):
+                board.update(f"pod/{pod}", state="no fit" if report.root is None else "skipped", node="")
+        for key, verdict in report.groups.items():
+            raw, final = report.raw.get(key), verdict.status.code
+            state = "S→F" if raw is Code.SUCCESS and final is not Code.SUCCESS else final.value
+            board.update(key, state=state, note=f"raw: {raw.value if raw else 'not evaluated'}\nfinal: {final.value}")
+        if report.early:
+            board.update(report.entity, state="Error")
+        flipped = [key for key in report.groups if board.items[key]["state"] == "S→F"]
+        bound = [pod for pod, outcome in report.pods.items() if outcome.node]
+        title = f"Final status: bind {names(*bound) or 'nothing'}"
+        board.step("walk", title, _explain_status(report, flipped), flipped or [report.entity])
+
+    def _show_arrivals(self) -> None:
+        if self._arrivals is None:
+            return
+        (added, queue), self._arrivals = self._arrivals, None
+        show_objects(self.board, added)
+        show_queue(self.board, queue)
+        keys = [key_of(obj) for obj in added]
+        detail = "A cycle tries only the pods it popped. New pods of its tree are held, and are requeued with the tree."
+        self.board.step("requeue", f"{names(*keys)} arrived during the cycle", detail, keys)
+
+    def _show_requeue(self, report: CycleReport) -> None:
+        board, key, state = self.board, report.entity, self._core.queue_state()
+        show_queue(board, state)
+        title, detail = f"{names(key)} leaves the queue", "No pod is left to schedule."
+        for container, entities in zip(_REQUEUED, (state.active, state.backoff, state.parked), strict=True):
+            if entity := next((entity for entity in entities if entity.key == key), None):
+                pods = [pod for members in entity.members.values() for pod in members]
+                title = f"{names(key)} goes to {container}"
+                detail = f"{entity.gated_by}: {entity.reason}." if entity.gated_by else _REQUEUED[container]
+                detail += f" Still pending: {names(*pods)}." if pods else ""
+        board.step("requeue", title, detail, [key])
+
+
+def _explain_status(report: CycleReport, flipped: Sequence[str]) -> str:
+    status: Status | None = report.root or next((outcome.status for outcome in report.pods.values()), None)
+    if any(isinstance(outcome, Refused) and outcome.nominated for outcome in report.pods.values()):
+        return "The attempt counts as failed. Each nominated pod keeps its node reserved until the next one."
+    if not flipped:
+        return status.message if status is not None and not status.ok else "What was assumed is now bound."
+    text = f"S→F: {names(*flipped)} succeeded in the walk, but a group above failed, so the final status is a failure."
+    if status is not None and not status.ok:
+        text += " A root also fails when it places no new pod. Pods that were bound earlier keep running."
+    return text
+
+
+def _kinds(objects: Sequence[ClusterObject]) -> str:
+    return ", ".join(counted(count, kind) for kind, count in Counter(map(_noun, objects)).items())
+
+
+def _noun(obj: ClusterObject) -> str:
+    kind = type(obj).__name__.lower()
+    return "group" if kind.endswith("podgroup") else kind if kind in ("pod", "node", "queue") else "other object"

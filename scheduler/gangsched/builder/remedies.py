@@ -1,0 +1,74 @@
+"""Asks ``why`` at the end of a scenario, and turns each remedy into an edited scenario."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from gangsched.builder.documents import Manifest, get, put
+from gangsched.builder.rows import FIELDS, NAME, Row
+from gangsched.builder.scenario import Entry, expand, fold, last_stage
+from gangsched.builder.simulation import Simulation
+from gangsched.manifests.patch import apply_merge_patch
+from gangsched.why.model import Answer, Remedy
+from gangsched_framework.errors import GangschedError
+
+
+def why(entries: Sequence[Entry], name: str) -> dict[str, Any]:
+    """The answer as JSON. Each remedy has the new ``rows``, or the ``obstacle`` to applying it here."""
+    answer = Simulation(entries).play().why(name)
+    return {**answer.document(), "remedies": [_offer(entries, answer, remedy) for remedy in answer.remedies]}
+
+
+def _offer(entries: Sequence[Entry], answer: Answer, remedy: Remedy) -> dict[str, Any]:
+    try:
+        rows = _edited(entries, remedy.change.document())
+        # The remedy was proved at the end of the scenario, but an edited field holds from its start.
+        if _bound(Simulation(expand(rows)).play(), answer.job) <= answer.bound:
+            raise GangschedError("it works on the running cluster, but not as an edit of the scenario")
+    except GangschedError as obstacle:
+        return {"text": remedy.text, "obstacle": str(obstacle)}
+    return {"text": remedy.text, "rows": rows}
+
+
+def _bound(engine: Simulation, key: str) -> int:
+    """How many pods at or below ``key`` have a node."""
+    world, count = engine.core.world, 0
+    for pod in world.pods.values():
+        above = world.forest.climb(pod.group_key, len(engine.objects)) if pod.group_key else []
+        count += bool(pod.node_name) and key in (pod.entity_key, *(group.key for group in above))
+    return count
+
+
+def _edited(entries: Sequence[Entry], change: Mapping[str, Any]) -> list[Row]:
+    """Patches edit the scenario in place. Objects arrive and end in a new stage."""
+    stage, edited = str(last_stage(entries) + 1), list(entries)
+    for patch in change["patch"]:
+        at = _index(edited, patch)
+        edited[at] = Entry(apply_merge_patch(edited[at].manifest, patch["patch"]), edited[at].row)
+    for reference in change["delete"]:
+        if reference["kind"] == "Pod":  # a group without pods holds nothing
+            at = _index(edited, reference)
+            edited[at] = Entry(edited[at].manifest, {**edited[at].row, "until": stage})
+    for added in change["add"]:
+        manifest = _new_member(entries, added) if added["kind"] == "Pod" else added
+        edited.append(Entry(manifest, {"stage": stage}))
+    return fold(edited)
+
+
+def _index(entries: Sequence[Entry], reference: Mapping[str, str]) -> int:
+    key = f"{reference['kind'].lower()}/{reference.get('namespace', 'default')}/{reference['name']}"
+    for at, entry in enumerate(entries):
+        if entry.key == key:
+            return at
+    raise GangschedError(f"make this change in the YAML of {reference.get('workload') or reference['name']}")
+
+
+def _new_member(entries: Sequence[Entry], pod: Mapping[str, str]) -> Manifest:
+    for entry in reversed(entries):
+        if (entry.namespace, get(entry.manifest, *FIELDS["pods"]["parent"])) == (pod["namespace"], pod["podGroup"]):
+            copy = {key: value for key, value in entry.manifest.items() if key != "status"}
+            for path, value in ((NAME, pod["name"]), (("metadata", "uid"), None), (("spec", "nodeName"), None)):
+                copy = put(copy, path, value)
+            return copy
+    raise GangschedError(f"make this change in the YAML of {pod.get('workload') or pod['podGroup']}")

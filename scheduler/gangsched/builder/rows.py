@@ -1,0 +1,185 @@
+"""A row is one form of the editor. This module turns a row into a manifest, and a manifest into a row.
+
+Every value of a row is text as it was typed. What has no field is kept in ``extra``, a merge patch in YAML, so an
+imported object loses nothing. Shared addresses hold rows: a field must keep its name and meaning.
+"""
+
+from __future__ import annotations
+
+import re
+
+from gangsched.builder.documents import Manifest, Path, as_yaml, get, merge_patch_between, put
+from gangsched.documents import strict_yaml
+from gangsched.manifests.patch import apply_merge_patch
+from gangsched.manifests.queues import HIERARCHY, HIERARCHY_WEIGHTS
+from gangsched_framework.errors import GangschedError
+from gangsched_framework.objects import QUEUE_NAME
+
+Row = dict[str, str]
+
+GPU = "nvidia.com/gpu"
+NAME: Path = ("metadata", "name")
+ANNOTATIONS: Path = ("metadata", "annotations")
+_LABELS: Path = ("metadata", "labels")
+_POLICY: Path = ("spec", "schedulingPolicy")
+_RESOURCES: Path = ("spec", "containers", 0, "resources")
+_GPU_REQUEST: Path = (*_RESOURCES, "requests", GPU)
+_HOSTNAME = "kubernetes.io/hostname"
+
+TYPES = {
+    "node": ("v1", "Node"),
+    "pods": ("v1", "Pod"),
+    "group": ("scheduling.k8s.io/v1beta1", "PodGroup"),
+    "composite": ("scheduling.k8s.io/v1alpha3", "CompositePodGroup"),
+    "queue": ("scheduling.volcano.sh/v1beta1", "Queue"),
+}
+
+
+def _amounts(prefix: str, *path: str | int) -> dict[str, Path]:
+    return {f"{prefix}cpu": (*path, "cpu"), f"{prefix}memory": (*path, "memory"), f"{prefix}gpu": (*path, GPU)}
+
+
+_MEMBER: dict[str, Path] = {
+    "name": NAME,
+    "namespace": ("metadata", "namespace"),
+    "priority": ("spec", "priority"),
+    "queue": (*ANNOTATIONS, QUEUE_NAME),
+}
+_GROUP: dict[str, Path] = {
+    **_MEMBER,
+    "parent": ("spec", "parentCompositePodGroupName"),
+    "topology": ("spec", "schedulingConstraints", "topology"),
+}
+FIELDS: dict[str, dict[str, Path]] = {
+    "node": {"name": NAME, "labels": _LABELS, **_amounts("", "status", "allocatable")},
+    "pods": {
+        **_MEMBER,
+        "parent": ("spec", "schedulingGroup", "podGroupName"),
+        **_amounts("", *_RESOURCES, "requests"),
+        "gpu": (*_RESOURCES, "limits", GPU),
+    },
+    "group": {**_GROUP, "minimum": (*_POLICY, "gang", "minCount")},
+    "composite": {**_GROUP, "minimum": (*_POLICY, "gang", "minGroupCount")},
+    "queue": {
+        "name": NAME,
+        "weight": ("spec", "weight"),
+        "hierarchy": (*ANNOTATIONS, HIERARCHY),
+        "weights": (*ANNOTATIONS, HIERARCHY_WEIGHTS),
+        **_amounts("capability.", "spec", "capability"),
+        **_amounts("guarantee.", "spec", "guarantee", "resource"),
+    },
+    "other": {},
+}
+"""Kind of row -> field -> its place in the manifest."""
+
+
+class FieldError(GangschedError):
+    """Bad input that the page shows beside a field."""
+
+    def __init__(self, row: Row, field: str, message: str) -> None:
+        super().__init__(message)
+        self.row, self.field = row["id"], field
+
+
+def whole_number(row: Row, field: str, least: int = -(2**31), most: int = 2**31 - 1) -> int:
+    text = row.get(field, "")
+    if not re.fullmatch(r"[-+]?[0-9]{1,20}", text):
+        raise FieldError(row, field, "enter a whole number")
+    if not least <= int(text) <= most:
+        raise FieldError(row, field, f"enter a number from {least:,} to {most:,}")
+    return int(text)
+
+
+def field_at(row: Row, path: Path) -> str:
+    """The field to blame for an error at ``path`` of the row's manifest."""
+    if path == _GPU_REQUEST:
+        return "gpu"
+    return next((field for field, place in FIELDS[row["kind"]].items() if path[: len(place)] == place), "extra")
+
+
+def manifest_of(row: Row) -> Manifest:
+    """``parent`` and ``queue`` must hold names here, not the ids of rows."""
+    kind = row["kind"]
+    manifest: Manifest = apply_merge_patch(_defaults(row), _extra(row))
+    for field, path in FIELDS[kind].items():
+        if field == "minimum" and row.get("policy") == "basic":
+            manifest = put(manifest, _POLICY, {"basic": {}})
+        elif field == "minimum" or (field in ("priority", "weight") and row.get(field)):
+            manifest = put(manifest, path, whole_number(row, field))
+        elif field == "labels":
+            for key, value in _labels(row).items():
+                manifest = put(manifest, (*path, key), value)
+        elif text := row.get(field):
+            manifest = put(manifest, path, [{"key": text}] if field == "topology" else text)
+    if kind == "pods" and row.get("gpu"):  # the request of an extended resource must equal its limit
+        manifest = put(manifest, _GPU_REQUEST, row["gpu"])
+    return manifest
+
+
+def kind_of_row(manifest: Manifest) -> str:
+    api_group = str(manifest.get("apiVersion")).partition("/")[0]
+    for kind, (version, name) in TYPES.items():
+        if (api_group, manifest.get("kind")) == (version.partition("/")[0], name) and get(manifest, *NAME):
+            return kind
+    return "other"
+
+
+def row_of(manifest: Manifest, keep_in_extra: list[str]) -> Row:
+    """The inverse of ``manifest_of``, for a valid manifest."""
+    kind = kind_of_row(manifest)
+    row = {"kind": kind, "name": f"{manifest.get('kind')}/{get(manifest, *NAME) or ''}"}
+    if kind == "node" and not get(manifest, "status", "allocatable"):
+        manifest = put(manifest, ("status", "allocatable"), get(manifest, "status", "capacity"))
+    for field, path in FIELDS[kind].items():
+        value = get(manifest, *path)
+        if value in (None, "", []) or field in keep_in_extra:
+            continue
+        rest = None
+        if field == "labels":
+            rest = {_HOSTNAME: value[_HOSTNAME]} if _HOSTNAME in value else None
+            value = ", ".join(f"{key}={text or ''}" for key, text in value.items() if key != _HOSTNAME)
+        row[field] = value[0]["key"] if field == "topology" else str(value)
+        manifest = put(manifest, path, rest)
+    if "minimum" in FIELDS[kind]:
+        row["policy"] = "gang" if "minimum" in row else "basic"
+        manifest = put(manifest, _POLICY, None)
+    if kind == "pods" and "gpu" in row:
+        manifest = put(manifest, _GPU_REQUEST, None)
+    defaults = _defaults(row)
+    if "minimum" in FIELDS[kind] and not get(manifest, "spec", "workloadRef"):  # it needs one to get a parent later
+        del defaults["spec"]
+    extra = merge_patch_between(defaults, {"metadata": {}, **manifest})
+    return {**row, "extra": as_yaml(extra)} if extra else row
+
+
+def _defaults(row: Row) -> Manifest:
+    """What a valid object needs and the form does not ask for."""
+    kind = row["kind"]
+    if kind == "other":
+        return {}
+    manifest: Manifest = {"apiVersion": TYPES[kind][0], "kind": TYPES[kind][1], "metadata": {}}
+    if kind == "node":
+        manifest["metadata"]["labels"] = {_HOSTNAME: row.get("name", "")}
+        manifest["status"] = {"allocatable": {"pods": "110"}}
+    elif kind == "pods":
+        manifest["spec"] = {"containers": [{"name": "main", "image": "example/train"}]}
+    elif kind != "queue":
+        manifest["spec"] = {"workloadRef": {"workloadName": "builder", "templateName": kind}}
+    return manifest
+
+
+def _extra(row: Row) -> Manifest:
+    try:
+        documents = [each for each in strict_yaml.parse(row.get("extra", ""), "line") if each is not None] or [{}]
+    except GangschedError as error:
+        raise FieldError(row, "extra", str(error)) from None
+    if len(documents) > 1 or not isinstance(documents[0], dict):
+        raise FieldError(row, "extra", "enter one YAML mapping, such as metadata: {labels: {team: a}}")
+    return documents[0]
+
+
+def _labels(row: Row) -> dict[str, str]:
+    pairs = [pair.partition("=") for pair in row.get("labels", "").split(",") if pair.strip()]
+    if len(pairs) > 500 or not all(equals for _, equals, _ in pairs):
+        raise FieldError(row, "labels", "enter up to 500 pairs like rack=a, zone=east")
+    return {key.strip(): value.strip() for key, _, value in pairs}

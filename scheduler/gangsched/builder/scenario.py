@@ -1,0 +1,154 @@
+"""A scenario is a list of rows. ``expand`` turns it into manifests with their timing, and ``fold`` turns them back."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from itertools import chain, count, islice
+
+from attrs import frozen
+
+from gangsched.builder import limits
+from gangsched.builder.documents import Manifest, get, put
+from gangsched.builder.reading import SizeLimit, index_of, read
+from gangsched.builder.rows import (
+    FIELDS,
+    NAME,
+    FieldError,
+    Row,
+    field_at,
+    kind_of_row,
+    manifest_of,
+    row_of,
+    whole_number,
+)
+from gangsched.manifests import Decoder
+from gangsched.manifests.errors import InputError
+from gangsched_framework.errors import GangschedError, path_text
+from gangsched_framework.objects import ClusterObject
+
+TIMING = ("stage", "during", "until")
+"""The fields that say when an object arrives, whether it does so in the middle of a cycle, and when it is deleted."""
+
+
+@frozen(eq=False)
+class Entry:
+    """One manifest, and the row that it comes from."""
+
+    manifest: Manifest
+    row: Row
+
+    @property
+    def stage(self) -> int:
+        return whole_number(self.row, "stage", 1, limits.MAX_STAGES) if self.row.get("stage") else 1
+
+    @property
+    def until(self) -> int:
+        """The stage that deletes it; 0 if none does."""
+        return whole_number(self.row, "until", self.stage + 1, limits.MAX_STAGES) if self.row.get("until") else 0
+
+    @property
+    def timing(self) -> Row:
+        return {field: self.row[field] for field in TIMING if self.row.get(field)}
+
+    @property
+    def namespace(self) -> str:
+        return str(get(self.manifest, "metadata", "namespace") or "default")
+
+    @property
+    def key(self) -> str:
+        """``kind/namespace/name``. For pods and groups, this is the engine's key."""
+        return f"{str(self.manifest.get('kind')).lower()}/{self.namespace}/{get(self.manifest, *NAME)}"
+
+
+def last_stage(entries: Sequence[Entry]) -> int:
+    return max((max(entry.stage, entry.until) for entry in entries), default=1)
+
+
+def expand(rows: object) -> list[Entry]:
+    """The manifests of the rows in a request, in order. Raises FieldError or GangschedError."""
+    checked = _checked(rows)
+    names = {row["id"]: row.get("name", "") for row in checked}
+    pod_names = {name for row in checked for name in row.get("names", "").split()}
+    entries: list[Entry] = []
+    keys: set[str] = set()
+    size = SizeLimit()
+    for row in checked:
+        references = {field: names.get(row.get(field, ""), "") for field in ("parent", "queue")}
+        for manifest in _manifests({**row, **references}, pod_names):
+            size.count(manifest)
+            entry = Entry(manifest, row)
+            if entry.key in keys and row["kind"] != "other":
+                raise FieldError(row, "name", f"another {manifest.get('kind')} has this name")
+            keys.add(entry.key)
+            entries.append(entry)
+    return entries
+
+
+def decode(entries: Sequence[Entry], decoder: Decoder, now: int = 0) -> tuple[ClusterObject, ...]:
+    """The objects of ``entries``. Raises FieldError."""
+    try:
+        return read((entry.manifest for entry in entries), decoder, now)
+    except InputError as error:
+        row = entries[index_of(error)].row
+        field = field_at(row, error.path)
+        owner = row.get("parent") or row.get("queue")
+        if owner and (field == "parent" or (field, row["kind"]) == ("name", "pods")):
+            row, field = {"id": owner}, "name"  # the bad text was typed there
+        place = f"{path_text(error.path)}: " if field == "extra" and error.path else ""
+        raise FieldError(row, field, place + error.message) from None
+
+
+def fold(entries: Sequence[Entry]) -> list[Row]:
+    """The rows of valid manifests. Neighbouring pods that differ in name only share a row."""
+    ids = {entry.key: str(at) for at, entry in enumerate(entries) if kind_of_row(entry.manifest) != "other"}
+    rows: list[Row] = []
+    previous = None
+    for at, entry in enumerate(entries):
+        links = {field: ids.get(key, "") for field, key in _references(entry)}
+        row = row_of(entry.manifest, keep_in_extra=[field for field in links if not links[field]])
+        row |= links | entry.timing
+        if row["kind"] == "pods":
+            name = row.pop("name")
+            if row != previous:
+                rows.append({"id": str(at), **row, "names": ""})
+            names = [*rows[-1]["names"].split(), name]
+            rows[-1].update(names=" ".join(names), count=str(len(names)))
+        else:
+            rows.append({"id": str(at), **row})
+        previous = row
+    return rows
+
+
+def _references(entry: Entry) -> Iterator[tuple[str, str]]:
+    """Each field that names another object, with the key of that object."""
+    kind = kind_of_row(entry.manifest)
+    parent = "podgroup" if kind == "pods" else "compositepodgroup"
+    for field, prefix in (("parent", f"{parent}/{entry.namespace}"), ("queue", "queue/default")):
+        if field in FIELDS[kind] and (name := get(entry.manifest, *FIELDS[kind][field])):
+            yield field, f"{prefix}/{name}"
+
+
+def _checked(rows: object) -> list[Row]:
+    if not isinstance(rows, list) or not all(map(_is_row, rows)):
+        raise GangschedError("the scenario is damaged; choose a preset or import YAML")
+    limits.require_at_most(len(rows), limits.MAX_OBJECTS, "objects")
+    return [{field: text if field == "extra" else text.strip() for field, text in row.items()} for row in rows]
+
+
+def _is_row(row: object) -> bool:
+    if not isinstance(row, dict) or not all(isinstance(text, str) for text in row.values()):
+        return False
+    return "id" in row and row.get("kind") in FIELDS
+
+
+def _manifests(row: Row, pod_names: set[str]) -> Iterator[Manifest]:
+    """Imported pods keep their ``names``. Other pods are numbered, and their names are added to ``pod_names``."""
+    if row["kind"] != "pods":
+        yield manifest_of(row)
+    elif pods := whole_number(row, "count", 0, limits.MAX_PODS):
+        template = manifest_of(row)
+        numbered = (f"{row['parent'] or row['queue'] or 'single'}-pod-{number}" for number in count())
+        unused = (name for name in numbered if name not in pod_names)
+        for name in islice(chain(row.get("names", "").split(), unused), pods):
+            pod_names.add(name)
+            yield put(template, NAME, name)

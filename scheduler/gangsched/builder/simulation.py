@@ -1,0 +1,100 @@
+"""Plays a scenario on the engine. Each stage adds and deletes objects, then runs as ``gangsched run`` does."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Sequence
+from typing import Self
+
+from gangsched.api import Engine
+from gangsched.builder import limits
+from gangsched.builder.reading import LimitedDecoder, warnings_of
+from gangsched.builder.scenario import Entry, decode, last_stage
+from gangsched.engine.model.report import SESSION, CycleReport
+from gangsched_framework.infos import PoppedEntity
+from gangsched_framework.objects import ClusterObject
+
+SECONDS_BETWEEN_STAGES = 10
+
+
+class Observer:
+    """Is told what happens in a simulation. This base class ignores it."""
+
+    def stage_began(self, stage: int, added: Sequence[ClusterObject], deleted: Sequence[ClusterObject]) -> None: ...
+    def popped(self, entity: PoppedEntity) -> None: ...
+    def arrived_during_cycle(self, added: Sequence[ClusterObject]) -> None: ...
+    def cycle_ended(self, report: CycleReport) -> None: ...
+
+
+class Simulation(Engine):
+    """An engine that lets objects arrive in the middle of a cycle, and gives up at the builder's time limit."""
+
+    # Forks are built without __init__, so these defaults are theirs.
+    observer = Observer()
+    _mid_cycle: Sequence[Entry] = ()
+
+    def __init__(self, entries: Sequence[Entry], *, tracing: bool = False, policy: str | None = None) -> None:
+        super().__init__(tracing=tracing, policy=policy)
+        self._started = time.thread_time()
+        self.entries = entries
+        decoder = LimitedDecoder()
+        self.objects = decode(entries, decoder)
+        self.input_warnings = warnings_of(decoder)
+
+    def fork(self) -> Self:
+        fork = super().fork()
+        fork._started = self._started
+        return fork
+
+    def play(self, stages: int | None = None) -> Self:
+        """Play all stages, or only the first few."""
+        for stage in range(1, 1 + (last_stage(self.entries) if stages is None else stages)):
+            if stage > 1:
+                self.advance(SECONDS_BETWEEN_STAGES)
+            ended = self._decode([entry for entry in self.entries if entry.until == stage])
+            for obj in ended:
+                self.delete(obj)
+            arriving = [entry for entry in self.entries if entry.stage == stage]
+            added = self._add([entry for entry in arriving if not entry.row.get("during")])
+            self.observer.stage_began(stage, added, ended)
+            self._mid_cycle = [entry for entry in arriving if entry.row.get("during")]
+            if self._mid_cycle:
+                self.run(max_cycles=1)
+            if self._mid_cycle:  # there was no cycle to interrupt
+                self.observer.stage_began(stage, self._add_mid_cycle(), ())
+            self.run()
+        return self
+
+    def step(self) -> CycleReport | None:
+        limits.require_at_most(time.thread_time() - self._started, limits.MAX_CPU_SECONDS, "CPU seconds")
+        report = super().step() if self.core.peek() == SESSION else self._cycle()
+        if report is not None:
+            self.observer.cycle_ended(report)
+        return report
+
+    def nodes_of_pods(self) -> dict[str, str]:
+        """``pod/namespace/name`` of every pod that exists -> its node, or ''."""
+        return {pod.entity_key: pod.node_name for pod in self.core.world.pods.values()}
+
+    def _cycle(self) -> CycleReport | None:
+        cycle = self.core.pop()
+        if cycle is None:
+            return None
+        self.observer.popped(cycle.entity)
+        cycle.decide()
+        if self._mid_cycle:
+            self.observer.arrived_during_cycle(self._add_mid_cycle())
+        report = cycle.submit()
+        return report.with_decisions(self.host.carry_out(report.decisions))
+
+    def _add_mid_cycle(self) -> Sequence[ClusterObject]:
+        entries, self._mid_cycle = self._mid_cycle, ()
+        return self._add(entries)
+
+    def _add(self, entries: Sequence[Entry]) -> Sequence[ClusterObject]:
+        objects = self._decode(entries)
+        self.apply(*objects)
+        return objects
+
+    def _decode(self, entries: Sequence[Entry]) -> Sequence[ClusterObject]:
+        return decode(entries, self.decoder, self.now)

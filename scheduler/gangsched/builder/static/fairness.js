@@ -1,0 +1,96 @@
+// Draws how the queues share the cluster under Proportion, DRF and HDRF.
+
+import { $, button, el, fill } from "./dom.js";
+import { amount, percent, resourceName } from "./format.js";
+
+const HUES = 6;
+let resource = null;
+
+export function drawFairness(result) {
+  const { proportion, drf, hdrf } = result;
+  const { total, rounds } = proportion;
+  const queues = proportion.queues.filter((queue) => queue.pods || queue.name !== "default");
+  const resources = Object.keys(total).filter((name) => name !== "pods" && queues.some((queue) => queue.request[name]));
+  if (!resources.length) return fill($("#fairness"), panel("Nothing to share", "Add nodes, and pods that request resources."));
+  if (!resources.includes(resource)) [resource] = resources;
+  const hue = (name) => `hue-${queues.findIndex((queue) => queue.name === name) % HUES}`;
+  const choose = (name) => () => {
+    resource = name;
+    drawFairness(result);
+  };
+  fill(
+    $("#fairness"),
+    queues.length < 2 && el("p.notice.wide", "All pods are in one queue. Add queues, or choose the preset Three teams."),
+    el("div.row.wide", resources.map((name) => button(resourceName(name), choose(name), { "aria-current": name === resource }))),
+    panel(
+      "Water-filling",
+      "Each round offers what is left, by weight. A queue is done when it has its request or gains nothing more.",
+      rounds.map((round, index) => roundOf(round, index, total, hue)),
+    ),
+    panel(
+      "Deserved against allocated",
+      ["Under Proportion. ", el("span.legend", el("i.striped"), "deserved", el("i.solid"), "allocated")],
+      queues.map((queue) => shareOf(queue, total, hue)),
+    ),
+    panel("DRF order", "The queue with the lowest dominant share for its weight goes next.", orderOf(drf, hue)),
+    panel(
+      "HDRF order",
+      "At each level of the hierarchy, the lowest share for its path weight goes next.",
+      orderOf(hdrf, hue),
+      el("ul.levels", hdrf.tree.children.map(levelOf)),
+    ),
+  );
+}
+
+const shown = (amounts) => amount(resource, amounts[resource]);
+const width = (amounts, total) => ({ style: { width: percent(amounts[resource], total[resource]) } });
+
+function panel(title, about, ...content) {
+  return el("section.panel", { "aria-label": title }, el("h2", title), el("p.muted", about), content);
+}
+
+function roundOf({ offered, weights, deserved, met }, index, total, hue) {
+  const parts = Object.entries(deserved);
+  const segments = parts.filter(([, part]) => part[resource]).map(([name, part]) => {
+    return el(`span.solid.${hue(name)}`, width(part, total), name);
+  });
+  const texts = parts.map(([name, part]) => `${name} ${shown(part)}${met.includes(name) ? " ✓ done" : ""}`);
+  return el(
+    "div.share",
+    el("div.spread", el("b", `Round ${index + 1}`), `offers ${shown(offered)} of ${shown(total)}, total weight ${weights}`),
+    el("div.bar", segments),
+    el("div.muted", texts.join(" · ")),
+  );
+}
+
+function shareOf(queue, total, hue) {
+  const limits = ["request", "guarantee", "capability"].filter((name) => queue[name][resource]);
+  const facts = [`weight ${queue.weight}`, ...limits.map((name) => `${name} ${shown(queue[name])}`)];
+  const line = (name, pattern) => {
+    return el("div.usage", el("div.bar", el(`span.${pattern}`, width(queue[name], total))), `${name} ${shown(queue[name])}`);
+  };
+  return el(
+    `div.share.${hue(queue.name)}`,
+    { "data-key": queue.name },
+    el("div.spread", el("b", queue.name), el("span.muted", facts.join(" · "))),
+    line("deserved", "striped"),
+    line("allocated", "solid"),
+  );
+}
+
+function orderOf({ order, queues }, hue) {
+  const starts = order.map(({ job, queue, share, dominant }) => {
+    const title = `${job} starts; ${queue} then holds ${percent(share)} of ${resourceName(dominant)}`;
+    return el(`li.${hue(queue)}`, { title }, el("b", queue), ` ${percent(share)}`);
+  });
+  return [
+    el("ol.order.row", starts),
+    el("p.muted", order.length ? "Each job as it starts, with its queue's dominant share afterwards." : "No job starts."),
+    queues.filter((queue) => queue.refusal).map((queue) => el("p.error", queue.refusal)),
+  ];
+}
+
+function levelOf({ name, weight, share, saturated, children }) {
+  const facts = ` weight ${weight} · share ${percent(share)}${saturated ? " · saturated" : ""}`;
+  return el("li", el("b", name), el("span.muted", facts), children.length > 0 && el("ul", children.map(levelOf)));
+}

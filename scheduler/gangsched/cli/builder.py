@@ -1,0 +1,49 @@
+"""``gangsched builder``."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import threading
+import webbrowser
+from importlib.util import find_spec
+
+import click
+
+from gangsched.manifests.sources import open_sources
+from gangsched_framework.errors import GangschedError
+
+DEFAULT_PORT = 8737
+"""Fixed, so that a shared address opens in the builder of whoever receives it."""
+
+
+@click.command()
+@click.option("-f", "--filename", "files", multiple=True, metavar="FILE", help="Manifests or a folder to start from.")
+@click.argument("more", nargs=-1, metavar="[FILE]...")
+@click.option(
+    "--port", type=click.IntRange(0, 65535), default=DEFAULT_PORT, show_default=True, help="0 takes any free port."
+)
+@click.option("--no-browser", is_flag=True, help="Only print the address.")
+def builder(files: tuple[str, ...], more: tuple[str, ...], port: int, no_browser: bool) -> None:
+    """Compose a tree of groups in a browser and watch it being scheduled.
+
+    Serves one page on 127.0.0.1 and prints its address. Exit code 0 after Ctrl-C, 2 for bad input or a busy port.
+    """
+    if not (find_spec("starlette") and find_spec("uvicorn")):
+        raise GangschedError("the builder needs starlette and uvicorn; in the checkout, run pip install '.[builder]'")
+    from gangsched.builder.exchange import import_sources
+    from gangsched.builder.server import listen, make_server
+
+    server = make_server(import_sources(open_sources((*files, *more))) if files or more else None)
+    try:
+        listener = listen(port)
+    except OSError as error:
+        reason = os.strerror(error.errno or 0)
+        raise GangschedError(f"cannot listen on port {port}: {reason}; --port 0 takes any free port") from None
+    with listener, contextlib.suppress(KeyboardInterrupt):
+        address = f"http://127.0.0.1:{listener.getsockname()[1]}/"
+        click.echo(address)
+        click.echo("The builder is running. Press Ctrl-C to stop it.", err=True)
+        if not no_browser:  # with some browsers, open() returns only when they exit
+            threading.Thread(target=webbrowser.open, args=(address,), daemon=True).start()
+        server.run([listener])

@@ -1,0 +1,154 @@
+"""The builder's page, used as a person would use it."""
+
+from pathlib import Path
+
+import pytest
+from playwright.sync_api import expect
+
+from gangsched import Engine
+from tests.scheduler.builder.serving import serving
+
+EXAMPLES = Path(__file__).resolve().parents[2] / "examples"
+MARKUP = "<img src=x onerror=alert(1)>"
+VERSION_1 = (
+    "#v1=eJxFjUEOwyAMBP_iM5c2PeUrVQ8ILGQl2AhCoyjK34vTKNxmrN31DlnWAuN7B_IwwgMMTMSKLB6bsY2o1tCl2ugFh7nSz54"
+    "OWWrq8dAwyUxuU7GsHokp1nj27omhTyTxRWs2Iy_XupN68nC_12tZbMD_zsfAl3Bt4jY3Ixw_9jY8nw"
+)
+
+expect.set_options(timeout=30_000)
+
+
+@pytest.fixture(scope="module")
+def address():
+    with serving() as port:
+        yield f"http://127.0.0.1:{port}/"
+
+
+@pytest.fixture(autouse=True)
+def opened(page, address):
+    page.goto(address)
+    settle(page)
+
+
+def settle(page):
+    page.wait_for_selector("main[aria-busy=false]")
+
+
+def click(page, *names, within="body"):
+    for name in names:
+        page.locator(within).get_by_role("button", name=name, exact=True).first.click()
+        settle(page)
+
+
+def choose(page, name):
+    page.locator(".entry", has_text=name).first.click()
+
+
+def enter(page, label, text):
+    page.get_by_label(label, exact=True).fill(text)
+    settle(page)
+
+
+def item(page, name):
+    return page.locator(f"[data-key$='/{name}']")
+
+
+def caption(page):
+    return page.locator("#caption h2")
+
+
+def test_build_the_rollback_tree_by_clicks_and_step_through_it(page):
+    click(page, "Empty", "+ Node", "+ Node", "+ Composite")
+    click(page, "+ Composite", "+ PodGroup", within=".form")
+    choose(page, "root")
+    click(page, "+ Composite", within=".form")
+    enter(page, "Minimum groups", "2")
+    click(page, "+ PodGroup", within=".form")
+    click(page, "+ PodGroup", within="#editor section > .row")
+    page.get_by_label("Parent").select_option(label="sub2")
+    settle(page)
+
+    click(page, "Next →")
+    expect(caption(page)).to_have_text("pg1 is ready")
+    click(page, "Pop")
+    expect(item(page, "root")).to_contain_text("6 of 6 pods queued")
+    for _ in range(15):
+        page.keyboard.press("ArrowRight")
+    expect(caption(page)).to_have_text("PlacementFeasible for pg2: Success")
+    expect(item(page, "node-1")).to_contain_text("CPU 4/4")
+    page.keyboard.press("Shift+ArrowRight")
+    expect(page.locator("[data-key=activeQ]")).to_contain_text("root 4 pods")
+    click(page, "← Back")
+    expect(page.locator("[data-key=activeQ]")).to_have_text("empty")
+    expect(item(page, "pg1").locator(".badge")).to_have_text(["✓ Success", "✓ bound", "✓ bound"])
+    expect(item(page, "pg2").locator(".badge")).to_have_text(["↺ S→F", "↺ reverted", "↺ reverted"])
+    expect(item(page, "pg3-pod-1")).to_contain_text("skipped")
+    expect(item(page, "node-1")).to_contain_text("CPU 2/4")
+
+
+def test_apply_a_remedy_go_on_remove_and_undo(page):
+    click(page, "Result")
+    page.get_by_role("button", name="Apply: add 1 node").click()
+    expect(caption(page)).to_have_text("Result: 6 of 6 pods bound")
+    click(page, "+ Pod in pg1")
+    expect(caption(page)).to_have_text("Stage 3 adds 1 pod")
+    click(page, "Result", "sub2", "Remove")
+    expect(caption(page)).to_have_text("Result: 3 of 3 pods bound")
+    click(page, "Undo")
+    expect(caption(page)).to_have_text("Result: 6 of 7 pods bound")
+
+
+def test_import_and_export(page):
+    click(page, "Import YAML")
+    enter(page, "YAML to import", "kind: [")
+    click(page, "Import")
+    expect(page.locator("dialog .error")).to_contain_text("pasted text:")
+    expect(page.get_by_label("YAML to import")).to_have_value("kind: [")
+    saved_on_windows = (EXAMPLES / "partial-quorum" / "workload.yaml").read_text().encode("utf-16")
+    page.set_input_files("[type=file]", {"name": "w.yaml", "mimeType": "text/yaml", "buffer": saved_on_windows})
+    expect(caption(page)).to_have_text("Start with 2 nodes, 6 groups, 5 pods")
+
+    click(page, "Export YAML")
+    with page.expect_download() as download:
+        click(page, "Download")
+    engine = Engine()
+    engine.apply(download.value.path())
+    engine.run()
+    assert engine.bindings == {"default/pg1-pod-0": "node-1", "default/pg1-pod-1": "node-2"}
+
+
+def test_markup_stays_text_and_a_shared_address_holds_every_edit(page):
+    choose(page, "pg3")
+    enter(page, "Minimum pods", "1")
+    enter(page, "Name", MARKUP)
+    expect(page.locator(".form .error")).to_contain_text(MARKUP)
+    expect(page.get_by_label("Name", exact=True)).to_be_focused()
+
+    other = page.context.new_page()
+    other.goto(page.url)
+    click(other, "Show the field")
+    expect(other.locator(".entry.invalid b")).to_have_text(MARKUP)
+    assert page.locator(".columns img").count() == other.locator(".columns img").count() == 0
+    enter(other, "Name", "workers")
+    expect(item(other, "workers")).to_contain_text("needs 1 pod")
+
+
+def test_an_address_of_version_1_opens_and_a_cut_one_says_so(page, address):
+    page.goto(address + VERSION_1)
+    expect(caption(page)).to_have_text("Start with 1 node, 1 group")
+    page.keyboard.press("End")
+    expect(caption(page)).to_have_text("Result: 2 of 3 pods bound")
+    page.goto(address + VERSION_1[:60])
+    expect(page.locator("#notes")).to_contain_text("damaged or cut off")
+
+
+def test_fairness_follows_the_form_on_a_narrow_screen(page):
+    page.set_viewport_size({"width": 390, "height": 800})
+    click(page, "Three teams")
+    expect(page.get_by_label("Water-filling")).to_contain_text("ads 3 · speech 4 ✓ done · vision 12")
+    enter(page, "Weight", "4")
+    expect(page.locator("[data-key=ads]")).to_contain_text("deserved 10")
+    enter(page, "Guarantee CPU", "14")
+    expect(page.locator("[data-key=ads]")).to_contain_text("deserved 14")
+    expect(page.get_by_label("HDRF order").locator(".order li")).to_have_count(12)
+    assert page.evaluate("() => document.documentElement.scrollWidth") == 390

@@ -1,0 +1,107 @@
+"""The steps, remedies and shares that the builder shows."""
+
+from itertools import pairwise
+
+import pytest
+
+from tests.budget import seeds
+from tests.scheduler.builder.scenarios import ask, on_nodes, picture, pictures, preset, random_rows, result, row
+
+
+def test_readiness_climbs_from_the_leaves_to_the_root():
+    titles = [step["title"] for step, _ in pictures(preset("Partial quorum")) if step["phase"] == "preenqueue"]
+    assert titles[1:] == [
+        "pg1 is ready",
+        "pg2 is ready",
+        "pg3 is not ready",
+        "sub1 is ready",
+        "sub2 is not ready",
+        "root is ready",
+        "PreEnqueue admits root",
+    ]
+
+
+def test_a_root_without_quorum_is_held_back():
+    _, items = picture(preset("Partial quorum", root={"minimum": "2"}), "holds root back")
+    assert items["root"]["note"] == "has 1 ready group"
+    assert items["queue"]["unschedulable"][0]["note"] == "gated by GangScheduling"
+
+
+@pytest.mark.parametrize("parent, reason", [("sub1", "cycle detected"), ("up1", "deeper than maximum of 4")])
+def test_a_cycle_and_too_deep_a_tree_are_refused(parent, reason):
+    above = [row("composite", f"up{n}", minimum=1, parent=f"up{n + 1}") for n in (1, 2, 3)]
+    rows = above + preset(root={"parent": parent})
+    assert reason in picture(rows, "pg1 is refused")[0]["detail"]
+    assert result(rows) == {}
+    assert ask("why", rows, name="podgroup/default/pg1")["cause"] == "invalid"
+
+
+def test_a_rollback_shows_raw_and_final_status():
+    _, items = picture(preset(), "Final status")
+    assert (items["pg2"]["state"], items["pg2"]["note"]) == ("S→F", "raw: Success\nfinal: Unschedulable")
+    states = [item["state"] for item in items.values() if item.get("type") == "pod"]
+    assert states == ["bound", "bound", "reverted", "reverted", "no fit", "skipped"]
+
+
+def test_each_requeue_names_its_destination():
+    rows = [*preset(), row("pods", "large", count=1, cpu=99)]
+    titles = {step["title"] for step, _ in pictures(rows) if step["phase"] == "requeue"}
+    assert titles == {"root goes to activeQ", "root goes to backoffQ", "single-pod-0 goes to unschedulable"}
+
+
+def test_a_pod_that_arrives_during_a_cycle_is_held_until_its_end():
+    rows = preset("Three-stage evolution")
+    _, items = picture(rows, "pg1-pod-3 arrived during the cycle")
+    assert (items["queue"]["activeQ"], items["queue"]["pending"][0]["pods"]) == ([], 1)
+    assert "pg1-pod-3" in picture(rows, "root goes to activeQ")[0]["detail"]
+    assert len(result(rows)) == 8
+
+
+def test_preemption_frees_nodes_before_anything_is_assumed():
+    _, items = picture(preset("Preemption"), "Preemption evicts")
+    assert list(on_nodes(items)) == ["batch-pod-1"]
+
+
+@pytest.mark.parametrize("seed", seeds(4, 80))
+def test_the_walk_ends_with_what_the_engine_binds_and_never_overfills_a_node(seed):
+    for (_, before), (step, items) in pairwise(pictures(random_rows(seed))):
+        placed = on_nodes(items)
+        if step["title"].startswith("Final status"):
+            assert on_nodes(before) == placed
+        for node in set(placed.values()):
+            used = sum(items[f"pod/{pod}"]["amounts"]["cpu"] for pod in placed if placed[pod] == node)
+            assert used <= items[f"node/{node}"]["amounts"]["cpu"]
+
+
+FULL = [row("node", "n", cpu=2), row("pods", "p", count=2, cpu=2)]
+
+
+@pytest.mark.parametrize(
+    "rows, name, pod, verbs",
+    [
+        (preset(), "podgroup/default/pg2", "pg2-pod-0", ["add", "lower"]),
+        (preset("Partial quorum"), "podgroup/default/pg3", "pg3-pod-0", ["create", "lower"]),
+        (FULL, "pod/default/single-pod-1", "single-pod-1", ["add", "wait"]),
+    ],
+)
+def test_every_remedy_is_a_scenario_in_which_the_job_starts(rows, name, pod, verbs):
+    remedies = ask("why", rows, name=name)["remedies"]
+    assert sorted(remedy["text"].split()[0] for remedy in remedies) == verbs
+    assert all(f"default/{pod}" in result(remedy["rows"]) for remedy in remedies)
+
+
+@pytest.mark.parametrize(
+    "edit, ads, vision", [({}, 4, 16), ({"weight": "4"}, 10, 10), ({"capability.cpu": "2"}, 2, 18)]
+)
+def test_deserved_follows_the_queue(edit, ads, vision):
+    queues = ask("fairness", preset("Three teams", ads=edit))["proportion"]["queues"]
+    deserved = {queue["name"]: queue["deserved"]["cpu"] for queue in queues if queue["pods"]}
+    assert deserved == pytest.approx({"ads": ads, "speech": 4, "vision": vision})
+
+
+def test_drf_follows_the_weights_and_hdrf_the_hierarchy():
+    shares = ask("fairness", preset("Three teams"))
+    of_ads = [
+        [each["share"] for each in shares[policy]["order"] if each["queue"] == "ads"] for policy in ("drf", "hdrf")
+    ]
+    assert [each[-1] for each in of_ads] == pytest.approx([4 / 24, 12 / 24])
