@@ -28,6 +28,7 @@ VERBS = {
     "sweep": "gangsched.cli.compare:sweep",
     "record": "gangsched.cli.live:record",
     "schedule": "gangsched.cli.live:schedule",
+    "builder": "gangsched.cli.builder:builder",
     "conform": "gangsched.cli.conform:conform",
     "bench": "gangsched.cli.bench:bench",
     "config": "gangsched.cli.config:config",
