@@ -33,7 +33,7 @@ _OF_REPLAY = (
 def _shared_options(*of_replay: str) -> list[click.Parameter]:
     policy = f"One of {', '.join(POLICIES)}; a configuration file; or a mix like fifo+mine.py:Pack. May be repeated."
     config = "A configuration under every policy. Repeat it to compare configurations."
-    parallel = "Replays at a time.  [default: one for each CPU]"
+    parallel = "Replays at a time.  [default: about one for each CPU]"
     return [
         click.Option(["--policy", "policies"], multiple=True, metavar="POLICY", help=policy),
         click.Option(["-c", "--config", "configs"], multiple=True, metavar="FILE", help=config),
@@ -66,7 +66,7 @@ def _print_csv(rows: Sequence[Row]) -> None:
 def compare(context: click.Context, /, sources: tuple[str, ...], output: str, report: str | None, **asked: Any) -> None:
     """Compare policies on one TRACE, or run folders that replay --out wrote.
 
-    For two runs, the first decision that differs is shown too.
+    For two runs, the first decision that differs is shown too. Exit code 0, or 2 for bad input.
 
     \b
     gangsched compare jobs.csv --nodes 64x8gpu --policy fifo --policy easy
@@ -113,7 +113,7 @@ def sweep(output: str, cache: str, no_cache: bool, per_run: bool, **asked: Any) 
     """Replay every combination of traces, policies, clusters, loads and seeds.
 
     Prints means with 95 % confidence intervals; -o csv and -o json have every metric. Run the same command again to
-    resume. Exit code 1 if a run failed.
+    resume. Exit code 0 if every run finished, 1 if one failed, 2 for bad input.
 
     \b
     gangsched sweep jobs.csv --policy fifo --policy sjf --load 1,1.5 --seeds 5

@@ -134,6 +134,8 @@ def compare(
         if "out" in options:
             raise found("one folder for all policies", 'one for each: policies={"a": {"out": …}}', "out")
         named = named_policies(policies, {"trace": trace, "nodes": nodes, **options})
+        if processes is None and len(named) == usable_cpus() + 1 > 2:
+            processes = len(named)  # otherwise the last replay would run alone, beside idle CPUs
         finished += _replay_all(named, causes, process_count(processes), quiet)
     if not finished:
         raise found("nothing to compare", "a trace, finished runs, or both")
