@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any, TypeVar
 
-from gangsched.manifests.errors import InputError, found, missing, not_one_of
+from gangsched.manifests.errors import InputError, missing, not_one_of, printable
 
 T = TypeVar("T")
 Raw = Mapping[str, Any]
@@ -62,9 +62,16 @@ def one_of(raw: Raw, name: str, words: tuple[str, ...]) -> None:
 
 def unique(raw: Raw, name: str, key: Callable[[Any], Any], field: str = "") -> None:
     """Refuse two items of the list ``name`` with one ``key``; ``field`` is the part of the item to point at."""
-    seen: dict[Any, None] = {}
+    seen: dict[Any, int] = {}
     for index, item in enumerate(raw.get(name) or ()):
         value = key(item)
         if value in seen:
-            raise found("the same twice", "each once", name, index, *([field] if field else []))
-        seen[value] = None
+            what = " with ".join(f'"{printable(each)}"' for each in (value if isinstance(value, tuple) else (value,)))
+            fix = "rename or remove" if field else "remove"
+            raise InputError(
+                f"{what} is already in {name}[{seen[value]}]; {fix} one of the two",
+                name,
+                index,
+                *([field] if field else []),
+            )
+        seen[value] = index

@@ -110,7 +110,7 @@ def _validate(scope: Scope, raw: Raw, namespace: str, name: str) -> None:
     if raw.get("ownerReferences"):
         each(raw, "ownerReferences", _validate_owner)
         if sum(bool(owner.get("controller")) for owner in raw["ownerReferences"]) > 1:
-            raise found("two controllers", "at most one", "ownerReferences")
+            raise InputError("two owners have controller: true; keep it on one of them", "ownerReferences")
     if raw.get("finalizers"):
         each(raw, "finalizers", require_qualified)
 

@@ -67,7 +67,7 @@ def open_sources(paths: Sequence[str], stdin: IO[bytes] | IO[str] | None = None)
     A name or content of gzip is unpacked. Raises InputError for what cannot be read, and for ``-`` given twice.
     """
     if paths.count(STDIN) > 1:
-        raise found(f"{STDIN} twice", "standard input once: it is empty after that", where=shown(STDIN))
+        raise InputError(f"standard input can be read only once; remove the second {STDIN}", where=shown(STDIN))
     for path in paths:
         if path == STDIN:
             yield source_of(shown(STDIN), _read(stdin or standard_input(), shown(STDIN)))

@@ -75,7 +75,7 @@ ERRORS = {
     ),
     "standard input given twice": (
         ("run", "-f", "-", "-f", "-"),
-        "<stdin>: found - twice, allowed standard input once",
+        "<stdin>: standard input can be read only once; remove the second -",
     ),
     "an unknown gate": (
         ("run", "-f", "x", "--feature-gates", "CompositePodGroups=true"),

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from gangsched.manifests.amounts import amounts_of
-from gangsched.manifests.errors import closest, found, printable
+from gangsched.manifests.errors import InputError, closest, found, printable
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.names import require_qualified
 from gangsched_framework.pod_requests import is_scalar
@@ -30,7 +30,7 @@ def validate_resources(raw: Raw, *, pod_level: bool = False) -> None:
             what = "no limit" if limit is None else "a limit that differs from the request"
             raise found(what, "an equal limit, as this resource cannot be overcommitted", "requests", name)
         if limit is not None and amount > limit:
-            raise found("more than the limit", "at most limits", "requests", name)
+            raise InputError("the request is above the limit; lower it, or raise the limit", "requests", name)
     if not pod_level:
         _huge_pages_need_company(limits, requests)
 
@@ -52,7 +52,9 @@ def _validate_name(name: str, field: str, pod_level: bool) -> None:
     require_qualified(name, field, name)
     huge = name.startswith(HUGE_PAGES)
     if pod_level and name not in (CPU, MEMORY) and not huge:
-        raise found("a resource that pods do not share", "cpu, memory, hugepages-*", field, name)
+        raise InputError(
+            "only cpu, memory and hugepages-* can be set for a whole pod; move it to a container", field, name
+        )
     if not known_to_pods(name):
         allowed = "cpu, memory, ephemeral-storage, hugepages-*, or a name with a domain such as example.com/gpu"
         raise found("an unknown resource", allowed, field, name, hint=closest(name, REQUESTED))
@@ -80,4 +82,4 @@ def _huge_pages_need_company(limits: Mapping[str, int], requests: Mapping[str, i
     named = {**limits, **requests}
     huge = next((name for name in named if name.startswith(HUGE_PAGES)), None)
     if huge is not None and CPU not in named and MEMORY not in named:
-        raise found("huge pages alone", "huge pages with cpu or memory", "limits", huge)
+        raise InputError("huge pages need a cpu or memory request beside them; add one", "limits", huge)
