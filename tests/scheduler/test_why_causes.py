@@ -110,6 +110,12 @@ def test_preemptor_and_victim():
     assert "preemptionPolicy is Never" in cluster(*low, high.preemption_policy("Never").obj()).why("high").preemption
 
 
+def test_a_gang_that_is_evicted_in_full_does_not_wait_for_members():
+    high = make_pods(2, "high").requests(cpu=4).priority(9).obj()
+    engine = cluster(*gang("low", 2, node_name="m"), *high)
+    assert (engine.why(), engine.why("low").state) == ([], "evicted")
+
+
 def test_a_name_in_two_namespaces_is_ambiguous():
     engine = cluster(make_pod("p", "a").obj(), make_pod("p", "b").obj())
     with pytest.raises(GangschedError, match="name one of pod/a/p, pod/b/p"):

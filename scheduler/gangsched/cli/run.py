@@ -83,6 +83,7 @@ def run(
     machine = output in ("json", "yaml")
     if trace:
         show_cycles(engine, on_stderr=machine)
+    had_pods = {pod.group_key for pod in engine.core.world.pods.values()}
     reports = _one_cycle(engine) if once else engine.run()
     skipped = [asdict(workload) for workload in engine.decoder.context.skipped_workloads.values()]
     if machine:
@@ -92,7 +93,7 @@ def run(
     else:
         from gangsched.report.run_summary import run_summary  # the other formats start faster without the diagnosis
 
-        print_text(run_summary(engine, screen_width()))
+        print_text(run_summary(engine, had_pods, screen_width()))
     all_placed = all(pod.node_name for pod in engine.core.world.pods.values()) and not engine.evicted
     context.exit(0 if all_placed and (engine.bindings or not skipped) else 1)
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Hashable, Iterator, Sequence
+from collections.abc import Container, Hashable, Iterator, Sequence
 
 from gangsched.api import Engine
 from gangsched.report.columns import fitted_columns
@@ -20,9 +20,10 @@ Row = tuple[str, ...]
 _DIGITS = re.compile(r"[0-9]+")
 
 
-def run_summary(engine: Engine, width: int) -> str:
+def run_summary(engine: Engine, had_pods: Container[EntityKey | None], width: int) -> str:
+    """``had_pods`` are the groups that had pods before the run."""
     cluster = Cluster(engine)
-    jobs, answers = cluster.jobs, waiting_jobs(cluster)
+    jobs, answers = cluster.jobs, waiting_jobs(cluster, had_pods)
     ordered = sorted(jobs.by_name.values(), key=lambda job: (job not in answers, job.name))
     victims: dict[str, list[str]] = {}
     for key, by in sorted(engine.evicted.items()):

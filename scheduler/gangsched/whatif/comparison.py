@@ -9,7 +9,7 @@ from attrs import frozen
 
 from gangsched.api import Engine
 from gangsched.report.columns import fitted_columns
-from gangsched.why.ask import waiting_jobs
+from gangsched.why.ask import groups_with_pods, waiting_jobs
 from gangsched.why.cluster import Cluster
 from gangsched.why.jobs import Job, Jobs
 from gangsched.why.model import Answer
@@ -55,9 +55,10 @@ class Effect:
 def compare(unchanged: Engine, changed: Engine, drained: Mapping[str, str]) -> list[Effect]:
     """Run both engines. Jobs that run alike in both are left out. ``drained`` are the pods that the change evicted."""
     old, new = Jobs(unchanged.core).by_name, Jobs(changed.core).by_name
+    had_pods = groups_with_pods(unchanged) | groups_with_pods(changed)
     unchanged.run()
     changed.run()
-    answers = {job.name: answer for job, answer in waiting_jobs(Cluster(changed)).items()}
+    answers = {job.name: answer for job, answer in waiting_jobs(Cluster(changed), had_pods).items()}
     victims = {key: str(by) for key, by in changed.evicted.items() if key not in unchanged.evicted} | dict(drained)
     effects = []
     for name in sorted(old | new):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable
+from collections.abc import Container, Hashable
 
 from attrs import evolve
 
@@ -21,7 +21,7 @@ from gangsched_framework.objects import COMPOSITE_POD_GROUP, POD, POD_GROUP, Ent
 def why(engine: Simulator, text: str | None, namespace: str | None) -> Answer | list[Answer]:
     engine.core.require_closed("why")
     if text is None:
-        return list(waiting_jobs(Cluster(settled(engine)), namespace).values())
+        return list(waiting_jobs(Cluster(settled(engine)), groups_with_pods(engine), namespace).values())
     if not isinstance(text, str):
         raise GangschedError(f'why: expected a name such as "podgroup/train", not a {type(text).__name__}')
     name, given = Jobs(engine.core).find(text, namespace)
@@ -68,13 +68,23 @@ def _next_cause(prover: Prover, finding: Finding, part: EntityKey | None) -> lis
     return [f"If you {tried.text}, the next cause is {then.cause}: {then.summary}"]
 
 
-def waiting_jobs(cluster: Cluster, namespace: str | None = None) -> dict[Job, Answer]:
-    """The cause of every job that waits now, in name order, without remedies."""
+def groups_with_pods(engine: Simulator) -> set[EntityKey | None]:
+    return {pod.group_key for pod in engine.core.world.pods.values()}
+
+
+def waiting_jobs(
+    cluster: Cluster, had_pods: Container[EntityKey | None], namespace: str | None = None
+) -> dict[Job, Answer]:
+    """The cause of every job that waits now, in name order, without remedies.
+
+    ``had_pods`` are the groups that had pods before the run. One that is empty now was evicted and does not wait.
+    """
     jobs = cluster.jobs
     answers: dict[Job, Answer] = {}
     alike: dict[Hashable, Finding] = {}
     for name, job in sorted(jobs.by_name.items()):
-        if namespace in (None, name.split("/")[1]) and jobs.waits(job):
+        emptied = not job.pods and any(group.key in had_pods for group in job.groups)
+        if not emptied and namespace in (None, name.split("/")[1]) and jobs.waits(job):
             goal = jobs.goal(job)
             key = _likeness(job)
             finding = alike.get(key) or diagnose(cluster, goal)
