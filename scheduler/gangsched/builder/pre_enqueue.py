@@ -8,8 +8,8 @@ from gangsched.builder.board import Board, names
 from gangsched.builder.cluster_view import show_queue
 from gangsched.engine.scheduler import Scheduler
 from gangsched.why.wording import counted
-from gangsched_framework.hierarchy import Forest, HierarchyError
 from gangsched_framework.objects import ClusterObject, CompositePodGroup, EntityKey, Group, Pod, PodGroup
+from gangsched_framework.state.hierarchy import Forest, HierarchyError
 
 
 def show_pre_enqueue(board: Board, core: Scheduler, added: Sequence[ClusterObject]) -> None:

@@ -12,16 +12,20 @@ export function drawNodes(items, focus, rowOf) {
   const pods = items.filter((item) => item.type === "pod");
   const requested = [...new Set(["cpu", ...pods.flatMap((pod) => Object.keys(pod.amounts))])];
   const topologyKeys = [...new Set(items.map((item) => item.topology).filter(Boolean))];
-  const nodes = items.filter((item) => item.type === "node").map((node) => {
-    const held = ["bound", "assumed"].flatMap((state) => pods.filter((pod) => pod.node === node.name && pod.state === state));
-    const domains = topologyKeys.filter((key) => node.labels[key]).map((key) => `${nameOf(key)} ${node.labels[key]}`);
-    return el(
-      "div.node",
-      { "data-key": node.key, "data-focus": focus.includes(node.key) },
-      el("div.spread", editLink(node, rowOf), el("span.muted", domains.join(", "))),
-      requested.filter((resource) => node.amounts[resource]).map((resource) => usage(node, held, resource)),
-    );
-  });
+  const nodes = items
+    .filter((item) => item.type === "node")
+    .map((node) => {
+      const held = ["bound", "assumed"].flatMap((state) =>
+        pods.filter((pod) => pod.node === node.name && pod.state === state),
+      );
+      const domains = topologyKeys.filter((key) => node.labels[key]).map((key) => `${nameOf(key)} ${node.labels[key]}`);
+      return el(
+        "div.node",
+        { "data-key": node.key, "data-focus": focus.includes(node.key) },
+        el("div.spread", editLink(node, rowOf), el("span.muted", domains.join(", "))),
+        requested.filter((resource) => node.amounts[resource]).map((resource) => usage(node, held, resource)),
+      );
+    });
   const legend = el("span.legend", el("i.solid"), "bound", el("i.striped"), "assumed");
   fill($("#nodes"), el("div.spread", el("h2", "Nodes"), legend), nodes.length ? nodes : el("p.muted", "No nodes yet."));
   revealFocus($("#nodes"));
@@ -32,7 +36,10 @@ function usage(node, pods, resource) {
   const users = pods.filter((pod) => pod.amounts[resource]);
   const used = users.reduce((sum, pod) => sum + pod.amounts[resource], 0);
   const segments = users.map((pod) => {
-    const attributes = { title: `${pod.name}: ${pod.state}`, style: { width: percent(pod.amounts[resource], capacity) } };
+    const attributes = {
+      title: `${pod.name}: ${pod.state}`,
+      style: { width: percent(pod.amounts[resource], capacity) },
+    };
     const wide = pod.amounts[resource] >= capacity / 5;
     return el(pod.state === "bound" ? "span.solid" : "span.striped", attributes, wide && nameOf(pod.parent ?? pod.key));
   });
@@ -41,7 +48,10 @@ function usage(node, pods, resource) {
 }
 
 export function drawQueue(queue) {
-  const shown = [...Object.entries(CONTAINERS), ...Object.entries(SHOWN_WHEN_USED).filter(([key]) => queue[key].length)];
+  const shown = [
+    ...Object.entries(CONTAINERS),
+    ...Object.entries(SHOWN_WHEN_USED).filter(([key]) => queue[key].length),
+  ];
   const lines = shown.map(([key, title]) => [el("dt", title), el("dd", { "data-key": key }, entities(queue[key]))]);
   fill($("#queue"), el("h2", "Scheduling queue"), el("dl", lines));
 }

@@ -35,7 +35,8 @@ export function markProblem(found) {
   problem = found;
   $("#field-error")?.remove();
   $("[aria-invalid]")?.removeAttribute("aria-invalid");
-  for (const entry of document.querySelectorAll(".entry")) entry.classList.toggle("invalid", entry.value === found?.row);
+  for (const entry of document.querySelectorAll(".entry"))
+    entry.classList.toggle("invalid", entry.value === found?.row);
   const input = found?.row && found.row === selected && document.getElementById(`field-${found.field}`);
   if (!input) return;
   input.setAttribute("aria-invalid", "true");
@@ -64,7 +65,10 @@ function section(title, ...kinds) {
     { "aria-label": title },
     el("h2", title),
     tops.map((row) => branch(row, 0, seen)),
-    el("div.row", kinds.filter((kind) => ADD_LABELS[kind]).map((kind) => addButton(kind))),
+    el(
+      "div.row",
+      kinds.filter((kind) => ADD_LABELS[kind]).map((kind) => addButton(kind)),
+    ),
   );
 }
 

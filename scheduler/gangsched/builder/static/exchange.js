@@ -41,7 +41,11 @@ export async function openExport() {
 }
 
 function open(title, content, action) {
-  const buttons = el("div.row", action, button("Close", () => dialog.close()));
+  const buttons = el(
+    "div.row",
+    action,
+    button("Close", () => dialog.close()),
+  );
   fill(dialog, el("h2", { id: "dialog-title" }, title), content, buttons).showModal();
 }
 
@@ -58,5 +62,8 @@ function read(file) {
 function withNodes(imported) {
   const kept = ofKind("node").map((row, index) => ({ ...row, id: `kept${index}` }));
   if (!kept.length || imported.rows.some((row) => row.kind === "node")) return imported;
-  return { rows: [...kept, ...imported.rows], notes: [...imported.notes, "The import has no nodes, so yours were kept."] };
+  return {
+    rows: [...kept, ...imported.rows],
+    notes: [...imported.notes, "The import has no nodes, so yours were kept."],
+  };
 }

@@ -11,7 +11,8 @@ export function drawFairness(result) {
   const { total, rounds } = proportion;
   const queues = proportion.queues.filter((queue) => queue.pods || queue.name !== "default");
   const resources = Object.keys(total).filter((name) => name !== "pods" && queues.some((queue) => queue.request[name]));
-  if (!resources.length) return fill($("#fairness"), panel("Nothing to share", "Add nodes, and pods that request resources."));
+  if (!resources.length)
+    return fill($("#fairness"), panel("Nothing to share", "Add nodes, and pods that request resources."));
   if (!resources.includes(resource)) [resource] = resources;
   const hue = (name) => `hue-${queues.findIndex((queue) => queue.name === name) % HUES}`;
   const choose = (name) => () => {
@@ -20,8 +21,12 @@ export function drawFairness(result) {
   };
   fill(
     $("#fairness"),
-    queues.length < 2 && el("p.notice.wide", "All pods are in one queue. Add queues, or choose the preset Three teams."),
-    el("div.row.wide", resources.map((name) => button(resourceName(name), choose(name), { "aria-current": name === resource }))),
+    queues.length < 2 &&
+      el("p.notice.wide", "All pods are in one queue. Add queues, or choose the preset Three teams."),
+    el(
+      "div.row.wide",
+      resources.map((name) => button(resourceName(name), choose(name), { "aria-current": name === resource })),
+    ),
     panel(
       "Water-filling",
       "Each round offers what is left, by weight. A queue is done when it has its request or gains nothing more.",
@@ -51,13 +56,19 @@ function panel(title, about, ...content) {
 
 function roundOf({ offered, weights, deserved, met }, index, total, hue) {
   const parts = Object.entries(deserved);
-  const segments = parts.filter(([, part]) => part[resource]).map(([name, part]) => {
-    return el(`span.solid.${hue(name)}`, width(part, total), name);
-  });
+  const segments = parts
+    .filter(([, part]) => part[resource])
+    .map(([name, part]) => {
+      return el(`span.solid.${hue(name)}`, width(part, total), name);
+    });
   const texts = parts.map(([name, part]) => `${name} ${shown(part)}${met.includes(name) ? " ✓ done" : ""}`);
   return el(
     "div.share",
-    el("div.spread", el("b", `Round ${index + 1}`), `offers ${shown(offered)} of ${shown(total)}, total weight ${weights}`),
+    el(
+      "div.spread",
+      el("b", `Round ${index + 1}`),
+      `offers ${shown(offered)} of ${shown(total)}, total weight ${weights}`,
+    ),
     el("div.bar", segments),
     el("div.muted", texts.join(" · ")),
   );
@@ -67,7 +78,11 @@ function shareOf(queue, total, hue) {
   const limits = ["request", "guarantee", "capability"].filter((name) => queue[name][resource]);
   const facts = [`weight ${queue.weight}`, ...limits.map((name) => `${name} ${shown(queue[name])}`)];
   const line = (name, pattern) => {
-    return el("div.usage", el("div.bar", el(`span.${pattern}`, width(queue[name], total))), `${name} ${shown(queue[name])}`);
+    return el(
+      "div.usage",
+      el("div.bar", el(`span.${pattern}`, width(queue[name], total))),
+      `${name} ${shown(queue[name])}`,
+    );
   };
   return el(
     `div.share.${hue(queue.name)}`,
@@ -85,7 +100,10 @@ function orderOf({ order, queues }, hue) {
   });
   return [
     el("ol.order.row", starts),
-    el("p.muted", order.length ? "Each job as it starts, with its queue's dominant share afterwards." : "No job starts."),
+    el(
+      "p.muted",
+      order.length ? "Each job as it starts, with its queue's dominant share afterwards." : "No job starts.",
+    ),
     queues.filter((queue) => queue.refusal).map((queue) => el("p.error", queue.refusal)),
   ];
 }

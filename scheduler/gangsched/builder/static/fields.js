@@ -19,7 +19,12 @@ const group = (title, members) => ({
   main: [
     name,
     field("parent", "Parent", 3, { refers: "composite", none: "none (a root)" }),
-    field("policy", "Policy", 3, { options: [["gang", "gang"], ["basic", "basic"]] }),
+    field("policy", "Policy", 3, {
+      options: [
+        ["gang", "gang"],
+        ["basic", "basic"],
+      ],
+    }),
     field("minimum", `Minimum ${members}`, 3, { stepped: true }),
     priority,
     field("topology", "Topology key", 3, { hint: "a node label" }),
@@ -38,7 +43,12 @@ export const FORMS = {
       field("parent", "Group", 3, { refers: "group", none: "none" }),
       ...amounts(),
       stage,
-      field("during", "Arrives", 3, { options: [["", "before a cycle"], ["yes", "during a cycle"]] }),
+      field("during", "Arrives", 3, {
+        options: [
+          ["", "before a cycle"],
+          ["yes", "during a cycle"],
+        ],
+      }),
       queue,
     ],
     more: [field("until", "Ends in stage", 3, { hint: "never", stepped: true }), priority, namespace, extra],

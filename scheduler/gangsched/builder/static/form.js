@@ -7,7 +7,11 @@ import { edit, ofKind } from "./scenario.js";
 export function form(row, buttons) {
   const { title, main, more } = FORMS[row.kind];
   const applies = (field) => !(field.rootOnly && row.parent);
-  const grid = (fields) => el("div.fields", fields.filter(applies).map((field) => labelled(row, field)));
+  const grid = (fields) =>
+    el(
+      "div.fields",
+      fields.filter(applies).map((field) => labelled(row, field)),
+    );
   return el(
     "div.form",
     { role: "group", "aria-label": `${title} form` },
@@ -29,7 +33,11 @@ function labelled(row, field) {
 
 function control({ refers, none, options, lines, hint, stepped }) {
   if (refers) options = [["", none], ...ofKind(refers).map((row) => [row.id, row.name])];
-  if (options) return el("select", options.map(([value, text]) => el("option", { value }, text)));
+  if (options)
+    return el(
+      "select",
+      options.map(([value, text]) => el("option", { value }, text)),
+    );
   if (lines) return el("textarea", { rows: lines, spellcheck: "false" });
   return el("input", { placeholder: hint, autocomplete: "off", spellcheck: "false", onkeydown: stepped && stepNumber });
 }

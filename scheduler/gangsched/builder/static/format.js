@@ -2,8 +2,17 @@
 
 import { el } from "./dom.js";
 
-const RESOURCES = new Map([["cpu", "CPU"], ["memory", "Memory"], ["nvidia.com/gpu", "GPU"]]);
-const UNITS = [["Ti", 2 ** 40], ["Gi", 2 ** 30], ["Mi", 2 ** 20], ["Ki", 2 ** 10]];
+const RESOURCES = new Map([
+  ["cpu", "CPU"],
+  ["memory", "Memory"],
+  ["nvidia.com/gpu", "GPU"],
+]);
+const UNITS = [
+  ["Ti", 2 ** 40],
+  ["Gi", 2 ** 30],
+  ["Mi", 2 ** 20],
+  ["Ki", 2 ** 10],
+];
 
 // Each state has a symbol and its name beside its colour.
 const TONES = [

@@ -60,7 +60,11 @@ function draw(answer) {
   const preset = start.presets.find((each) => JSON.stringify(each.rows) === JSON.stringify(rows));
   const notices = [...new Set([...notes, ...warnings])].map((text) => el("p.notice", text));
   markCurrent($("#presets"), preset?.title);
-  fill($("#notes"), el("p.muted", preset?.about ?? "Your scenario. The address holds it, so you can share it."), notices);
+  fill(
+    $("#notes"),
+    el("p.muted", preset?.about ?? "Your scenario. The address holds it, so you can share it."),
+    notices,
+  );
   markProblem(problem);
   const showField = problem?.row && button("Show the field", () => select(problem.row));
   fill($("#problem"), problem && [el("p.error", `Not scheduled: ${problem.message}`), showField]);
@@ -71,7 +75,13 @@ function draw(answer) {
 
 async function copyLink() {
   const link = new URL(await encode({ rows, view }), location.href);
-  fill($("#share"), await navigator.clipboard.writeText(link.href).then(() => "✓ Copied", () => "Copy the address bar"));
+  fill(
+    $("#share"),
+    await navigator.clipboard.writeText(link.href).then(
+      () => "✓ Copied",
+      () => "Copy the address bar",
+    ),
+  );
   setTimeout(() => fill($("#share"), "Copy link"), 2000);
 }
 

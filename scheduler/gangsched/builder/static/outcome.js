@@ -29,12 +29,17 @@ export async function askWhy(key) {
     el("div.row", title, answer.cause && el("span.badge.undone", answer.cause)),
     el("p", answer.summary),
     el("p.muted", [...answer.details, answer.preemption].join(" ")),
-    el("div.row", answer.remedies.length ? answer.remedies.map(remedy) : "The search found no single change that starts it."),
+    el(
+      "div.row",
+      answer.remedies.length ? answer.remedies.map(remedy) : "The search found no single change that starts it.",
+    ),
   );
 }
 
 function remedy({ text, rows: edited, obstacle }) {
-  return edited ? button(`Apply: ${text}`, () => replace(edited), { class: "primary" }) : el("p", `Remedy: ${text} (${obstacle}).`);
+  return edited
+    ? button(`Apply: ${text}`, () => replace(edited), { class: "primary" })
+    : el("p", `Remedy: ${text} (${obstacle}).`);
 }
 
 function drawNextStage(onNewStage) {

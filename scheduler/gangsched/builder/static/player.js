@@ -48,7 +48,10 @@ function show(target) {
   Object.assign($("#slider"), { max: last(), value: position });
   $("#back").setAttribute("aria-disabled", position === 0);
   $("#next").setAttribute("aria-disabled", atResult);
-  fill($("#moment"), `Step ${position + 1} of ${last() + 1} · stage ${step.stage} · cycle ${step.cycle} · ${step.seconds} s`);
+  fill(
+    $("#moment"),
+    `Step ${position + 1} of ${last() + 1} · stage ${step.stage} · cycle ${step.cycle} · ${step.seconds} s`,
+  );
   fill($("#caption h2"), step.title);
   fill($("#caption p"), step.detail);
   drawTree(items, step.focus, recording.rowOf, atResult ? recording.waiting : []);

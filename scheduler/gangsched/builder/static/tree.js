@@ -27,7 +27,8 @@ export function drawTree(items, focus, rowOf, waiting) {
   // Groups whose parents form a cycle have no root, so the composites are offered once more.
   const trees = [...groups.filter(isTop), ...groups.filter((group) => group.composite)].map(branch);
   const single = pods.filter(isTop);
-  if (single.length) trees.push(el("li", el("div.card.single", el("b", "Pods without a group"), podList(single, marks))));
+  if (single.length)
+    trees.push(el("li", el("div.card.single", el("b", "Pods without a group"), podList(single, marks))));
   const empty = el("p.muted", "Nothing to schedule yet. Add a composite or a PodGroup in the editor.");
   fill($("#tree"), trees.length ? el("ul.forest", trees) : empty);
   if (trees.length) zoomToFit($(".forest"));
@@ -57,7 +58,8 @@ function card(group, pods, detached, marks) {
   const facts = [
     group.minimum ? `gang, needs ${counted(group.minimum, group.composite ? "group" : "pod")}` : "basic",
     !group.parent && group.priority && `priority ${group.priority}`,
-    group.topology && (group.placement ? `${nameOf(group.topology)} ${group.placement}` : `one ${nameOf(group.topology)}`),
+    group.topology &&
+      (group.placement ? `${nameOf(group.topology)} ${group.placement}` : `one ${nameOf(group.topology)}`),
     detached && `child of ${nameOf(group.parent)}`,
   ];
   return el(
