@@ -6,8 +6,10 @@ import pytest
 from attrs import evolve
 
 from gangsched import Engine, GangschedError
+from gangsched.report.run_summary import run_summary
 from gangsched_framework.objects import QUEUE_NAME, Queue
 from gangsched_framework.testing import make_composite_pod_group, make_node, make_pod, make_pod_group, make_pods
+from tests import claim_manifests as claims
 
 EXAMPLES = Path(__file__).parents[2] / "examples"
 both = pytest.mark.parametrize("scheduler", ["default-scheduler", "volcano"])
@@ -114,6 +116,17 @@ def test_a_gang_that_is_evicted_in_full_does_not_wait_for_members():
     high = make_pods(2, "high").requests(cpu=4).priority(9).obj()
     engine = cluster(*gang("low", 2, node_name="m"), *high)
     assert (engine.why(), engine.why("low").state) == ([], "evicted")
+
+
+def test_run_shows_a_group_that_is_its_own_parent():
+    assert "invalid" in run_summary(cluster(make_composite_pod_group("a").parent("a").obj()), (), 120)
+
+
+@both
+def test_a_missing_volume_claim_is_a_constraint(scheduler):
+    answer = claims.cluster(claims.node("n", "a"), claims.pod("p", pvcs=["data"], schedulerName=scheduler)).why("p")
+    assert answer.cause == "constraint"
+    assert 'persistentvolumeclaim "data" not found' in answer.summary
 
 
 def test_a_name_in_two_namespaces_is_ambiguous():

@@ -65,7 +65,7 @@ def _group_rows(jobs: Jobs, key: EntityKey, answer: Answer | None, depth: int = 
     minimum = str(group.minimum) if group is not None and group.gang else "-"
     yield "  " * depth + key.name if depth else key.full_name, state, f"{bound}/{len(pods)}", minimum, cause
     for child in jobs.forest.children(key):
-        if jobs.of_group(child) is jobs.of_group(key):
+        if child != key and jobs.of_group(child) is jobs.of_group(key):  # a group may name itself as its parent
             yield from _group_rows(jobs, child, answer, depth + 1)
 
 

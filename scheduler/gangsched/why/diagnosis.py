@@ -235,10 +235,10 @@ class _Shortage:
     def _filtered_text(self) -> str:
         pod = self.attempt.pod or self.pod
         reasons = sorted(self.filtered.items(), key=lambda item: (-item[1], item[0]))
-        texts = [
-            f"{count:,} node(s) {reason.removeprefix('node(s) ')}{_rule_behind(reason, pod)}"
-            for reason, count in reasons
-        ]
+        texts = []
+        for reason, count in reasons:
+            subject = f"{count:,}" if reason.startswith("node(s)") else f"on {counted(count, 'node')}:"
+            texts.append(f"{subject} {reason}{_rule_behind(reason, pod)}")
         return f"For {pod.name}, {listed(texts)}." if texts else ""
 
     def _tree(self) -> str:
@@ -256,12 +256,13 @@ def _rule_behind(reason: str, pod: Pod) -> str:
     """The part of the pod's spec that an upstream message leaves unnamed."""
     spec = pod.spec
     spread = (each for each in spec.topology_spread_constraints if each.when_unsatisfiable == "DoNotSchedule")
+    volume_claims = (*spec.claims, *(each.claim_name(pod.name) for each in spec.claim_templates))
     rules = {
         "pod anti-affinity": map(_term_text, spec.pod_anti_affinity.required),
         "pod affinity": map(_term_text, spec.pod_affinity.required),
         "topology spread": (f"maxSkew {each.max_skew} over {each.topology_key}" for each in spread),
         "free ports": (f"{port}/{protocol}" for _, protocol, port in spec.host_ports),
-        "volume": (*spec.claims, *(each.claim_name(pod.name) for each in spec.claim_templates)),
+        "volume": (f"claim {name}" for name in volume_claims),
         "claim": (*spec.resource_claims, *(f"template {name}" for _, name in spec.resource_claim_templates)),
     }
     named = next((listed(names) for words, names in rules.items() if words in reason.lower()), "")

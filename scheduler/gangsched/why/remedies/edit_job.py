@@ -64,7 +64,7 @@ def _lowered(group: Group, by: int) -> Remedy:
         new = evolve(new, min_resources={name: value * UNIT // per_unit(name) for name, value in scaled.items()})
         spec["minResources"] = {name: quantity(name, value) for name, value in scaled.items()}
         text += ", and minResources with it"
-    if minimum < sum(group.min_task_member.values()) <= group.required:
+    if len(group.min_task_member) > 1 and minimum < sum(group.min_task_member.values()) <= group.required:
         text += " (the minimums of its tasks then no longer apply)"
     return Remedy("lower-minimum", text, Change(patch=((new, {"spec": spec}),)), minimum)
 
