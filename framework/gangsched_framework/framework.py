@@ -62,7 +62,8 @@ class Framework:
             raise ConfigurationError(f"exactly one queueSort plugin is needed, the profile has {len(sort)}")
         checked = {plugin.name for plugin in self._at("preFilter")}
         enforced = all(plugin.name in checked for plugin in tiers if hasattr(plugin, "refuses"))
-        preempts = enforced and bool(self._at("postFilter") or self._at("podGroupPostFilter"))
+        post_filters = (*self._at("postFilter"), *self._at("podGroupPostFilter"))
+        preempts = enforced and any(getattr(plugin, "evicts", True) for plugin in post_filters)
         self.fair_order = FairOrder(handle.accounts, tiers, preempts) if tiers else None
         """The dynamic form of queueSort; None = the static one."""
         self.sort_key: Callable[[Sortable], tuple[int, ...]] = sort[0].sort_key if not tiers else _waits_longest

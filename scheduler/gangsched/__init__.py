@@ -11,6 +11,7 @@ if TYPE_CHECKING:
     from gangsched.config import FeatureGates, SchedulerConfig, default_config, load_config
     from gangsched.engine.model.decisions import (
         Bind,
+        DeallocateClaim,
         Decision,
         Evict,
         Nominate,
@@ -32,6 +33,7 @@ __all__ = [
     "Bind",
     "Comparison",
     "CycleReport",
+    "DeallocateClaim",
     "Decision",
     "Engine",
     "Evict",

@@ -1,14 +1,17 @@
 """Device allocation, selectors and the simulated claim controller, through the Engine."""
 
+import json
 import re
 
 import pytest
 
+from gangsched import replay_trace
 from gangsched.manifests.allocation import allocation_manifest
 from gangsched_framework.claims.devices import Device, ResourceClaim
 from gangsched_plugins.dynamic_resources import allocator
 from gangsched_plugins.dynamic_resources.cel import Selector
 from tests.claim_manifests import (
+    BASE,
     DRIVER,
     HOST,
     RESOURCE,
@@ -157,6 +160,33 @@ def test_preemption_makes_space_beside_a_free_device_and_takes_none_away(group):
     engine.apply(pod("p", claims="c", priority=9, group=group))
     engine.run()
     assert (list(engine.host.evicted), engine.bindings) == (["default/n3"], {"default/p": "n3"})
+
+
+def test_volcano_preempts_only_beside_a_free_device():
+    tiers = [{"plugins": [{"name": "priority"}, {"name": "predicates"}]}, {"plugins": [{"name": "gang"}]}]
+    victim = {"cpu": 4, "schedulerName": "volcano"}
+    full = [pod(name, nodeName=name, **victim) | {"status": {"phase": "Running"}} for name in ("n1", "n2", "n3")]
+    high = manifest("scheduling.k8s.io/v1", "PriorityClass", "high", value=9)
+    engine = cluster(
+        gpus("n3", 0), high, *full, claim("c"), config={"actions": "enqueue, allocate, preempt", "tiers": tiers}
+    )
+    engine.apply(pod("p", claims="c", schedulerName="volcano", priorityClassName="high"))
+    engine.run()
+    assert (list(engine.host.evicted), devices_of(engine, "c")) == (["default/n3"], "n3/g0")
+
+
+@pytest.mark.parametrize("policy", [None, "fifo"])
+def test_replayed_pods_take_turns_on_one_device(policy, tmp_path):
+    pods = [pod(name, template="t") for name in "abc"]
+    for each in pods:
+        each["metadata"]["annotations"] = {"gangsched.dev/duration": "20s"}
+    events = [{"t": 0, "add": each} for each in (*BASE, gpus("n2", 0), claim_template("t"), *pods)]
+    (tmp_path / "trace.jsonl").write_text("\n".join(map(json.dumps, [{"gangsched_trace": 1}, *events])))
+    assert sorted(row["bound"] for row in replay_trace(tmp_path / "trace.jsonl", policy=policy).pods) == [0, 20, 40]
+
+
+def test_a_preset_without_preemption_does_not_count_as_preempting():
+    assert not cluster(policy="proportion").core.frameworks["default-scheduler"].fair_order.preempts
 
 
 def test_a_pod_is_gated_until_its_status_names_its_claim():

@@ -54,6 +54,7 @@ class DynamicResources(ClaimWriter):
     name = DYNAMIC_RESOURCES
     pre_enqueue_scope = "pod"
     prepares_state = True
+    evicts = False  # its post-filters do not make a profile a preempting one
 
     def __init__(self, args: Mapping[str, Any], handle: Handle) -> None:
         super().__init__(args, handle)

@@ -5,6 +5,7 @@ from attrs import evolve
 
 from gangsched import default_config
 from gangsched_framework.framework import Framework
+from gangsched_framework.pod_spec import PodSpec
 from gangsched_framework.profile import PluginRef
 from gangsched_framework.testing import FakeHandle
 from gangsched_plugins.default_registry import default_registry
@@ -24,7 +25,7 @@ class Idle:
 def capabilities(profile):
     registry = default_registry()
     registry.register("Idle", Idle)
-    return Framework(profile, registry, FakeHandle()).capabilities
+    return Framework(profile, registry, FakeHandle()).capabilities.for_spec[PodSpec()]
 
 
 def test_the_default_profile_allows_every_shortcut():
