@@ -12,7 +12,7 @@ from gangsched.manifests import read_files
 from gangsched.manifests.context import OperatorGangs
 from gangsched.manifests.sources import Source
 from gangsched.replay.nodes import named_nodes
-from gangsched.report.input_notes import dump_summary, unheeded_queues
+from gangsched.report.input_notes import dump_summary, unheeded_by_volcano, unheeded_queues
 from gangsched_framework.errors import on_one_line
 from gangsched_framework.objects import ClusterObject
 
@@ -45,7 +45,14 @@ def apply_files(
         )
     finally:
         progress.end()
-    warn((*engine.config.warnings, *decoder.warnings, *unheeded_queues(engine, loaded.objects)))
+    warn(
+        (
+            *engine.config.warnings,
+            *decoder.warnings,
+            *unheeded_queues(engine, loaded.objects),
+            *unheeded_by_volcano(engine, loaded.objects),
+        )
+    )
     if loaded.is_dump:
         click.echo(dump_summary(loaded), err=True)
     else:

@@ -172,12 +172,12 @@ class Player:
                 continue
             self.engine.delete(record.pod)
             self._evictions.in_a_row.clear()
-            if self.engine.core.volcano is not None:  # it counts succeeded pods towards a gang's minimum
-                self.engine.core.add(record.pod.bound_to(record.node, _SUCCEEDED))
             self._forget(record.pod.entity_key)
             gang = self.ledger.pod_finished(key)
             if gang is not None and tidied(gang.group):
                 self._clear_away(gang)
+            elif self.engine.core.volcano is not None:  # it counts succeeded pods towards a gang's minimum
+                self.engine.core.add(record.pod.bound_to(record.node, _SUCCEEDED))
 
     def _vanish(self, key: str) -> None:
         self._forget(self._evictions.gone(key).entity_key)
