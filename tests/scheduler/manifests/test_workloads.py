@@ -261,7 +261,7 @@ def test_what_was_read_from_a_cluster_is_not_expanded(mark: Mapping[str, Any]) -
         pytest.param(job_set({"name": "A", "template": {}}), 'JobSet/js: spec.replicatedJobs[0].name: found text "A"', id="a bad job name"),
         pytest.param(job_set(WORKER, WORKER), "JobSet/js: spec.replicatedJobs[1].name: \"w\" is already in replicatedJobs[0]; rename or remove one", id="two jobs of one name"),
         pytest.param(job_set({**WORKER, "replicas": 2**30}), f"JobSet/js: spec.replicatedJobs: found {2**30} jobs", id="more jobs than fit"),
-        pytest.param(job_set({**WORKER, "replicas": 60_000}), "JobSet/js: spec.replicatedJobs[0].template.spec.parallelism: found 100002 pods", id="more pods of jobs than fit"),
+        pytest.param(job_set({**WORKER, "replicas": 60_000}), "JobSet/js: spec.replicatedJobs[0].template.spec.parallelism: found 120000 pods", id="more pods of jobs than fit"),
         pytest.param(leader_worker_set(size=0, workerTemplate=template()), "LeaderWorkerSet/lws: spec.leaderWorkerTemplate.size: found number 0", id="a group without leader"),
         pytest.param(leader_worker_set(size=1), "LeaderWorkerSet/lws: spec.leaderWorkerTemplate.workerTemplate: found nothing", id="no worker template"),
         pytest.param(volcano(), "Job/vj: spec.tasks: found nothing", id="no tasks"),

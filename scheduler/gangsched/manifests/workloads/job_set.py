@@ -63,9 +63,12 @@ def expand_job_set_spec(workload: Workload, spec: Raw, annotations: Mapping[str,
         raise found(f"{total} jobs", f"at most {workload.context.max_pods}", "spec", "replicatedJobs")
     jobs: list[_Job] = []
     for index, job in enumerate(replicated):
-        for replica in range(workload.count(job, "replicas", 1, "spec", "replicatedJobs", index)):
+        replicas = workload.count(job, "replicas", 1, "spec", "replicatedJobs", index)
+        for replica in range(replicas):
             numbers = {"global-replicas": total, "job-global-index": len(jobs)}
             jobs.append(_job(workload, job, index, replica, numbers, annotations))
+            # All replicas have the same size, so the first one shows whether the rest would fit.
+            workload.check_limit(len(jobs[-1].pods) * (replicas - replica - 1), *jobs[-1].path, "parallelism")
     scheduling = spec.get("scheduling")
     if scheduling is None:
         return [

@@ -148,9 +148,13 @@ class Workload:
 
     def reserve(self, pods: int, *path: Step) -> None:
         """Refuse more than ``Context.max_pods`` pods altogether, before any is made."""
+        self.check_limit(pods, *path)
         self._pods += pods
-        if self._pods > self.context.max_pods:
-            raise found(f"{self._pods} pods", f"at most {self.context.max_pods} of one object", *path)
+
+    def check_limit(self, more: int, *path: Step) -> None:
+        """Refuse the workload if ``more`` pods would take it past ``Context.max_pods``."""
+        if self._pods + more > self.context.max_pods:
+            raise found(f"{self._pods + more} pods", f"at most {self.context.max_pods} of one object", *path)
 
     def unmodelled(self, field_path: str) -> None:
         """Name a field that decides in a real cluster and nothing here."""
