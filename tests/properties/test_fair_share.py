@@ -25,7 +25,7 @@ def test_columns_and_the_oracle_agree_under_tiers(name: str) -> None:
 
 def test_a_limit_asked_once_a_job_answers_as_one_asked_pod_by_pod(monkeypatch: pytest.MonkeyPatch) -> None:
     asked: list[str] = []
-    status = TenantGate.status
+    status, clears = TenantGate.status, TenantGate.clears
 
     def both(gate: TenantGate, pod: Pod) -> Status | None:
         answer, reason = status(gate, pod), gate._refusal(pod, tentative=True)
@@ -33,7 +33,14 @@ def test_a_limit_asked_once_a_job_answers_as_one_asked_pod_by_pod(monkeypatch: p
         asked.append(reason)
         return answer
 
+    def checked(gate: TenantGate, pod: Pod) -> bool:
+        if cleared := clears(gate, pod):
+            assert gate._refusal(pod, tentative=True) == ""
+            asked.append("")
+        return cleared
+
     monkeypatch.setattr(TenantGate, "status", both)
+    monkeypatch.setattr(TenantGate, "clears", checked)
     for world, name in enumerate(("proportion", "capacity", "capacity tree", "proportion first", "hdrf on paper")):
         tell_fair_world(4, world, 80, name)
     assert "" in asked

@@ -37,7 +37,8 @@ class Judge:
     def verdicts(self, pod: Pod) -> dict[str, tuple[Code, str] | str]:
         """What Filter says of each node, PreFilter's narrowing and refusal included."""
         state = CycleState()
-        names, status = self.plugin.pre_filter(state, pod, self.nodes)
+        prepares = hasattr(self.plugin, "pre_filter")
+        names, status = self.plugin.pre_filter(state, pod, self.nodes) if prepares else (None, None)
         if status is not None:
             return dict.fromkeys((node.name for node in self.nodes), _told(status))
         allowed = [node for node in self.nodes if names is None or node.name in names]
