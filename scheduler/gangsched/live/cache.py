@@ -14,6 +14,7 @@ from gangsched.live.resources import Key, Ref
 from gangsched.manifests import Decoder, InputError
 from gangsched.manifests.groups import COSCHEDULING_API
 from gangsched.updates import sharing_equal_parts
+from gangsched_framework.errors import PluginError
 from gangsched_framework.objects import (
     ClusterObject,
     CompositePodGroup,
@@ -86,6 +87,11 @@ class Cache:
             if isinstance(obj, PodGroup):
                 self._priorities.pop(obj.key, None)
 
+    def skip(self, entity: EntityKey) -> None:
+        """Keep a pod or group from later engines, which it would break too."""
+        self._skipped.add(self.refs[key_of(entity)].uid)
+        self._tell(f"warning: {entity} made a plugin fail; it is skipped until it is created again")
+
     def is_current(self, ref: Ref) -> bool:
         """Whether the object still exists, in any version."""
         return ref.key in self.refs and self.refs[ref.key].uid == ref.uid
@@ -151,7 +157,12 @@ class Cache:
             self._priorities[pod.group_key] = pod.priority
             if (group := self.objects.get(key_of(pod.group_key))) and group.api_group == COSCHEDULING_API:
                 self._deliver(group)
-        self._core.update(pod)
+        try:
+            self._core.update(pod)
+        except PluginError:
+            if not pod.node_name:
+                self.skip(pod.entity_key)
+            raise
 
     def _root(self, key: EntityKey | None) -> EntityKey | None:
         path: list[EntityKey] = []

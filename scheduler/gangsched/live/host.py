@@ -1,13 +1,14 @@
 """The host of an engine in a real cluster: changes go in, cycles run, and decisions become writes.
 
-It uses only the calls of ``Engine.core`` that docs/embedding.md describes.
+It uses only the public calls of ``Engine.core``.
 """
 
 from __future__ import annotations
 
-from collections import deque
+from bisect import insort
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
+from operator import itemgetter
 
 from attrs import define, field
 
@@ -39,6 +40,8 @@ from gangsched_framework.objects import Condition, EntityKey
 
 _SLICE = SECOND // 20
 """How long cycles may run before the watches are read again."""
+_RETRY_BINDING = 2 * SECOND
+"""How long a failed binding keeps its node. The queue would retry a gang at once, and so flood a refusing server."""
 _RETRY_EVICTION = 10 * SECOND
 
 
@@ -52,7 +55,7 @@ class Setup:
     plugins: Sequence[PluginSource] = ()
     allow_preemption: bool = False
     skipped: set[str] = field(factory=set)
-    """Uids of the pods and groups in whose cycle a plugin raised."""
+    """Uids of the pods and groups for which a plugin raised."""
 
     @property
     def name(self) -> str:
@@ -75,7 +78,7 @@ class LiveHost:
         seconds = setup.config.profiles[0].args.get("VolumeBinding", {}).get("bindTimeoutSeconds", 600)
         self._binder = Binder(self._cache, writer, seconds * SECOND, self._answer)
         self._tried: set[EntityKey] = set()
-        self._retries: deque[tuple[int, Sequence[str]]] = deque()
+        self._timers: list[tuple[int, Callable[[], None]]] = []
         self._warned = 0
 
     def load(self, changes: Iterable[Change]) -> None:
@@ -101,8 +104,8 @@ class LiveHost:
                 self._setup.tell(f"warning: {warning}")
                 self._warned += 1
         core.advance(now - core.now)
-        while self._retries and self._retries[0][0] <= now:
-            core.activate([pod for pod in map(core.pod, self._retries.popleft()[1]) if pod and not pod.node_name])
+        while self._timers and self._timers[0][0] <= now:
+            self._timers.pop(0)[1]()
         self._binder.poll(now)
         while self._cycle():
             if self._clock.now() > now + _SLICE:
@@ -117,8 +120,7 @@ class LiveHost:
         try:
             report = self._core.step()
         except PluginError:
-            self._setup.skipped.add(self._cache.refs[key_of(head)].uid)
-            self._setup.tell(f"warning: {head} made a plugin fail; it is skipped until it is created again")
+            self._cache.skip(head)
             raise
         if report is None:
             return False
@@ -155,13 +157,23 @@ class LiveHost:
                     write = partial(writes.deallocate, refs[Key("ResourceClaim", decision.claim)], decision)
                     self._writer.submit(Urgency.STATUS, write, partial(status.warn_if_failed, decision.claim))
 
+    def _after(self, delay: int, call: Callable[[], None]) -> None:
+        insort(self._timers, (self._core.now + delay, call), key=itemgetter(0))
+
     def _answer(self, pod: Ref, bind: Bind, failure: str | None) -> None:
+        if failure is None:
+            self._tell_core(pod, bind, None)
+        else:
+            self._after(_RETRY_BINDING, partial(self._tell_core, pod, bind, failure))
+
+    def _tell_core(self, pod: Ref, bind: Bind, failure: str | None) -> None:
         if failure is None:
             decisions: Sequence[Decision] = [self._core.bound(bind.pod, bind.uid)]
         else:
             self._cache.assumed.discard(bind.uid)
             decisions = self._core.bind_failed(bind.pod, failure, bind.uid)
-        if self._cache.is_current(pod):
+        # A pod that someone else has bound meanwhile must not get PodScheduled=False.
+        if self._cache.is_current(pod) and (failure is None or not self._cache.objects[pod.key].node_name):
             self._carry_out(decisions)
 
     def _evict(self, victim: Ref, condition: Condition, event: RecordEvent, preemptors: Sequence[str]) -> None:
@@ -172,7 +184,10 @@ class LiveHost:
             else:  # no deletion will wake the preemptor
                 self._setup.tell(f"warning: cannot evict {victim.key.name}: {failure}")
                 self._cache.assume_evicted(victim, None)
-                self._retries.append((self._core.now + _RETRY_EVICTION, preemptors))
+                self._after(_RETRY_EVICTION, retry)
+
+        def retry() -> None:
+            self._core.activate([pod for pod in map(self._core.pod, preemptors) if pod and not pod.node_name])
 
         if self._setup.allow_preemption:  # a user's plugin may name victims although the built-in ones are off
             self._cache.assume_evicted(victim, condition)

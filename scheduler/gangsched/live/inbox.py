@@ -6,12 +6,13 @@ import threading
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
-from queue import Empty, SimpleQueue
+from queue import Empty, Queue
 
 
 class Inbox:
     def __init__(self) -> None:
-        self._calls: SimpleQueue[Callable[[], object]] = SimpleQueue()
+        # In Python 3.11, SimpleQueue.get blocks for ever if its timeout passes while a signal handler runs.
+        self._calls: Queue[Callable[[], object]] = Queue()
 
     def post(self, call: Callable[..., object], *args: object) -> None:
         self._calls.put(partial(call, *args))

@@ -75,7 +75,7 @@ def _merged(paths: list[str]) -> tuple[str, dict[str, _Entries]]:
 def _resolved(entry: dict[str, Any], folder: Path) -> dict[str, Any]:
     """The fields that are set. Paths are relative to the file that holds them."""
     fields = {name: str(folder / value) if name in _FILES else value for name, value in entry.items() if value}
-    if login := fields.get("exec"):
+    if login := entry.get("exec"):
         # lightkube refuses the version v1, whose answer is the same, and does not tell the plugin which one to use.
         info = {"apiVersion": login["apiVersion"], "kind": "ExecCredential", "spec": {"interactive": False}}
         fields["exec"] = login | {
