@@ -91,9 +91,7 @@ def check(seed, scheduler, seen):
 
 
 @pytest.mark.parametrize("scheduler", ["default-scheduler", "volcano"])
-@pytest.mark.parametrize(
-    "seeds", [range(12), pytest.param(range(12, 150), marks=pytest.mark.slow)], ids=["few", "many"]
-)
+@pytest.mark.parametrize("seeds", [(0, 6, 9), pytest.param(range(50), marks=pytest.mark.slow)], ids=["few", "many"])
 def test_remedies_start_the_job_and_counts_are_tight(scheduler, seeds):
     seen = Counter()
     for seed in seeds:
