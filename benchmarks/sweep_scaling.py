@@ -10,7 +10,7 @@ TRACE = Path(__file__).parent.parent / "examples" / "philly-10-days.csv.gz"
 
 def timed(processes):
     start = time.perf_counter()
-    result = sweep(TRACE, "64x8gpu", policies=["fifo", "sjf"], seeds=4, until="4d", processes=processes, quiet=True)
+    result = sweep(TRACE, "32x8gpu", policies=["fifo", "sjf"], seeds=3, until="3d", processes=processes, quiet=True)
     assert not result.failures, result.failures
     return time.perf_counter() - start, result.runs
 

@@ -70,9 +70,12 @@ _FAIR_SHARE: tuple[type[Any], ...] = (Priority, Gang, DRF, HDRF, Proportion, Cap
 # Not in the default profile: what the policy presets enable.
 _BATCH: tuple[type[Any], ...] = (ArrivalSort, DurationSort, NoBackfill, EasyBackfill)
 
+# Not in the default profile: for pods that request part of a GPU.
+_DEVICES: tuple[type[Any], ...] = (GPUSharing,)
+
 
 def default_registry() -> Registry:
     """A new registry of every in-tree plugin; third parties' are added by ``load_entry_points``."""
-    registry = Registry({plugin.name: plugin for plugin in (*_PLUGINS, *_FAIR_SHARE, *_BATCH, GPUSharing)})
+    registry = Registry({plugin.name: plugin for plugin in (*_PLUGINS, *_FAIR_SHARE, *_BATCH, *_DEVICES)})
     registry.session_plugins = {plugin.name: plugin for plugin in SESSION_PLUGINS}
     return registry

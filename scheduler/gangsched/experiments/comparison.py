@@ -155,6 +155,8 @@ def _finished(name: str | None, given: object) -> Run:
 
 def _replay_all(named: dict[str, Options], causes: bool, processes: int, quiet: bool) -> list[Run]:
     done: dict[int, Run] = {}
+    if not quiet:
+        print(on_one_line(f"replaying under {', '.join(named)}"), file=sys.stderr)
     with rereadable(list(named.values())) as every:
         tasks = [(name, options, causes) for name, options in zip(named, every, strict=True)]
         if min(processes, len(tasks)) > 1:

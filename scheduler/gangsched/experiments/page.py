@@ -38,7 +38,7 @@ svg { width: 100%; min-width: 36rem; height: auto }
 table { border-collapse: collapse; width: 100%; font-size: .9rem; font-variant-numeric: tabular-nums }
 th, td { padding: .2rem .6rem; border-bottom: 1px solid #e2e5ea; text-align: left; vertical-align: top }
 th { border-color: #1c2330 } tr:hover td, pre { background: #f4f6f9 }
-.figures tr > * + * { text-align: right } .waits td:last-child { width: 42% }
+.figures tr > * + * { text-align: right } .waits td:last-child { width: 50% }
 pre { padding: .7rem; white-space: pre-wrap; font-size: .85rem }
 </style>"""
 
@@ -89,7 +89,7 @@ def report_page(
         ),
         _chart(
             "Utilisation and backlog",
-            f"Each point is the mean over {shown(end / charts.POINTS, 'seconds')}.{tail}",
+            f"Each point is the mean over {shown(end / charts.POINTS, 'seconds')}. Equal curves hide each other.{tail}",
             charts.svg(charts.over_time, runs, end),
         ),
         *_queues(runs, end),
@@ -137,11 +137,11 @@ def _queues(runs: Sequence[Run], end: float) -> Iterator[str]:
 
 def _longest_waits(runs: Sequence[Run]) -> Iterator[str]:
     yield _tag("h2", "Longest waits")
-    yield _tag("p", "Causes are sampled. For the exact account of one job, add --why JOB to its run's command below.")
+    yield _tag("p", "Causes are sampled, each with one example. Add --why JOB to a command below for exact times.")
     for run in runs:
         rows: list[Sequence[str | list[str]]] = [["job", "queue", "pods", "GPUs", "arrived", "waited", "causes"]]
         for job, until in run.longest_waits():
-            causes = [f"{each['share']:.0%} {each['cause']}" for each in run.causes.get(job["job"], ())]
+            causes = ["{share:.0%} {cause}: {example}".format(**each) for each in run.causes.get(job["job"], ())]
             causes += [f"never placed: {job['why']}"] if job["placed"] is None else []
             sizes = ("-" if job[column] is None else f"{job[column]:,}" for column in ("pods", "gpus"))
             times = (shown(time, "seconds") for time in (job["created"], until - job["created"]))

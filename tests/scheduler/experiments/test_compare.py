@@ -116,8 +116,17 @@ def test_a_damaged_folder_is_refused(file, old, new, message):
 )
 def test_bad_arguments(line, message):
     result = gangsched(*line.split())
-    assert (result.exit_code, result.stdout, result.stderr.count("\n")) == (2, "", 1)
-    assert message in result.stderr
+    (error,) = result.stderr.removeprefix("replaying under fifo, sjf\n").splitlines()
+    assert (result.exit_code, result.stdout) == (2, "")
+    assert message in error
+
+
+@pytest.mark.slow
+def test_the_python_example_of_the_manual():
+    page, names = (Path(__file__).parents[3] / "docs" / "compare.md").read_text(encoding="utf-8"), {}
+    exec(page.split("```python")[1].split("```")[0], names)
+    assert "No job waited" in Path("report.html").read_text(encoding="utf-8")
+    assert (len(names["swept"].runs), names["swept"].failures) == (12, [])
 
 
 def test_the_series_of_the_report():

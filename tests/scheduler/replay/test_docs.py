@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from gangsched import compare
 from gangsched.replay.nodes import nodes_of
 from tests.scheduler.replay.play import moments, play
 
@@ -44,12 +45,15 @@ def test_the_shapes_in_the_docs_are_shapes() -> None:
 def test_two_runs_are_compared_as_the_docs_say(tmp_path: Path) -> None:
     _, _, page = DOCS.read_text(encoding="utf-8").partition("## Two runs compared")
     (block,) = re.findall(r"```\n(.*?)```", page, re.DOTALL)
-    (said,) = re.findall(r"The last line prints `(.*?)`", page)
+    (said,) = re.findall(r"The first difference is the node of `(.*?)`", page)
     (tmp_path / "examples").symlink_to(DOCS.parents[1] / "examples")
     command = f'gangsched() {{ {sys.executable} -m gangsched "$@"; }}\n{block}'
     environment = os.environ | {"PYTHONPATH": os.pathsep.join(sys.path)}
     answer = subprocess.run(
         ["bash", "-c", command], cwd=tmp_path, env=environment, capture_output=True, text=True, check=True
     )
-    assert answer.stdout.splitlines()[-1] == said
+    assert f"pod default/{said} " in answer.stdout.splitlines()[-3]
+    packed, spread = (run.pods for run in compare(runs=[tmp_path / "packed", tmp_path / "spread"]).runs)
+    moved = [sum(a[key] != b[key] for a, b in zip(packed, spread, strict=True)) for key in ("node", "bound")]
+    assert moved == [8954, 1922]
     assert '<             "type": "MostAllocated",' in answer.stdout
