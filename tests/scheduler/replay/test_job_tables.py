@@ -2,6 +2,7 @@
 
 import gzip
 
+import numpy as np
 import pytest
 
 from gangsched import GangschedError, replay_trace
@@ -45,6 +46,10 @@ SAVED = {
     "zones": submitted("2024-03-01T10:00:00Z", "2024-03-01 11:01:00+01:00", "1 Mar 2024 10:02"),
     "dates as digits": submitted(20240301095900, 20240301100000, 20240301100100),
     "day first, shown late": submitted("12/03/2024 23:58", "12/03/2024 23:59", "13/03/2024 00:00"),
+    "dates as digits without seconds": submitted(202403010959, 202403011000, 202403011001),
+    "date and time apart": "submit_date," + submitted("2024-03-01,23:59", "2024-03-02,00:00", "2024-03-02,00:01:00"),
+    "R": '"submit" "duration" "gpus" "queue"\n"1" 0 1200.5 8 "café"\n"2" 60 30 12 "b"\n"3" 120 90 0 "b"\n',
+    "psql": PLAIN.replace(",", " | ").replace("\n", "\n---+---+---+---\n", 1) + "(3 rows)\n",
     "month first": submitted("3/12/24 11:58 PM", "3/12/24 11:59 PM", "3/13/24 12:00 AM"),
 }
 
@@ -145,3 +150,49 @@ def test_input_past_a_limit_is_refused_with_leniency_too(replay, monkeypatch, mo
     monkeypatch.setattr(module, limit, 200)
     with pytest.raises(GangschedError, match=message):
         replay(gzip.compress((PLAIN + line * 300).encode()), lenient=True)
+
+
+@pytest.mark.parametrize(
+    ("times", "cause", "columns", "last"),
+    [
+        ((20240130, 20240131, 20240201), "dates or seconds", "dates=ymd", 172_800),
+        (("24-01-03", "24-01-04", "24-01-05"), "year first or last", "dates=ymd", 172_800),
+        (("1.70E+09", "1.70E+09", "1.71E+09"), "rounded", "submit=submit:s", 10**7),
+        ((0, 1700000000, 1700000060), "among Unix times", "submit=submit:s", 1700000060),
+    ],
+)
+def test_doubtful_times_are_read_only_as_the_user_says(replay, times, cause, columns, last):
+    with pytest.raises(GangschedError, match=cause):
+        replay(submitted(*times))
+    assert replay(submitted(*times), columns=columns).jobs[-1]["created"] == last
+
+
+@pytest.mark.parametrize("end", ["\n", "|\n"], ids=["-P", "-p"])
+def test_sacct_requests_come_from_the_column_that_has_them(replay, end):
+    lines = [
+        "JobID|JobName|Submit|Elapsed|AllocTRES|ReqTRES|ReqGRES|ReqMem",
+        "1|cat|wc|0|01:00||cpu=2,gres/gpu=4,node=2||1G",
+        "2|x|0|01:00|cpu=1,node=1||gpu:v100:2|1G",
+        "3|x|0|01:00|cpu=1,node=1||gpu|1G",
+        "4|x|0|01:00|cpu=1,node=1|||2T",
+    ]
+    jobs = replay(end.join(lines) + end).jobs
+    assert [(job["gpus"], job["pods"]) for job in jobs] == [(4, 2), (2, 1), (1, 1), (0, 1)]
+    assert "Insufficient memory" in jobs[3]["why"]
+
+
+def test_a_row_of_a_node_table_may_be_a_pool(replay, tmp_path):
+    (tmp_path / "pools.csv").write_text("name,count,gpus_per_node,cpu\na,3,8,64\nb,0,8,64\n")
+    run = replay("submit,duration,gpus\n0,1,24\n0,1,32\n", tmp_path / "pools.csv")
+    assert sorted(run.bindings.values()) == ["a-0", "a-1", "a-2"]
+
+
+def test_pods_too_large_for_every_node_come_with_the_fix(replay, capsys):
+    replay(PLAIN, "8x4gpu")
+    assert "fit no node: 2\n  (--pod-per-gpu" in capsys.readouterr().err
+
+
+def test_numpy_records_are_rows():
+    records = np.array([(5, 1_500_000, 2)], dtype=[("submit", "i8"), ("duration", "m8[us]"), ("gpus", "i4")])
+    (job,) = replay_trace(records, "1x8gpu").jobs
+    assert (job["created"], job["duration"], job["gpus"]) == (5, 1.5, 2)

@@ -15,8 +15,8 @@ from gangsched.replay.times import DAY, LATEST, SECOND, parse_span
 Number = int | Fraction
 
 TIME_UNITS = {
-    "ns": 1,
-    "us": 1000,
+    **dict.fromkeys(("ns", "nanoseconds"), 1),
+    **dict.fromkeys(("us", "microseconds"), 1000),
     **dict.fromkeys(("ms", "millis", "milliseconds"), 10**6),
     **dict.fromkeys(("s", "sec", "secs", "seconds"), SECOND),
     **dict.fromkeys(("m", "min", "mins", "minutes"), 60 * SECOND),
@@ -48,6 +48,9 @@ _WITH_UNIT = re.compile(r"(.*[0-9]) ?([A-Za-z]+)")
 _CLOCK = re.compile(r"(?:(\d+)(?:-| days?,? ))?(\d+):([0-5]\d):([0-5]\d(?:[.,]\d+)?)", re.ASCII)
 _DATE = re.compile(r"(\d{1,4}|[A-Za-z]{3,9})([-/. ])(\d\d?|[A-Za-z]{3,9}),?\2(\d{1,4})(?:,?[ T]+(.*))?", re.ASCII)
 _TIME = re.compile(r"(\d\d?)(:[\d:.,]+)\s?([AP]M)? ?(Z|UTC|GMT|[-+][\d:]+)?")
+_PACKED_DATE = re.compile(r"(19|20)\d\d(0[1-9]|1[0-2])(0[1-9]|[12]\d|3[01])", re.ASCII)
+_ROUNDED = re.compile(r"\d([.,]\d{1,5})?E\+(09|1\d)", re.ASCII)
+"""A Unix time as a spreadsheet shows and saves it in a narrow column."""
 _MONTHS = ("jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec")
 
 
@@ -64,12 +67,21 @@ def is_date(text: str) -> bool:
     return not text.isdigit() and _DATE.fullmatch(text) is not None and _GROUPED.fullmatch(text) is None
 
 
+def is_time_of_day(text: str) -> bool:
+    return _TIME.fullmatch(text.upper()) is not None
+
+
+def may_be_packed_date(text: str) -> bool:
+    """Whether a number also reads as a date without separators, such as 20240131."""
+    return _PACKED_DATE.fullmatch(text) is not None
+
+
 @define
 class Notation:
     """How one table writes numbers and dates. The first cell with a single reading settles it for all others.
 
-    ``decimal`` is ``point`` or ``comma``, ``dates`` is ``dmy`` or ``mdy``; empty while unknown. ``prefer_point``
-    reads ``1.234`` as a decimal although nothing has settled it.
+    ``decimal`` is ``point`` or ``comma``, ``dates`` is ``dmy``, ``mdy`` or ``ymd``; empty while unknown.
+    ``prefer_point`` reads ``1.234`` as a decimal although nothing has settled it.
     """
 
     decimal: str = ""
@@ -125,7 +137,7 @@ class Notation:
 
     def moment(self, text: str, unit: int | None) -> int:
         """Nanoseconds since the start of the trace or, for dates and Unix times, since 1970."""
-        if is_date(text):
+        if is_date(text) or (self.dates == "ymd" and may_be_packed_date(text)):
             return round(_within((self._date(text) - _EPOCH) // timedelta(microseconds=1) * 1000, LATEST))
         if ":" in text or text[-1:].isalpha():
             return self.duration(text, unit)
@@ -133,7 +145,9 @@ class Notation:
         if unit == DAY:  # a spreadsheet's day number is a rounded fraction
             value, unit = round(value * 86_400), SECOND
         if unit is None:  # a Unix time shows its unit by its size
-            if 19 * 10**12 < value < 21 * 10**12:
+            if _ROUNDED.fullmatch(text):
+                raise ValueError("a spreadsheet has rounded this Unix time; format the column as a number and save it")
+            if len(text) in (12, 14) and text.isdigit() and may_be_packed_date(text[:8]):
                 return self.moment(f"{text[:4]}-{text[4:6]}-{text[6:8]}T{text[8:]}", None)
             unit = SECOND
             while unit > 1 and value * unit >= 1000 * UNIX_FROM * SECOND:
@@ -152,19 +166,22 @@ class Notation:
             moment = datetime.fromisoformat(text)
         except ValueError:
             parts = _DATE.fullmatch(text)
-            assert parts is not None
-            year, month, day = self._day(parts[1], parts[3], parts[4], dotted=parts[2] == ".")
+            if parts is None:
+                raise
+            year, month, day = self._day(parts[1], parts[3], parts[4], parts[2])
             year += 0 if year >= 100 else 1900 if year >= 70 else 2000
             moment = datetime.fromisoformat(f"{year:04}-{month:02}-{day:02}T{_iso_time(parts[5] or '0:00')}")
         return moment if moment.tzinfo else moment.replace(tzinfo=UTC)
 
-    def _day(self, first: str, second: str, third: str, *, dotted: bool) -> tuple[int, int, int]:
+    def _day(self, first: str, second: str, third: str, separator: str) -> tuple[int, int, int]:
         """Year, month and day of the three parts of a date."""
         if first.isalpha():
             return int(third), _month(first), int(second)
-        if len(first) == 4:
+        if len(first) == 4 or self.dates == "ymd":
             return int(first), _month(second), int(third)
-        if second.isalpha() or int(first) == int(second) or (dotted and not self.dates):
+        if separator == "-" and len(first) == len(third) == 2 and second.isdigit() and not self.dates:
+            raise Ambiguous("ambiguous date: year first or last; add --columns dates=ymd, dates=dmy or dates=mdy")
+        if second.isalpha() or int(first) == int(second) or (separator == "." and not self.dates):
             return int(third), _month(second), int(first)
         if not self.dates:
             if max(int(first), int(second)) <= 12:

@@ -36,7 +36,7 @@ ALIASES = {
 
 RESOURCES = ("gpus", "cpu", "memory")
 
-_SETTINGS = {"dates": ("dmy", "mdy"), "decimal": ("point", "comma")}
+_SETTINGS = {"dates": ("dmy", "mdy", "ymd"), "decimal": ("point", "comma")}
 _UNITS = {
     **dict.fromkeys(("submit", "duration", "start", "end", "time_limit"), TIME_UNITS),
     **dict.fromkeys(("cpu", "cpu_per_pod"), CPU_UNITS),
@@ -127,6 +127,18 @@ def find_columns(header: Sequence[str], preset: Mapping[str, str], given: Mappin
         if field in columns and columns[field].unit is None:
             columns[field] = evolve(columns[field], unit=columns["submit"].unit)
     return columns
+
+
+def date_columns(header: Sequence[str], columns: Mapping[str, Column]) -> dict[str, Column]:
+    """Field -> the column that holds its day, as ``submit_date`` or ``date`` does beside ``submit_time``."""
+    names, dates = [normal(name) for name in header], {}
+    for field in ("submit", "start", "end"):
+        if field in columns:
+            own = names[columns[field].index]
+            for name in ("date", own.removesuffix("time") + "date"):
+                if name in names and name != own:
+                    dates[field] = Column(names.index(name), header[names.index(name)])
+    return dates
 
 
 def _candidates(header: Sequence[str], preset: Mapping[str, str]) -> list[tuple[str, Column | None]]:

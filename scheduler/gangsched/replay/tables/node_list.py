@@ -6,7 +6,7 @@ import os
 import re
 from collections.abc import Iterator, Sequence
 
-from attrs import define, field
+from attrs import define, evolve, field
 
 from gangsched.manifests.errors import describe, found
 from gangsched.manifests.names import DNS_SUBDOMAIN
@@ -20,6 +20,7 @@ _NODE_ALIASES = {
     **dict.fromkeys(("sn", "nodename", "node", "hostname", "machineid"), "name"),
     "gpucapacitynum": "gpus",
     "model": "gpu_model",
+    **dict.fromkeys(("count", "nodecount", "nodes", "numnodes", "quantity"), "count"),
 }
 """Column names of node lists, besides those that job tables have too."""
 
@@ -30,6 +31,8 @@ class ListedNode:
 
     name: str = ""
     model: str = ""
+    count: int | None = None
+    """How many nodes the row stands for, if it describes a pool."""
     amounts: dict[str, int] = field(factory=dict)
 
 
@@ -66,17 +69,19 @@ def read_node_list(path: str, most: int) -> Iterator[ListedNode]:
             except ValueError as problem:
                 why = "ambiguous: write it without thousands separators" if isinstance(problem, Ambiguous) else problem
                 raise complaints.at(line, found(describe(text), f"an amount ({why})", column)) from None
-        if node.name in seen or not DNS_SUBDOMAIN.accepts(node.name):
-            raise complaints.at(line, found(describe(node.name), f"a unique node name of {DNS_SUBDOMAIN.allowed}"))
-        if len(seen) == most:
+        if len(seen) + (1 if node.count is None else node.count) > most:
             raise complaints.at(line, found("more nodes", f"at most {most:,}"))
-        seen.add(node.name)
-        yield node
+        for name in [node.name] if node.count is None else (f"{node.name}-{number}" for number in range(node.count)):
+            if name in seen or not DNS_SUBDOMAIN.accepts(name):
+                raise complaints.at(line, found(describe(name), f"a unique node name of {DNS_SUBDOMAIN.allowed}"))
+            seen.add(name)
+            yield evolve(node, name=name, count=None)
 
 
 def _meaning(column: str) -> tuple[str, int | None]:
     own = _NODE_ALIASES.get(normal(column))
-    return (own, None) if own else meaning_of(column)
+    meaning, unit = (own, None) if own else meaning_of(column)
+    return meaning.removesuffix("_per_pod"), unit  # gpus_per_node
 
 
 def _fields(header: Sequence[str]) -> set[str]:
@@ -89,6 +94,8 @@ def _fill(node: ListedNode, column: str, text: str, notation: Notation) -> None:
         node.name = text.lower()
     elif meaning == "gpu_model":
         node.model = "" if is_missing(text) else text
+    elif meaning == "count":
+        node.count = notation.whole(text, 0, 2**31)
     elif meaning == "gpus":
         node.amounts[meaning] = notation.whole(text or "0", 0, 9999)
     elif meaning in ("cpu", "memory"):

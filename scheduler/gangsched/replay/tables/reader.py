@@ -5,6 +5,7 @@ from __future__ import annotations
 import unicodedata
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
+from itertools import pairwise
 from math import ceil
 from operator import attrgetter
 
@@ -12,8 +13,16 @@ from attrs import define, frozen
 
 from gangsched.manifests.errors import InputError, describe, found
 from gangsched.replay.complaints import Complaints
-from gangsched.replay.tables.cells import UNIX_FROM, Ambiguous, Notation, is_date, is_missing
-from gangsched.replay.tables.columns import RESOURCES, find_columns, normal
+from gangsched.replay.tables.cells import (
+    UNIX_FROM,
+    Ambiguous,
+    Notation,
+    is_date,
+    is_missing,
+    is_time_of_day,
+    may_be_packed_date,
+)
+from gangsched.replay.tables.columns import RESOURCES, date_columns, find_columns, normal
 from gangsched.replay.tables.layouts import Layout
 from gangsched.replay.tables.rows import Row, Table, is_totals
 from gangsched.replay.times import SECOND
@@ -75,6 +84,8 @@ class JobReader:
         except InputError as problem:
             raise complaints.at(table.line, problem) from None
         self._names = [normal(name) for name in table.header]
+        self._date_columns = date_columns(table.header, self._columns)
+        self._dates_read: dict[str, str] = {}
         self._size_fields = [field for field in _SIZE_FIELDS if field in self._columns]
         self._notation = Notation(given.get("decimal", ""), given.get("dates", ""))
         self._sizes: dict[tuple[str, ...], Size] = {}
@@ -129,6 +140,9 @@ class JobReader:
 
     def _add(self, jobs: list[Job], line: int, row: int, texts: list[str]) -> None:
         cells = {field: texts[column.index] for field, column in self._columns.items()}
+        for field, column in self._date_columns.items():
+            if is_time_of_day(cells[field]):
+                cells[field], self._dates_read[field] = f"{texts[column.index]} {cells[field]}", column.name
         adapt = self._layout.adapt
         try:
             if adapt is not None and (why := adapt(dict(zip(self._names, texts, strict=True)), cells)):
@@ -250,13 +264,21 @@ class JobReader:
             fix = f"--columns submit={column.name}:days or submit={column.name}:s to say which"
             problem = found("numbers that may be a spreadsheet's serial dates or seconds", fix, column.name)
             raise self._complaints.at(first.line, problem)
+        if column.unit is None and all(may_be_packed_date(str(job.submit // SECOND)) for job in jobs):
+            fix = f"--columns dates=ymd or submit={column.name}:s to say which"
+            raise self._complaints.at(first.line, found("numbers that may be dates or seconds", fix, column.name))
+        if column.unit is None and any(b.submit - a.submit >= UNIX_FROM * SECOND for a, b in pairwise(jobs)):
+            fix = f"one of the two; --columns submit={column.name}:s reads all as seconds since the start"
+            raise self._complaints.at(first.line, found("a small number among Unix times", fix, column.name))
         return 0
 
     def _report(self, count: int, origin: int) -> None:
         tell, columns = self._complaints.tell, self._columns
         tell(f"{self._complaints.name}: {count:,} job{'s' * (count != 1)}, format {self._layout.name}")
         tell(f"  columns: {', '.join(f'{field}={column.name}' for field, column in columns.items())}")
-        read = {column.name for column in columns.values()}
+        if self._dates_read:
+            tell(f"  dates: {', '.join(f'{field}={name}' for field, name in self._dates_read.items())}")
+        read = {*self._dates_read.values(), *(column.name for column in columns.values())}
         if not self._layout.columns:
             if unread := [name for name in self._table.header if name and name not in read]:
                 tell(f"  not read: {', '.join(unread)}")

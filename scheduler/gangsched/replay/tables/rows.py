@@ -22,6 +22,9 @@ MOST_EMPTY_ROWS = 2**20
 
 _SEPARATORS = (",", ";", "\t", "|", " ")
 _TOTALS = re.compile(r"(grand )?(totals?|sum)\W*", re.IGNORECASE)
+_REMARK = re.compile(r"#|```|\(\d+ rows?\)")
+_ROW_NAME = re.compile(r'"\d+"')
+_SACCT_TEXTS = ("JobName", "Comment", "AdminComment", "SystemComment", "Constraints", "SubmitLine", "WorkDir", "Extra")
 _LONGEST_HEADER = 2**16
 _MOST_LINES_PER_ROW = 100
 
@@ -56,9 +59,13 @@ def from_lines(lines: Iterator[Line], score: Callable[[Sequence[str]], int], com
         )
         known, at, separator, header = max(candidates, key=lambda each: each[0], default=(0, 0, "", []))
         if known >= least:
+            records = _records(chain(head[at + 1 :], lines), separator, complaints)
+            if separator == "|":
+                records = _with_bars_in_text(records, tuple(header))
+            elif _has_row_names(head[at:], separator, len(header)):
+                header.insert(0, "")
             while not header[-1]:
                 header.pop()
-            records = _records(chain(head[at + 1 :], lines), separator, complaints)
             return Table(head[at][0], header, _checked(records, header, complaints), separator)
     return None
 
@@ -70,6 +77,8 @@ def from_objects(source: Any, complaints: Complaints) -> Table:
         named = [name for name in source.index.names if name is not None and name not in source.columns]
         frame = source.reset_index(named) if named else source
         names, rows = list(frame.columns), frame.itertuples(index=False, name=None)
+    elif fields := getattr(getattr(source, "dtype", None), "names", None):  # numpy's records
+        names, rows = list(fields), source
     elif isinstance(source, Mapping):
         if not all(map(_is_sequence, source.values())) or len({len(each) for each in source.values()}) != 1:
             raise found("a mapping that is no table", "column names with lists of one length", "trace")
@@ -143,14 +152,32 @@ def _records(lines: Iterator[Line], separator: str, complaints: Complaints) -> I
             yield number, cells
 
 
+def _has_row_names(head: list[Line], separator: str, width: int) -> bool:
+    """R's write.table puts a quoted number before each row, and no name for it in the quoted header."""
+    return head[0][1].startswith('"') and all(
+        _ROW_NAME.match(text) and len(cells := _split(text, separator) or [""]) == width + 1 and cells[-1]
+        for _, text in head[1:]
+    )
+
+
+def _with_bars_in_text(records: Iterator[Row], header: Sequence[str]) -> Iterator[Row]:
+    """Slurm does not escape a bar in users' text. If only one column holds such text, surplus cells are part of it."""
+    texts = [at for at, name in enumerate(header) if name in _SACCT_TEXTS]
+    for number, cells in records:
+        if len(texts) == 1 and any(cells[len(header) - (not header[-1]) :]):
+            span = slice(texts[0], texts[0] + len(cells) - len(header) + 1)
+            cells[span] = ["|".join(cells[span])]
+        yield number, cells
+
+
 def _checked(records: Iterator[Row], header: list[str], complaints: Complaints) -> Iterator[Row]:
     """Leave out empty rows, comments, rules and repeated headers; complain about rows of another width."""
     width, empty = len(header), 0
     for number, cells in records:
         if (
-            not "".join(cells).strip("-:")
+            not "".join(cells).strip("-:+")
             or cells[:width] == header
-            or (len(cells) != width and cells[0].startswith(("#", "```")))
+            or (len(cells) != width and _REMARK.match(cells[0]))
         ):
             empty += 1
             if empty > MOST_EMPTY_ROWS:

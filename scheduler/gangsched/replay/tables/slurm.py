@@ -6,6 +6,7 @@ import re
 from collections.abc import Mapping, Set
 
 from gangsched.replay.tables.cells import is_missing
+from gangsched.replay.tables.columns import normal, parse_columns
 
 COLUMNS = (
     "submit=Submit,duration=ElapsedRaw Elapsed,start=Start,end=End,gpus=AllocTRES ReqTRES AllocGRES ReqGRES GPUs,"
@@ -16,7 +17,11 @@ COLUMNS = (
 """Priority is left out: in Slurm it changes while a job waits and evicts nobody."""
 
 _OWN_NAMES = {"alloctres", "reqtres", "allocgres", "reqgres", "alloccpus", "elapsedraw", "jobidraw"}
-_GRES = re.compile(r"(?:gres[/:])?gpu(:[^=]+)?[=:]([0-9]{1,9})")
+_TRES_NAMES = {"gpus": "gres/gpu", "cpu": "cpu", "memory": "mem", "pods": "node"}
+_SOURCES = {
+    field: [normal(name.partition(":")[0]) for name in parse_columns(COLUMNS)[field].split()] for field in _TRES_NAMES
+}
+_GRES = re.compile(r"(?:gres[/:])?gpu(:[^=:]+)??(?:[=:]([0-9]{1,9}))?")
 _MEMORY = re.compile(r"([0-9]{1,18}(?:\.[0-9]+)?)([KMGTP]?)([cn?]?)")
 
 
@@ -38,14 +43,15 @@ def adapt(row: Mapping[str, str], cells: dict[str, str]) -> str | None:
         return "never started"
     if state in ("RUNNING", "SUSPENDED") or is_missing(row.get("end", "0")):
         return "still running"
-    for field, name in (("cpu", "cpu"), ("memory", "mem"), ("pods", "node")):
-        if "=" in cells.get(field, ""):
-            cells[field] = dict(item.partition("=")[::2] for item in cells[field].split(",")).get(name, "")
+    for field, names in _SOURCES.items():
+        if field in cells:
+            # A site chooses what AllocTRES tracks, and old records leave it empty, so a row may need another column.
+            texts = [row[name] for name in names if name in row]
+            amounts = (_amount(field, text) for text in (cells[field], *(texts if cells[field] in texts else ())))
+            cells[field] = next(filter(None, amounts), "0" if field == "gpus" and cells[field] else "")
     for field in ("cpu", "pods"):
         if thousands := re.fullmatch(r"([0-9]{1,4}(?:\.[0-9]+)?)K", cells.get(field, "")):
             cells[field] = str(round(float(thousands[1]) * 1024))
-    if re.search("[=:]", cells.get("gpus", "")):
-        cells["gpus"] = str(_gpus(cells["gpus"]))
     if memory := _MEMORY.fullmatch(cells.get("memory", "")):
         # Older versions mark ReqMem as per CPU (c) or per node (n). Slurm's units are binary.
         count = {"c": cells.get("cpu", ""), "n": cells.get("pods", "")}.get(memory[3], "")
@@ -57,7 +63,16 @@ def adapt(row: Mapping[str, str], cells: dict[str, str]) -> str | None:
     return None
 
 
+def _amount(field: str, text: str) -> str:
+    """What a list of resources or a single value says about ``field``; empty if nothing."""
+    if field == "gpus":
+        return str(_gpus(text) or "") if re.search("[=:]|gpu", text) else text
+    if "=" not in text:
+        return text
+    return dict(item.partition("=")[::2] for item in text.split(",")).get(_TRES_NAMES[field], "")
+
+
 def _gpus(resources: str) -> int:
     """``gres/gpu=4,gres/gpu:a100=4`` lists the same four GPUs twice: in total and by type."""
     entries = [match for item in resources.split(",") if (match := _GRES.fullmatch(item))]
-    return sum(int(entry[2]) for entry in [entry for entry in entries if not entry[1]] or entries)
+    return sum(int(entry[2] or 1) for entry in [entry for entry in entries if not entry[1]] or entries)

@@ -54,7 +54,7 @@ class TableTrace:
         self._complaints = complaints
         self._pod_per_gpu = pod_per_gpu
         self.scheduler = DEFAULT_SCHEDULER
-        self._node_milli_cpu = 0
+        self._node_milli_cpu = self._node_gpus = 0
         self._nodes_have_models = False
 
     def sha256(self) -> str:
@@ -69,6 +69,7 @@ class TableTrace:
         """Take from the cluster what a table leaves open: the scheduler's name, and how many CPUs fit in one pod."""
         self.scheduler = DEFAULT_SCHEDULER if DEFAULT_SCHEDULER in profiles else next(iter(profiles))
         self._node_milli_cpu = max((node.allocatable.milli_cpu for node in nodes), default=0)
+        self._node_gpus = max((node.allocatable.get(GPU) for node in nodes), default=0)
         self._nodes_have_models = any(GPU_MODEL in node.labels for node in nodes)
 
     def events(self) -> Iterator[TraceEvent]:
@@ -82,6 +83,10 @@ class TableTrace:
             self._complaints.tell("  (--plugin GPUSharing lets them share, except in Volcano sessions)")
         if not self._nodes_have_models and any(job.size.gpu_models for job in jobs):
             self._complaints.tell(f"  GPU models are ignored: no node has the label {GPU_MODEL}")
+        if 0 < self._node_gpus < GPUS_PER_POD and not self._pod_per_gpu:
+            if large := sum(job.size.gpus > self._node_gpus and not job.size.pods for job in jobs):
+                self._complaints.tell(f"  jobs whose pods, of up to {GPUS_PER_POD} GPUs, fit no node: {large:,}")
+                self._complaints.tell("  (--pod-per-gpu or a column pods spreads them over more nodes)")
         specs_of = lru_cache(maxsize=1024)(self._specs)
         jobs.reverse()
         while jobs:
