@@ -47,8 +47,8 @@ def _arguments(policies: Sequence[str], configs: Sequence[str], gates: str, grou
     """The shared options as arguments of ``compare`` and ``sweep``: each policy runs on each configuration."""
     named = {}
     for config in configs or [""]:
-        for text in policies or [None]:
-            own = {} if text is None else parse_policy(text)
+        for text in policies or [""]:
+            own = parse_policy(text) if policies else {}
             name = "+".join(filter(None, [config if len(configs) > 1 else "", text])) or config or "kube"
             named[name] = {**own, "config": [config, *own.get("config", ())]} if config else own
     return {**rest, "policies": named, "feature_gates": gates, "group_scheduling": parse_choices(groups)}
@@ -96,8 +96,11 @@ def compare(context: click.Context, /, sources: tuple[str, ...], output: str, re
         print_text(result.text(screen_width()))
 
 
-def _factors(context: click.Context, option: click.Parameter, texts: tuple[str, ...]) -> list[float]:
-    return [click.FLOAT.convert(part, option, context) for text in texts for part in text.split(",")] or [1]
+def _factors(_context: click.Context, _option: click.Parameter, texts: tuple[str, ...]) -> list[float]:
+    try:
+        return [float(part) for text in texts for part in text.split(",")] or [1]
+    except ValueError:
+        raise found(repr(",".join(texts)), "numbers such as 0.8,1,1.2", "--load") from None
 
 
 @click.command(params=_shared_options())

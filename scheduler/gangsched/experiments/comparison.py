@@ -196,7 +196,9 @@ def replay_with_shares(options: Options) -> tuple[Replay, list[str]]:
     return replay, [*notes.getvalue().splitlines(), *(f"warning: {each.message}" for each in caught), *skipped]
 
 
-def process_count(asked: int | None) -> int:
-    if asked is not None and (not isinstance(asked, int) or asked < 1):
+def process_count(asked: object) -> int:
+    if asked is None:
+        return usable_cpus()
+    if not isinstance(asked, int) or asked < 1:
         raise found(repr(asked), "a whole number from 1", "processes")
-    return asked or usable_cpus()
+    return asked

@@ -54,7 +54,7 @@ class Run:
         return [(job, left.get(job["job"], self.end) if job["placed"] is None else job["placed"]) for job in self.jobs]
 
     def longest_waits(self, count: int = 5) -> list[tuple[Row, float]]:
-        waits = [(job, until) for job, until in self.waits() if until > job["created"]]
+        waits = [(job, until) for job, until in self.waits() if job["wait"] != 0]
         return sorted(waits, key=lambda wait: wait[0]["created"] - wait[1])[:count]
 
 

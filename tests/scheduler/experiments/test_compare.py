@@ -56,6 +56,11 @@ def test_several_configurations():
     assert b["wait_max"] > 201
 
 
+def test_a_job_that_never_fits_is_listed_even_if_the_replay_ends_at_once():
+    (run,) = compare(URGENT[:1], "1x4gpu", causes=True).runs
+    assert [job["name"] for job, _ in run.longest_waits()] == ["job-000001"]
+
+
 def test_an_eviction_is_a_difference():
     result = compare(iter(URGENT), "1x8gpu", policies=["kube", "fifo"])
     assert [row["evictions"] for row in result.table] == [1, 0]
@@ -108,6 +113,7 @@ def test_a_damaged_folder_is_refused(file, old, new, message):
         ("compare jobs.csv --report jobs.csv", "ends in .html"),
         ("replay jobs.csv --report jobs.csv/a.html", "a folder that you can write to"),
         ("replay jobs.csv --load nan", "a factor from 0.01"),
+        ("sweep jobs.csv --load high", "numbers such as"),
         ("sweep jobs.csv --load 0,8", "a factor from 0.01"),
         ("sweep jobs.csv --seeds 1000000000000", "too many runs"),
         ("sweep jobs.csv absent.csv", "absent.csv: cannot be read"),
