@@ -154,7 +154,8 @@ class PodSpec:
     ``resources`` holds the pod-level requests (nano-units) or None; ``overhead`` nano-units. ``node_selector`` None =
     absent, ``{}`` = present and empty (the difference is visible, spec node-plugins.md §7.4.1).
     ``unsupported`` names fields that would change a decision and are not modelled.
-    ``claims`` and ``resource_claims`` name PersistentVolumeClaims and ResourceClaims in the pod's namespace.
+    ``claims`` holds each volume's ``claimName``, or the name of an ephemeral volume; ``resource_claims`` the name of
+    each entry of ``resourceClaims``. ``gangsched_framework.claims.of_pod`` gives the objects that they refer to.
     """
 
     containers: tuple[Container, ...] = ()
@@ -177,6 +178,8 @@ class PodSpec:
     """Entry of ``resourceClaims`` and its template, as long as the pod's status names no claim for the entry."""
     disks: tuple[tuple[str, bool], ...] = ()
     """In-line disks that only one pod of a node may write: the disk's identity, and whether it is read-only."""
+    resource_claim_names: tuple[str, ...] | None = None
+    """The ResourceClaims that the entries or the pod's status name. None: each claim has the name of its entry."""
 
     # Found at once: a cached property would make every look at a spec five times as dear, in every cycle.
     requests: PodRequests = field(init=False, repr=False, default=Factory(requests_of_spec, takes_self=True))

@@ -111,9 +111,15 @@ class Engine:
         self.config, self._settings, self.registry = config, settings, registry
         self._carrying_out = False
         self.core = Scheduler(
-            config.profiles, registry, settings=settings, feature_gates=config.gates, volcano=config.volcano
+            config.profiles,
+            registry,
+            settings=settings,
+            feature_gates=config.gates,
+            volcano=config.volcano,
+            default_volcano=True,
         )
-        self.host = Host(self.core)
+        host = self.host = Host(self.core)
+        self.core.world.on_pod_left.append(lambda key: host.bindings.pop(key, None))
         self.decoder = Decoder()
         self.decoder.heed_gates(self.gates)
         self._watch: ShareWatch | None = None

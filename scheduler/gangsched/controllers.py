@@ -12,7 +12,7 @@ from gangsched.engine.model.decisions import DeallocateClaim
 from gangsched.engine.scheduler import Scheduler
 from gangsched_framework.claims.devices import ResourceClaim, ResourceClaimTemplate
 from gangsched_framework.claims.matching import matching_volume
-from gangsched_framework.claims.of_pod import resource_claims
+from gangsched_framework.claims.of_pod import named_resource_claims, resource_claims
 from gangsched_framework.claims.stored import NodeSelector, Stored
 from gangsched_framework.claims.volumes import (
     ZONE_LABEL,
@@ -105,7 +105,7 @@ class ClaimControllers:
         """
         for claim in self._indexed(ResourceClaim, ("pod", pod.uid)):
             others = tuple(uid for uid in claim.reserved_for if uid != pod.uid)
-            if not others and claim.owner_uid == pod.uid and claim.name not in pod.spec.resource_claims:
+            if not others and claim.owner_uid == pod.uid and claim.name not in named_resource_claims(pod.spec):
                 self._core.delete(claim)
             else:
                 self._core.update(evolve(claim, reserved_for=others, allocation=claim.allocation if others else None))

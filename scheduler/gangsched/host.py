@@ -75,7 +75,8 @@ class Host:
     deletes the pod in the core, now or later, and may mark it with a deletion timestamp until then. A pod that stays
     without a mark is chosen again. What it returns is not looked at; when it raises, victims it was not told of yet
     stay, the rest of the cycle is carried out, and then the exception goes on. ``bindings`` holds what is bound now,
-    ``evicted`` the victims that ``delete_victim`` deleted, and their preemptors.
+    ``evicted`` the victims that ``delete_victim`` deleted, and their preemptors. Whoever removes another pod from the
+    core also removes it from ``bindings``; an ``Engine`` does that for its own host.
     """
 
     def __init__(self, core: Scheduler) -> None:
@@ -85,7 +86,6 @@ class Host:
         self.evict: Callable[[Evict], None] = self.delete_victim
         self.bindings: dict[str, str] = {}
         self.evicted: dict[str, EntityKey] = {}
-        core.world.on_pod_left.append(lambda key: self.bindings.pop(key, None))
         self._pods = core.world.pods
         self._clock = core.clock
         self._update_status = core.update_status
@@ -250,6 +250,7 @@ class Host:
         pod = self.core.pod(evict.pod)
         if pod is not None:
             self.evicted[evict.pod] = evict.by
+            self.bindings.pop(evict.pod, None)
             self.core.delete(pod)
 
 

@@ -14,7 +14,7 @@ from gangsched_framework.claims.devices import (
     DeviceClass,
     ResourceClaim,
 )
-from gangsched_framework.claims.of_pod import resource_claims
+from gangsched_framework.claims.of_pod import named_resource_claims, resource_claims
 from gangsched_framework.claims.writes import ReserveClaim
 from gangsched_framework.cycle_state import CycleState, PodGroupCycleState
 from gangsched_framework.events import Action, ClusterEventWithHint, Resource
@@ -61,7 +61,7 @@ class DynamicResources(ClaimWriter):
         self._inventory = Inventory(handle)
 
     def applies_to(self, spec: PodSpec) -> bool:
-        return bool(spec.resource_claims or spec.resource_claim_templates)
+        return bool(named_resource_claims(spec) or spec.resource_claim_templates)
 
     def pre_enqueue(self, pod: Pod) -> Status | None:
         if pod.spec.has_claims and isinstance(claims := self._claims_of(pod), Status):

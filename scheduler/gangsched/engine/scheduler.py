@@ -39,8 +39,9 @@ class Scheduler:
     In: ``add`` / ``update`` / ``delete`` of objects, ``advance`` of time, ``bound`` / ``bind_failed``. Out: a
     ``CycleReport`` per cycle with the decisions. Raises ConfigurationError when a profile cannot be built.
 
-    ``volcano`` schedules the pods of that ``schedulerName``. Without a configuration for it, it is None until the first
-    such pod arrives, and then has Volcano's default one. A session that is due runs before the kube cycles.
+    ``volcano`` schedules the pods of that ``schedulerName``. Without a configuration they are another scheduler's,
+    unless ``default_volcano`` is set: then the first one starts sessions with Volcano's default configuration.
+    A session that is due runs before the kube cycles.
     """
 
     _open: Cycle | None = None  # what was popped last for a host to walk
@@ -53,8 +54,10 @@ class Scheduler:
         settings: Settings | None = None,
         feature_gates: Mapping[str, bool] | None = None,
         volcano: VolcanoConfig | None = None,
+        default_volcano: bool = False,
     ) -> None:
-        parts = wire(profiles, registry, settings or Settings(), feature_gates or {}, partial(give_up, self))
+        sessions = default_volcano or volcano is not None
+        parts = wire(profiles, registry, settings or Settings(), feature_gates or {}, partial(give_up, self), sessions)
         tools = self._tools = parts.tools
         self.clock = parts.clock
         self.world = tools.world

@@ -53,7 +53,7 @@ class Parts:
     tools: Tools
     accelerators: Accelerators | None
     sessions: Callable[[VolcanoConfig], VolcanoScheduler] | None
-    """Builds the Volcano scheduler. None if a kube profile has its name, or the registry lacks its plugins."""
+    """Builds Volcano. None if it is not wanted, a kube profile has its name, or its plugins are missing."""
 
 
 def wire(
@@ -62,12 +62,13 @@ def wire(
     settings: Settings,
     feature_gates: Mapping[str, bool],
     give_up: Callable[[BaseException], None],
+    serves_volcano: bool,
 ) -> Parts:
     """Build an empty scheduler. Raises ConfigurationError if a profile cannot be built."""
     gates = {**BASE_GATES, **feature_gates}
     clock, outbox = EngineClock(), Outbox()
     names = {profile.scheduler_name for profile in profiles}
-    has_sessions = VOLCANO not in names and bool(registry.session_plugins)
+    has_sessions = serves_volcano and VOLCANO not in names and bool(registry.session_plugins)
     world = _world(names | {VOLCANO} if has_sessions else names, settings, gates)
     upstream = settings.node_order == "upstream"
     snapshot = Snapshot(world.table, world.forest, node_order.upstream if upstream else node_order.by_name, world.store)

@@ -90,7 +90,8 @@ class Player:
     events: int = 0
     tries: int = 0
     arrived: int = 0
-    before_instant: Callable[[int], None] | None = None  # told the next time before the clock moves
+    before_instant: Callable[[int], None] | None = field(default=None, kw_only=True)
+    """Told the next time before the clock moves."""
     _stream: Iterator[TraceEvent] = field(init=False)
     _next_event: TraceEvent | None = None
     _end: int = 0

@@ -13,6 +13,7 @@ from gangsched.why.model import Cause
 from gangsched.why.nodes import Exclusion, requests_of, shapes_of, total_of
 from gangsched.why.queues import borrowers, is_entitled, own_limit
 from gangsched.why.wording import amount, counted, listed, number, per_unit
+from gangsched_framework.claims.of_pod import named_resource_claims, volume_claims
 from gangsched_framework.objects import Group, Pod
 from gangsched_framework.pod_spec import LabelSelector, PodAffinityTerm
 from gangsched_framework.resources import PODS
@@ -256,14 +257,13 @@ def _rule_behind(reason: str, pod: Pod) -> str:
     """The part of the pod's spec that an upstream message leaves unnamed."""
     spec = pod.spec
     spread = (each for each in spec.topology_spread_constraints if each.when_unsatisfiable == "DoNotSchedule")
-    volume_claims = (*spec.claims, *(each.claim_name(pod.name) for each in spec.claim_templates))
     rules = {
         "pod anti-affinity": map(_term_text, spec.pod_anti_affinity.required),
         "pod affinity": map(_term_text, spec.pod_affinity.required),
         "topology spread": (f"maxSkew {each.max_skew} over {each.topology_key}" for each in spread),
         "free ports": (f"{port}/{protocol}" for _, protocol, port in spec.host_ports),
-        "volume": (f"claim {name}" for name in volume_claims),
-        "claim": (*spec.resource_claims, *(f"template {name}" for _, name in spec.resource_claim_templates)),
+        "volume": (f"claim {key.partition('/')[2]}" for key in volume_claims(pod)),
+        "claim": (*named_resource_claims(spec), *(f"template {name}" for _, name in spec.resource_claim_templates)),
     }
     named = next((listed(names) for words, names in rules.items() if words in reason.lower()), "")
     return f" ({named})" if named else ""

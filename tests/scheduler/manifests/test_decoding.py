@@ -573,7 +573,8 @@ class TestTheRest:
         }
         pod = read(pod_manifest(spec), decoder, where="f.yaml")
         read(pod_manifest(spec, name="q"), decoder, where="f.yaml")
-        assert (pod.spec.claims, pod.spec.resource_claims) == (("data",), ("c",))
+        assert (pod.spec.claims, pod.spec.resource_claims) == (("data",), ("gpu",))
+        assert pod.spec.resource_claim_names == ("c",)
         assert pod.spec.unsupported == ("volumes[].cinder",)
         assert decoder.warnings == [
             "f.yaml: Pod/p: spec.volumes[].cinder: in-tree volumes do not count towards CSI attach limits (1 more)",

@@ -10,6 +10,7 @@ from attrs import evolve
 from gangsched.manifests.claims.volumes import volume_request
 from gangsched.manifests.errors import InputError, Step, missing
 from gangsched.manifests.fields import Raw, each, need, part
+from gangsched_framework.claims.of_pod import named_resource_claims
 from gangsched_framework.objects import Pod
 from gangsched_framework.pod_spec import PodSpec, VolumeClaimTemplate
 
@@ -26,13 +27,18 @@ def claim_fields(spec: Raw, from_server: bool) -> dict[str, Any]:
     volumes, entries = spec.get("volumes") or (), spec.get("resourceClaims") or ()
     if not volumes and not entries:
         return {}
-    names = ((volume.get("persistentVolumeClaim") or {}).get("claimName") for volume in volumes)
+    own = each(spec, "volumes", ephemeral)
+    names = (
+        template.name if template else (volume.get("persistentVolumeClaim") or {}).get("claimName")
+        for volume, template in zip(volumes, own, strict=True)
+    )
     templates = [(entry, entry.get("resourceClaimTemplateName")) for entry in entries]
     return {
         "claims": tuple(filter(None, names)),
-        "claim_templates": tuple(filter(None, each(spec, "volumes", ephemeral))),
+        "claim_templates": tuple(filter(None, own)),
         "disks": tuple(disk for volume in volumes for disk in _disks(volume)),
-        "resource_claims": tuple(e.get("resourceClaimName") or e.get("name") or "" for e, t in templates if not t),
+        "resource_claims": tuple(entry.get("name") or "" for entry in entries),
+        "resource_claim_names": tuple(e.get("resourceClaimName") or e.get("name") or "" for e, t in templates if not t),
         "resource_claim_templates": tuple((e.get("name") or "", t) for e, t in templates if t),
     }
 
@@ -57,7 +63,7 @@ def with_generated_claims(spec: PodSpec, status: Raw) -> PodSpec:
         return spec
     generated = (named[entry] for entry, _ in spec.resource_claim_templates if named.get(entry))
     left = tuple(pair for pair in spec.resource_claim_templates if pair[0] not in named)
-    return evolve(spec, resource_claims=(*spec.resource_claims, *generated), resource_claim_templates=left)
+    return evolve(spec, resource_claim_names=(*named_resource_claims(spec), *generated), resource_claim_templates=left)
 
 
 def claim_templates(holder: Raw, *path: Step) -> tuple[VolumeClaimTemplate, ...]:
