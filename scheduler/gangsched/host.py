@@ -240,10 +240,15 @@ class Host:
             self._update_group_status(write.group, write.condition)
 
     def export_state(self) -> State:
-        return {"bindings": self.bindings.copy(), "evicted": self.evicted.copy()}
+        return {
+            "bindings": self.bindings.copy(),
+            "evicted": self.evicted.copy(),
+            "controllers": self.controllers.enabled,
+        }
 
     def restore_state(self, state: State) -> None:
         self.bindings, self.evicted = state["bindings"], state["evicted"]
+        self.controllers.enabled = state.get("controllers", True)
 
     def delete_victim(self, evict: Evict) -> None:
         """The victim is gone at once (architecture.md §11)."""

@@ -109,7 +109,6 @@ def job_story(seed, steps, path, **options):
         elif what == "node":
             everywhere(rng.choice((Engine.apply, Engine.delete)), nodes[3])
         elif what == "time":
-            everywhere(Engine.run_ready)
             everywhere(Engine.run_until, first.now + rng.choice((0, 1, 9)) * 10**9)
         elif what == "step" and not options.get("idle"):  # a copy runs some retries that the first one skips
             reports = [report and spelled(report) for report in everywhere(Engine.step)]

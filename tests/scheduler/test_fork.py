@@ -17,7 +17,9 @@ from gangsched.checkpoint.codec import decode, encode
 from gangsched_framework.errors import GangschedWarning
 from gangsched_framework.objects import Namespace, PodDisruptionBudget, Queue, SelectorOwner, Taint
 from gangsched_framework.testing import make_composite_pod_group, make_node, make_pod, make_pod_group, make_pods
+from tests import claim_manifests as claims
 from tests.properties.same import spelled
+from tests.scheduler.engine.volcano import cluster as volcano
 
 STORED = Path(__file__).with_name("checkpoint-v1.json")
 URGENT = {"apiVersion": "scheduling.k8s.io/v1", "kind": "PriorityClass", "metadata": {"name": "urgent"}, "value": 9}
@@ -132,6 +134,39 @@ def test_a_plugin_keeps_its_state_and_its_sort_keys(clone, retry):
         assert len(engine.core.frameworks["default-scheduler"].plugins["Remembers"].seen) == 3
 
 
+class CountsSessions:
+    count = 0
+
+    def on_session_open(self, session):
+        self.count += 1
+
+    def export_state(self):
+        return self.count
+
+    def restore_state(self, state):
+        self.count = state
+
+
+def test_a_session_plugin_keeps_its_state(clone):
+    parent = volcano.cluster(None, *volcano.job("j"), plugins=[CountsSessions])
+    parent.step()
+    assert clone(parent, plugins=[CountsSessions]).core.volcano.plugins.by_name["CountsSessions"].count == 1
+
+
+def test_load_asks_for_a_missing_session_plugin(path):
+    Engine(plugins=[CountsSessions]).save(path)
+    with pytest.raises(GangschedError, match=r'needs plugin "CountsSessions".*plugins='):
+        Engine.load(path)
+
+
+def test_controllers_that_are_off_stay_off(clone):
+    parent = claims.cluster(claims.gpus("n1", 0), claims.claim_template("t"))
+    parent.host.controllers.enabled = False
+    engine = clone(parent)
+    engine.apply(claims.pod("p", template="t"))
+    assert claims.outcome(engine) == "gated"
+
+
 def test_state_that_a_plugin_would_lose_is_a_warning():
     with pytest.warns(GangschedWarning, match="starts without seen"):
         busy(plugins=[LastInFirstOut]).fork()
@@ -185,6 +220,31 @@ def test_the_stored_checkpoint_still_opens():
     assert engine.bindings == {f"default/{pod}": name for pod, name in nodes.items()}
 
 
+def busy_with_claims():
+    """Volcano has bound one pod and awaits the answer for a second. Each has a local volume and a device."""
+    config = volcano.conf("enqueue, allocate", "gang predicates proportion")
+    engine = claims.cluster(claims.gpus("n2", 0, 1), claims.claim_template("t"), config=config)
+    for name in "ab":
+        engine.run()
+        engine.apply(claims.pv(name, "n2"), claims.pvc(name))
+        engine.apply(claims.pod(name, pvcs=[name], template="t", schedulerName="volcano"))
+    engine.advance(1)
+    engine.core.step()
+    return engine
+
+
+def test_the_stored_checkpoint_with_claims_and_sessions_still_opens():
+    engine = Engine.load(STORED.with_name("checkpoint-v1-claims.json"))
+    assert (engine.bindings, engine.core.binding) == ({"default/a": "n2"}, ("default/b",))
+    assert engine.core.volcano.phase_of(engine.core.pod("default/a").entity_key) == "Running"
+    assert [claims.devices_of(engine, f"{name}.own") for name in "ab"] == ["n2/g0", "n2/g1"]
+    engine.core.bind_failed("default/b", "conflict")
+    assert claims.devices_of(engine, "b.own") is None
+    assert claims.outcome(engine, "b") == "n2"
+    engine.apply(claims.pvc("c"), claims.pod("c", pvcs=["c"]))
+    assert "didn't find available persistent volumes" in claims.outcome(engine, "c")
+
+
 def test_values_keep_their_types():
     values = [{(1, "a"): {2.5}}, float("inf"), 2**70, ["ref", 0], frozenset("ab"), {"ключ": (None, True)}]
     assert decode(json.loads(json.dumps(encode(values), allow_nan=False))) == values
@@ -236,5 +296,5 @@ def test_a_full_disk_leaves_the_old_checkpoint(path, monkeypatch):
 
 if __name__ == "__main__":
     target = Path(sys.argv[1])
-    busy().save(target)
+    (busy_with_claims() if "claims" in target.name else busy()).save(target)
     target.write_bytes(gzip.decompress(target.read_bytes()) + b"\n")

@@ -69,8 +69,9 @@ def enable_supplied(config: SchedulerConfig, registry: Registry) -> SchedulerCon
 def require_same_plugins(config: SchedulerConfig, registry: Registry) -> None:
     """Raise ConfigurationError unless the plugins passed to ``Engine.load`` are those the saved configuration needs."""
     enabled = [name for profile in config.profiles for name in profile.plugin_names()]
+    enabled += config.volcano.plugins if config.volcano is not None else ()
     for name in enabled:
-        if name not in registry:
+        if name not in registry and name not in registry.session_plugins:
             raise ConfigurationError(f'needs plugin "{name}"; install it, or pass it as Engine.load(path, plugins=[…])')
     for name in registry.supplied:
         if name not in enabled:

@@ -22,6 +22,7 @@ from gangsched.engine.volcano.plugins import SessionPlugins
 from gangsched.engine.volcano.search import Search
 from gangsched_framework.objects import POD, ClusterObject, EntityKey, Pod, PodGroup, PriorityClass, Queue
 from gangsched_framework.registry import Registry
+from gangsched_framework.runtime.plugin_state import export_plugins, restore_plugins
 from gangsched_framework.saved_state import State
 from gangsched_framework.volcano import Diagnosis, JobInfo, Session
 from gangsched_framework.volcano.infos import ALLOCATED, INQUEUE, PENDING, PIPELINED, RUNNING
@@ -260,7 +261,10 @@ class VolcanoScheduler:
     # --- fork, save and load ----------------------------------------------------------------------------------------
 
     def export_state(self) -> State:
+        # What a session plugin does not export is a cache, so losing it deserves no warning.
+        stateful = {name: each for name, each in self.plugins.by_name.items() if hasattr(each, "export_state")}
         return {
+            "plugins": export_plugins(stateful, self._registry),
             "finished": {key: dict(pods) for key, pods in self.records.finished.items()},
             "phases": dict(self.records.phases),
             "binding": dict(self.binding),
@@ -274,6 +278,7 @@ class VolcanoScheduler:
         self.records.phases, self.binding = dict(state["phases"]), dict(state["binding"])
         self._changed, self._queues_changed = dict.fromkeys(state["changed"]), state["queues_changed"]
         self._due, self._deadline, self._earliest = state["times"]
+        restore_plugins(self.plugins.by_name, state.get("plugins", {}))
 
 
 def _whole_second(time: int) -> int:
