@@ -8,11 +8,12 @@ loop, so no input can exhaust the stack, and nothing about places is kept: only 
 
 from __future__ import annotations
 
+import base64
 import codecs
 import json
 import math
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Container
 from functools import lru_cache
 from pathlib import Path
 from typing import Any
@@ -43,6 +44,9 @@ _WORDS: dict[str, bool | None] = {
     **dict.fromkeys(("false", "False", "FALSE", "no", "No", "NO", "off", "Off", "OFF"), False),
     **dict.fromkeys(("", "~", "null", "Null", "NULL"), None),
 }
+_LETTERS = {"y": True, "Y": True, "n": False, "N": False}
+_HASH = re.compile(r"[0-9]+e[0-9]+\Z")
+"""A hash such as 5976e84321 overflows a float, so kubectl prints it without quotes and reads it as text."""
 _NOT_TEXT = frozenset(["", *"-+.0123456789~nNtTfFyYoO"])  # what a plain scalar that is no text begins with
 _INT = re.compile(r"[-+]?(0b[01_]+|0o?[0-7_]+|0x[0-9a-fA-F_]+|[1-9][0-9_]*|0)\Z")
 _FLOAT = re.compile(r"[-+]?(\.[0-9]+|[0-9]+(\.[0-9]*)?)([eE][-+]?[0-9]+)?\Z")
@@ -85,7 +89,7 @@ def whole_or_float(number: float) -> int | float:
     return int(number) if number.is_integer() and abs(number) < 2**63 else number
 
 
-def parse(text: str, source: str, repeated: Repeated | None = None) -> list[Any]:
+def parse(text: str, source: str, repeated: Repeated | None = None, booleans: Container[str] = ()) -> list[Any]:
     """The documents of a YAML or JSON text, as dicts (keys are text as written), lists, str, int, float, bool, None.
 
     An empty document is None. Values that an alias repeats are one shared object: never change what is returned.
@@ -93,6 +97,7 @@ def parse(text: str, source: str, repeated: Repeated | None = None) -> list[Any]
 
     With ``repeated`` the text is read as kubectl reads manifests: the last value of a key counts, also if a merge key
     brings it; whole numbers are integers however they are written; the standard tags of scalars are allowed.
+    A bare ``y`` or ``n`` is true or false under the keys in ``booleans``. Elsewhere it stays text, as in ``name: n``.
     Raises InputError with the line.
     """
     if repeated is None and text.lstrip()[:1] in ("{", "["):
@@ -100,7 +105,7 @@ def parse(text: str, source: str, repeated: Repeated | None = None) -> list[Any]
             return [parse_json(text, source)]
         except InputError:
             pass  # a flow document of YAML, or an error whose line the other reader knows
-    builder = _Builder(source, repeated)
+    builder = _Builder(source, repeated, booleans)
     try:
         for event in yaml.parse(text, Loader=EVENT_LOADER):
             builder.take(event)
@@ -147,9 +152,10 @@ class _Merge:
 class _Builder:
     """Turns parser events into values; a list of open containers takes the place of recursion."""
 
-    def __init__(self, source: str, repeated: Repeated | None) -> None:
+    def __init__(self, source: str, repeated: Repeated | None, booleans: Container[str]) -> None:
         self.source = source
         self._repeated = repeated
+        self._booleans = booleans
         self.documents: list[Any] = []
         self._open: list[tuple[Any, str | None, int]] = []
         """Per container around the current one: the container, its anchor, the count of values when it began."""
@@ -274,13 +280,22 @@ class _Builder:
         text: str = event.value
         if event.implicit[0] or (event.tag in _SCALAR_TAGS and self._repeated):
             if text[:1] in _NOT_TEXT:  # '' too: an empty plain scalar is null
+                if text in _LETTERS and isinstance(self._key, str) and self._key in self._booleans:
+                    return _LETTERS[text]
                 value = _plain(text)
                 if value is _REFUSED:
+                    if self._repeated and _HASH.match(text):
+                        return text
                     raise self._error_in_field(event, f"{text[:40]} is not a finite number")
                 return whole_or_float(value) if value.__class__ is float and self._repeated else value
             return text
         if event.tag is None or event.tag in ("!", _STANDARD_TAG + "str"):
             return text
+        if self._repeated and event.tag == _STANDARD_TAG + "binary":  # PyYAML writes bytes this way
+            try:
+                return base64.b64decode(text).decode(errors="replace")
+            except ValueError:
+                raise self._error_in_field(event, "a !!binary value must be base64") from None
         raise self._error(event, _refused_tag(event.tag))
 
     def _error(self, event: Any, message: str) -> InputError:

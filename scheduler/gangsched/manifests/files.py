@@ -108,10 +108,11 @@ class _Reading:
 
     def scan(self, source: Source) -> None:
         def repeated(key: str, line: int) -> None:
+            hint = "; if these are two objects, the first is lost: put --- between them" if key == "kind" else ""
             self._warn(
                 f"{source.name}:{line}",
                 f"repeated {key}",
-                f'key "{printable(key)}" is repeated; as in kubectl, the last value counts',
+                f'key "{printable(key)}" is repeated; as in kubectl, the last value counts{hint}',
             )
 
         for piece in source.pieces(repeated):

@@ -173,6 +173,8 @@ def kind_of(context: Context, manifest: Raw) -> Kind | None:
         if not isinstance(value, str) or not value:
             raise found(describe(value) if value is not None else "nothing", "text", field)
     name, api = manifest["kind"], manifest["apiVersion"]
+    if (api, name) == ("v1", "Status"):
+        raise found(f"an API server's error ({printable(manifest.get('message'))})", "objects; repeat the request")
     group, _, _ = api.rpartition("/")
     versions = [version for (version, other), kind in _BY_API.items() if (kind.group, other) == (group, name)]
     # Workloads and devices of unknown versions are skipped by name, as are kinds that only a newer server has.

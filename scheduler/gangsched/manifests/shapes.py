@@ -57,6 +57,13 @@ def shape(name: str) -> Shape:
 
 
 @cache
+def boolean_fields() -> frozenset[str]:
+    """The names of the fields that hold true or false in every type that has them."""
+    fields = [(name, check is _boolean) for each in _shapes().values() for name, check in each.fields.items()]
+    return frozenset(name for name, _ in fields) - {name for name, boolean in fields if not boolean}
+
+
+@cache
 def _shapes() -> Mapping[str, Shape]:
     lines = [line for table in _TABLES for line in _lines(table)]
     shapes = {name: Shape(name) for name, _ in lines}

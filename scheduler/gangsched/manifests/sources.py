@@ -19,6 +19,7 @@ from attrs import frozen
 from gangsched.documents import strict_yaml, yaml_lines
 from gangsched.manifests.errors import InputError, Step, found
 from gangsched.manifests.json_documents import JsonReader, Piece, json_line
+from gangsched.manifests.shapes import boolean_fields
 from gangsched_framework import errors
 
 STDIN = "-"
@@ -48,7 +49,7 @@ class Source:
             yield from JsonReader(self.text, self.name, repeated).pieces()
             return
         try:
-            documents = strict_yaml.parse(self.text, self.name, repeated)
+            documents = strict_yaml.parse(self.text, self.name, repeated, boolean_fields())
         except errors.InputError as error:
             place = self.name if error.line is None else f"{self.name}:{error.line}"
             raise InputError(error.message, where=place) from None
@@ -93,7 +94,8 @@ def shown(path: str) -> str:
 def source_of(name: str, raw: bytes | str) -> Source:
     """A source of what was read. As in kubectl, the content decides between JSON and YAML."""
     text = _decoded(name, raw.encode(errors="surrogatepass") if isinstance(raw, str) else _unpacked(name, raw))
-    text = text.removeprefix(_BYTE_ORDER_MARK)
+    # Files that were joined with cat each bring their own mark.
+    text = text.removeprefix(_BYTE_ORDER_MARK).replace("\n" + _BYTE_ORDER_MARK, "\n")
     return Source(name, text, _is_json(name.removesuffix(".gz"), text))
 
 

@@ -205,3 +205,41 @@ def test_a_job_that_has_no_pods_yet_is_named(phase, count, read):
 def test_a_name_that_no_server_accepts_is_refused_in_a_dump_too(read):
     with pytest.raises(InputError, match=r"metadata\.name: found text"):
         read([{**NODE, "metadata": {**NODE["metadata"], "name": "node\x1b[31m"}}])
+
+
+def test_scalars_are_read_as_kubectl_reads_them(read):
+    template = {"metadata": {"labels": {"commit": "HASH", "bytes": "BYTES", "letter": "n"}}}
+    template["spec"] = {"containers": CONTAINERS, "restartPolicy": "Never"}
+    jobs = [written("Job", "batch/v1", {"suspend": word, "template": template}, name=word) for word in "yn"]
+    text = "---\n".join("\ufeff" + yaml.dump(job) for job in jobs)
+    (only,) = read(text.replace("HASH", "5976e84321").replace("BYTES", "!!binary aGk=")).objects
+    assert only.labels.items() >= {"job-name": "n", "commit": "5976e84321", "bytes": "hi", "letter": "n"}.items()
+
+
+def test_a_failed_request_and_a_missing_separator_are_named(read):
+    with pytest.raises(InputError, match="pods is forbidden"):
+        read([{"apiVersion": "v1", "kind": "Status", "message": "pods is forbidden"}])
+    assert "put --- between them" in read(yaml.dump(listing(NODE)) + yaml.dump(listing())).warnings[2]
+
+
+@pytest.mark.parametrize(
+    ("fields", "wrong"),
+    [
+        ({"manualSelector": True}, "spec.selector"),
+        ({"completionMode": "Indexed", "maxFailedIndexes": 1}, "spec.backoffLimitPerIndex"),
+        ({"podFailurePolicy": {"rules": []}}, "spec.restartPolicy"),
+    ],
+)
+def test_job_fields_that_need_each_other(read, fields, wrong):
+    template = {"spec": {"containers": CONTAINERS, "restartPolicy": "OnFailure"}}
+    with pytest.raises(InputError, match=wrong):
+        read([written("Job", "batch/v1", {**fields, "template": template})])
+
+
+def test_volcano_takes_the_queue_from_the_pods_and_not_from_their_owner(read):
+    queue = "scheduling.volcano.sh/queue-name"
+    template = {"spec": {"containers": CONTAINERS, "restartPolicy": "Never", "schedulerName": "volcano"}}
+    annotations = {queue: "research", "scheduling.volcano.sh/group-min-member": "1"}
+    loaded = read([written("Job", "batch/v1", {"template": template}, annotations=annotations)])
+    assert loaded.objects[0].annotations[queue] == "default"
+    assert "reads it on the pod template" in loaded.warnings[0]

@@ -11,7 +11,7 @@ from gangsched.manifests.context import GROUPS
 from gangsched.manifests.errors import InputError, Step, printable
 from gangsched.manifests.groups import COSCHEDULING_API, VOLCANO_API, gang_policy
 from gangsched.manifests.workloads.workload import Workload
-from gangsched_framework.objects import DEFAULT_SCHEDULER, QUEUE_NAME, ClusterObject, Pod
+from gangsched_framework.objects import DEFAULT_QUEUE, DEFAULT_SCHEDULER, QUEUE_NAME, ClusterObject, Pod
 from gangsched_framework.pod_requests import amounts_of_pod
 
 VOLCANO = "volcano"
@@ -97,6 +97,12 @@ def with_min_member(
     workload: Workload, pods: Sequence[Pod], name: str, annotations: Mapping[str, str]
 ) -> list[ClusterObject]:
     """The pods of a built-in controller, in a gang if its annotations ask Volcano for one (buildPodGroupFromPod)."""
+    owners_queue = QUEUE_NAME in annotations and any(
+        QUEUE_NAME not in pod.annotations and not pod.group_name for pod in pods[:1]
+    )
+    if owners_queue:
+        warning = f"{QUEUE_NAME}: selects no queue here; Volcano reads it on the pod template"
+        workload.context.warn_per_object(QUEUE_NAME, warning)
     text = annotations.get(MIN_MEMBER)
     if text is None or not pods or pods[0].group_name:
         return [*pods]
@@ -110,7 +116,7 @@ def with_min_member(
     gang = Gang(
         name,
         int(text),
-        queue=first.annotations.get(QUEUE_NAME, ""),
+        queue=first.annotations.get(QUEUE_NAME, DEFAULT_QUEUE if owners_queue else ""),
         priority_class=first.priority_class_name,
         min_resources={resource: amount * int(text) for resource, amount in total_requests([first]).items()},
     )

@@ -156,6 +156,12 @@ def _validate_fields(workload: Workload, spec: Raw, path: tuple[Step, ...]) -> N
     for name in ("backoffLimitPerIndex", "maxFailedIndexes", "successPolicy"):
         if spec.get(name) is not None and spec.get("completionMode") != "Indexed":
             raise found(describe(spec[name]), "only with completionMode: Indexed", *path, name)
+    if spec.get("maxFailedIndexes") is not None and spec.get("backoffLimitPerIndex") is None:
+        raise missing("backoffLimitPerIndex", "a number, as the job has maxFailedIndexes").under(*path)
+    if spec.get("manualSelector") and spec.get("selector") is None:
+        raise missing("selector", "a label selector, as the job has manualSelector").under(*path)
+    if spec.get("podFailurePolicy") and (spec["template"].get("spec") or {}).get("restartPolicy") == "OnFailure":
+        raise found("OnFailure", "Never, as the job has a podFailurePolicy", *path, "template", "spec", "restartPolicy")
 
 
 def _validate_restart_policy(template: Raw, defaults: Mapping[str, Any], path: tuple[Step, ...]) -> None:
