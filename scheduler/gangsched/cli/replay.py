@@ -13,6 +13,7 @@ from gangsched.cli.logs import configure_logging
 from gangsched.cli.options import (
     Words,
     config_option,
+    gangs_option,
     gates_option,
     groups_option,
     plugin_option,
@@ -74,6 +75,7 @@ class PodKey(click.ParamType[str]):
     "--load", type=float, default=1, metavar="FACTOR", help="Job tables: jobs arrive this many times as fast."
 )
 @click.option("--seed", type=click.IntRange(min=0), metavar="N", help="Job tables: resample the jobs, as sweep does.")
+@gangs_option
 @policy_option
 @retry_option
 @config_option
@@ -123,14 +125,14 @@ def replay(
     traced: bool,
     verbose: bool,
     **asked: Any,
-) -> None:
+) -> int:
     """Replay TRACE, a file or - (standard input), on a virtual clock and sum up what became of it.
 
     TRACE is a table of jobs (CSV with submit, duration and gpus), the output of sacct -P, SWF, a public GPU trace or
     a native trace.
 
-    Exit code 0 when the trace was read to its end, whatever stayed pending; 1 when --check finds a broken promise; 2
-    for bad input.
+    Exit code 0 when the trace was read to its end, whatever stayed pending; 1 when --check finds a broken promise or
+    all workloads were skipped; 2 for bad input.
     """
     configure_logging(verbose)
     explained: list[Explained] = []
@@ -143,6 +145,7 @@ def replay(
             explained.append(Explained(engine, explain))
 
     asked |= {"feature_gates": gates, "group_scheduling": parse_choices(groups), "tracing": traced, "logging": verbose}
+    asked["operator_gangs"] = asked.pop("gangs")
     progress, watch = Progress(), WaitWatch(why)
 
     def instant(player: Player) -> None:
@@ -163,13 +166,15 @@ def replay(
         warn([f"--explain: pod {explain} was never tried"])
     watch.close(played.figures.result.end)
     warn(f"--why: no job {name} arrived; --out lists the jobs in groups.csv" for name in why if name not in watch.waits)
+    code = 1 if played.figures.skipped and not played.figures.pods_submitted else 0
     if output == "json":
         document = {**played.summary, "bindings": played.bindings}
         document |= {"why": [wait.document() for wait in watch.waits.values()]} if why else {}
         print_document(document if moments is None else {**document, "explained": moments_document(moments)}, "json")
-        return
+        return code
     if moments:
         print_text(moments_text(moments) + "\n")
     print_text(replay_text(played.figures))
     for wait in watch.waits.values():
         print_text("\n" + wait_text(wait, screen_width()))
+    return code

@@ -78,15 +78,20 @@ def describe(config: SchedulerConfig, registry: Registry) -> Description:
     ]
     changed = config.gates.changes()
     gates = tuple(Setting(name, on, "set" if name in changed else "default") for name, on in config.gates.items())
+    profiles = {profile.scheduler_name: _as_dict(profile) for profile in config.profiles}
     for profile in config.profiles:
         name = f"profiles.{profile.scheduler_name}.percentageOfNodesToScore"
         settings.append(Setting(name, profile.percentage_of_nodes_to_score, config.origins[name]))
+        if (name := f"profiles.{profile.scheduler_name}.percentageOfPlacementsToScore") in config.origins:
+            placements = profile.percentage_of_placements_to_score
+            settings.append(Setting(name, placements, config.origins[name]))
+            profiles[profile.scheduler_name]["percentageOfPlacementsToScore"] = placements
     plugins = tuple(row for profile in config.profiles for row in _rows(profile, config.origins, registry))
     document = {
         **{setting.name: setting.value for setting in settings[:general]},
         SECTION: choices,
         "featureGates": dict(config.gates),
-        "profiles": {profile.scheduler_name: _as_dict(profile) for profile in config.profiles},
+        "profiles": profiles,
         "origins": dict(config.origins),
         "warnings": list(config.warnings),
     }

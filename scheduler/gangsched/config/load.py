@@ -198,6 +198,9 @@ class _Builder:
         placements = written.percentage_of_placements_to_score
         if placements is None:
             placements = settings["percentageOfPlacementsToScore"]
+        else:
+            where = (*written.path, "percentageOfPlacementsToScore")
+            self._origins[f"profiles.{name}.percentageOfPlacementsToScore"] = self._origin(where)
         return Profile(name, refs, args, nodes, placements)
 
     def _arguments(self, written: WrittenProfile, name: str, needed: set[str]) -> dict[str, Mapping[str, Any]]:

@@ -15,6 +15,7 @@ _READ_BY = {
     "deserved": ("Capacity",),
 }
 """Field of a Queue -> the plugins of a kube profile that enforce it."""
+_READ_WEIGHT = ("Proportion", "Capacity", "HDRF", "QueueDRF")
 
 
 def dump_summary(loaded: Loaded) -> str:
@@ -55,7 +56,7 @@ def unheeded_queues(engine: Engine, objects: Sequence[ClusterObject]) -> Iterato
             yield f"Queue/{next(iter(own))}: is not heeded, as {cause}{more}"
             continue
         enabled = {plugin.name for plugin in order.plugins}
-        if len({queue.weight for queue in own.values()}) > 1 and enabled.isdisjoint(("Proportion", "Capacity", "HDRF")):
+        if len({queue.weight for queue in own.values()}) > 1 and enabled.isdisjoint(_READ_WEIGHT):
             yield f"Queue/{next(iter(own))}: spec.weight: is not heeded, as profile {profile} lacks Proportion"
         for field, plugins in _READ_BY.items():
             first = next((name for name, queue in own.items() if getattr(queue, field)), None)

@@ -6,8 +6,9 @@ from collections import Counter
 from collections.abc import Mapping
 from typing import Any
 
-from attrs import frozen
+from attrs import asdict, frozen
 
+from gangsched.manifests.context import SkippedWorkload
 from gangsched.replay.annotations import JOB_NAME
 from gangsched.replay.evictions import Evictions
 from gangsched.replay.ledger import GangRecord, Integrals, PodRecord, gpus_in
@@ -112,6 +113,7 @@ class ReplaySummary:
     queues: QueuesSummary | None = None
     never_placed_pods: tuple[NeverPlaced, ...] = ()
     left_out: Mapping[str, int] = {}
+    skipped: tuple[SkippedWorkload, ...] = ()
 
     def document(self) -> dict[str, Any]:
         """For JSON: everything but the bindings, with the definitions."""
@@ -150,6 +152,7 @@ class ReplaySummary:
             "never_placed_pods": [
                 {"pod": pod.gang, "since_seconds": seconds(pod.since), "why": pod.why} for pod in self.never_placed_pods
             ],
+            **({"skipped": [asdict(workload) for workload in self.skipped]} if self.skipped else {}),
             **({"preemption": self.preemption.document()} if self.preemption is not None else {}),
             **(self.queues.document() if self.queues is not None else {}),
             "decisions": result.decisions,

@@ -11,10 +11,13 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any, get_args
 
+from attrs import evolve
+
 from gangsched.api import Engine, plugin_registry
 from gangsched.config import FeatureGates, SchedulerConfig, describe, load_config
 from gangsched.config.plugin_loading import PluginSource, plugin_sources
 from gangsched.manifests import Decoder, InputError
+from gangsched.manifests.context import OperatorGangs
 from gangsched.manifests.errors import found, not_one_of
 from gangsched.manifests.sources import manifests_in
 from gangsched.replay.complaints import Complaints
@@ -34,6 +37,7 @@ from gangsched.report.replay_summary import ReplaySummary, summarise
 from gangsched.report.replay_text import replay_text
 from gangsched.runs import tables
 from gangsched.runs.folder import CsvTable, RunFolder
+from gangsched.runs.notes import Notes
 from gangsched_framework.errors import ConfigurationError, on_one_line
 from gangsched_framework.objects import Node, Queue
 from gangsched_framework.volcano.tiers import VOLCANO
@@ -99,6 +103,7 @@ def replay_trace(
     format: str | None = None,  # noqa: A002
     columns: str | Mapping[str, str] | None = None,
     pod_per_gpu: bool = False,
+    operator_gangs: OperatorGangs = "auto",
     load: float = 1,
     seed: int | None = None,
     lenient: bool = False,
@@ -119,13 +124,15 @@ def replay_trace(
     ``quiet`` drops the lines on stderr that say how the trace was read. ``on_start`` gets the engine before the first
     event, ``on_instant`` the player after each instant. Raises GangschedError.
     """
-    if evicted not in get_args(Fate):
-        raise not_one_of(evicted, get_args(Fate), "evicted")
+    for name, word, words in (("evicted", evicted, Fate), ("operator_gangs", operator_gangs, OperatorGangs)):
+        if word not in get_args(words):
+            raise not_one_of(word, get_args(words), name)
     end, grace_period = None if until is None else nanoseconds(until, "until"), nanoseconds(grace, "grace")
     path, known = _path(trace), None if format == "auto" else format
     complaints = Complaints("<rows>" if path is None else path, lenient, tell=(lambda _: None) if quiet else _tell)
     rows = None if path is not None else () if trace is None else trace
     source = open_trace(complaints, known, pod_per_gpu=pod_per_gpu, columns=columns, rows=rows)
+    source.decoder.context.operator_gangs = operator_gangs
     _vary(source, Variation(load, seed))
     engine_options |= {"policy": policy, "retry": retry, "plugins": plugin_sources(plugins)}
     engine = _engine(config, source.header, complaints, engine_options)
@@ -138,10 +145,7 @@ def replay_trace(
         log = None if folder is None else OutcomeLog(folder.decisions)
         watch, declare = _each(on_instant, series), series is not None and isinstance(source, TableTrace)
         player = Player(engine, source.header, complaints, check, end, log, watch, evicted, grace_period, declare)
-        result = player.play(for_engine(source, engine, policy), present)
-        _tell_warnings(engine, source.decoder, complaints)
-        left_out = source.reader.left_out if isinstance(source, TableTrace) else {}
-        replay = Replay(summarise(result, series, left_out), series)
+        replay = Replay(_play(player, source, present, policy, series), series)
         if folder is not None:
             configs = [*map(_path, config)] if isinstance(config, list | tuple) else _path(config)
             files = {"trace": complaints.path, "nodes": _path(nodes), "queues": _path(queues), "config": configs}
@@ -157,6 +161,17 @@ def nanoseconds(time: Time, name: str) -> int:
         return parse_span(text) if text[-1:].isalpha() else parse_seconds(text)
     except ValueError as problem:
         raise found(repr(time), f"seconds or a duration such as 1d12h ({problem})", name) from None
+
+
+def _play(
+    player: Player, source: EventSource, present: list[Node | Queue], policy: str | None, series: ShareSeries | None
+) -> ReplaySummary:
+    notes = Notes(player.engine, source.decoder, present)
+    result = player.play(notes.watching(for_engine(source, player.engine, policy)), present)
+    for line in notes.lines():
+        player.complaints.tell(line)
+    figures = summarise(result, series, source.reader.left_out if isinstance(source, TableTrace) else {})
+    return evolve(figures, skipped=tuple(source.decoder.context.skipped_workloads.values()))
 
 
 def _vary(source: EventSource, variation: Variation) -> None:
@@ -225,16 +240,6 @@ def _tell(line: str) -> None:
     print(on_one_line(line), file=sys.stderr)
 
 
-def _tell_warnings(engine: Engine, decoder: Decoder, complaints: Complaints) -> None:
-    if engine.volcano_note:
-        complaints.tell(engine.volcano_note)
-    for warning in decoder.warnings:
-        complaints.tell(f"warning: {warning}")
-    if decoder.skipped:
-        kinds = ", ".join(f"{kind} ({count})" for kind, count in sorted(decoder.skipped.items()))
-        complaints.tell(f"skipped objects of other kinds: {kinds}")
-
-
 # --- the run folder ---------------------------------------------------------------------------------------------------
 
 
@@ -251,7 +256,7 @@ def _publish(folder: RunFolder, replay: Replay, engine: Engine, source: EventSou
         "gangsched": version("gangsched"),
         "inputs": [{"path": path, "sha256": digest} for path, digest in inputs.items()],
         "seed": variation.seed,
-        "options": {**options, "load": variation.load},
+        "options": {**options, "load": variation.load, "operator_gangs": source.decoder.context.operator_gangs},
     }
     csvs: dict[str, CsvTable] = {
         "pods.csv": (tables.POD_COLUMNS, tables.pod_rows(replay.figures)),

@@ -106,3 +106,40 @@ def test_control_characters_never_reach_the_terminal(command):
     result = gangsched(*command.split(), *options, stdin="\n".join(map(json.dumps, lines)))
     assert "--help" not in result.stderr
     assert not set("\x1b\x07\x9b") & set(result.output)
+
+
+def trace_of(tmp_path, api, kind, spec):
+    manifest = {"apiVersion": api, "kind": kind, "metadata": {"name": "x"}, "spec": spec}
+    (tmp_path / "t.jsonl").write_text('{"gangsched_trace": 1}\n' + json.dumps({"t": 0, "add": manifest}))
+    return str(tmp_path / "t.jsonl")
+
+
+TEMPLATE = {"spec": {"containers": [{"name": "c", "image": "x", "resources": {"requests": {"cpu": 1}}}]}}
+
+
+def test_a_trace_of_skipped_workloads_is_no_success(tmp_path):
+    result = gangsched("replay", trace_of(tmp_path, "apps/v1", "DaemonSet", {"template": TEMPLATE}), "-o", "json")
+    assert result.exit_code == 1
+    assert [each["kind"] for each in json.loads(result.stdout)["skipped"]] == ["DaemonSet"]
+
+
+@pytest.mark.parametrize(("gangs", "placed"), [("auto", 2), ("always", 0)])
+def test_operator_gangs(tmp_path, gangs, placed):
+    spec = {"pytorchReplicaSpecs": {"Worker": {"replicas": 3, "template": TEMPLATE}}}
+    trace = trace_of(tmp_path, "kubeflow.org/v1", "PyTorchJob", spec)
+    result = gangsched("replay", trace, "--nodes", "1xcpu=2", "--operator-gangs", gangs, "-o", "json")
+    assert json.loads(result.stdout)["pods"]["placed"] == placed
+
+
+@pytest.mark.parametrize(("policy", "enforced"), [("fifo", 0), ("drf", 0), ("proportion", 1), ("volcano", 1)])
+def test_a_capability_is_enforced_or_draws_a_warning(capsys, policy, enforced):
+    queue = {"apiVersion": "scheduling.volcano.sh/v1beta1", "kind": "Queue", "metadata": {"name": "a"}}
+    run = replay_trace(ROWS, "2x8gpu", policy=policy, queues=[queue | {"spec": {"capability": {"nvidia.com/gpu": 4}}}])
+    assert run.summary["gangs"]["never_placed"] == enforced
+    assert capsys.readouterr().err.count("is not heeded") == 1 - enforced
+
+
+def test_the_stored_configuration_has_a_profiles_own_percentage_of_placements(tmp_path):
+    replay_trace(ROWS, "2x8gpu", config=CONFIG | {"profiles": [{"percentageOfPlacementsToScore": 30}]}, out=tmp_path)
+    profiles = json.loads((tmp_path / "config.json").read_text())["profiles"]
+    assert profiles["default-scheduler"]["percentageOfPlacementsToScore"] == 30
