@@ -20,9 +20,9 @@ from gangsched_framework.errors import GangschedError, on_one_line
 _MOST_QUEUE_ROWS = 1000
 _FLAGS = (
     *("nodes", "policy", "retry", "config", "plugins", "queues", "format", "columns", "pod_per_gpu", "load", "seed"),
-    *("lenient", "until", "evicted", "grace", "feature_gates", "group_scheduling"),
+    *("lenient", "until", "evicted", "grace", "operator_gangs", "feature_gates", "group_scheduling"),
 )
-_DEFAULTS = {"format": "auto", "load": 1, "evicted": "restart", "grace": "0s"}
+_DEFAULTS = {"format": "auto", "load": 1, "evicted": "restart", "grace": "0s", "operator_gangs": "auto"}
 _HEAD = """<!doctype html>
 <html lang="en">
 <meta charset="utf-8">

@@ -1,4 +1,4 @@
-"""Fits the events of ``gangsched record`` to the scheduler that replays them."""
+"""Fits the events of a trace, above all those of ``gangsched record``, to the scheduler that replays them."""
 
 from __future__ import annotations
 
@@ -14,8 +14,10 @@ from gangsched_framework.volcano.tiers import VOLCANO
 
 
 def for_engine(source: EventSource, engine: Engine, policy: str | None) -> Iterator[TraceEvent]:
-    """The events of any trace. Only those of a recording are changed."""
-    return _routed(source.events(), engine, policy) if source.header.recorded else source.events()
+    """The events of any trace. They are changed only in a recording, or to make a named policy take effect."""
+    if source.header.recorded:
+        return _routed(_with_group_priorities(source.events()), engine, policy)
+    return _routed(source.events(), engine, policy) if policy and source.header.format == "native" else source.events()
 
 
 def _routed(events: Iterator[TraceEvent], engine: Engine, policy: str | None) -> Iterator[TraceEvent]:
@@ -25,8 +27,8 @@ def _routed(events: Iterator[TraceEvent], engine: Engine, policy: str | None) ->
     """
     sessions = engine.config.volcano is not None and policy in (None, VOLCANO)
     scheduler = VOLCANO if sessions else engine.config.profiles[0].scheduler_name
-    served = {scheduler} if policy or sessions else {VOLCANO, *engine.core.frameworks}
-    for event in _with_group_priorities(events):
+    served = {scheduler} if sessions else {*engine.core.frameworks, *(() if policy else (VOLCANO,))}
+    for event in events:
         if isinstance(event.obj, Pod) and event.obj.scheduler_name not in served:
             event = evolve(event, obj=evolve(event.obj, scheduler_name=scheduler))
         yield event

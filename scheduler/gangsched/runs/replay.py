@@ -52,7 +52,7 @@ class Replay:
 
     def __init__(self, figures: ReplaySummary, series: ShareSeries | None) -> None:
         self.figures = figures
-        self._series = series
+        self._samples = [] if series is None else list(series.rows())  # the series itself cannot be pickled
 
     @cached_property
     def summary(self) -> dict[str, Any]:
@@ -78,8 +78,7 @@ class Replay:
     @cached_property
     def shares(self) -> list[tables.Row]:
         """What each queue held and deserved over time. Empty unless the policy shares fairly or queues were given."""
-        samples = self._series.rows() if self._series is not None else ()
-        rows = (zip(HEADER, csv_row(sample), strict=True) for sample in samples)
+        rows = (zip(HEADER, csv_row(sample), strict=True) for sample in self._samples)
         return [{name: None if value == "" else value for name, value in row} for row in rows]
 
     @property

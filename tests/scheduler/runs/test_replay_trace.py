@@ -1,6 +1,7 @@
 """``replay_trace``: its inputs, its tables, and a reason for all that was not placed."""
 
 import json
+import pickle
 from datetime import timedelta
 
 import pandas as pd
@@ -143,3 +144,22 @@ def test_the_stored_configuration_has_a_profiles_own_percentage_of_placements(tm
     replay_trace(ROWS, "2x8gpu", config=CONFIG | {"profiles": [{"percentageOfPlacementsToScore": 30}]}, out=tmp_path)
     profiles = json.loads((tmp_path / "config.json").read_text())["profiles"]
     assert profiles["default-scheduler"]["percentageOfPlacementsToScore"] == 30
+
+
+def test_a_policy_schedules_pods_that_name_another_scheduler(tmp_path):
+    lines = [{"gangsched_trace": 1}]
+    for time in range(3):
+        metadata = {"name": f"p{time}", "annotations": {"gangsched.dev/duration": f"{9 - time}s"}}
+        spec = TEMPLATE["spec"] | {"schedulerName": "volcano"}
+        lines.append({"t": time, "add": {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}})
+    (tmp_path / "t.jsonl").write_text("\n".join(map(json.dumps, lines)))
+    jobs = replay_trace(tmp_path / "t.jsonl", "1xcpu=1", policy="sjf").jobs
+    assert {job["job"][-2:]: job["placed"] for job in jobs} == {"p0": 0, "p2": 9, "p1": 16}
+
+
+@pytest.mark.parametrize("policy", ["drf", "volcano"])
+def test_a_result_with_shares_crosses_a_process_pool(policy):
+    run = replay_trace(ROWS, "2x8gpu", policy=policy)
+    copy = pickle.loads(pickle.dumps(run))
+    assert run.shares
+    assert (copy.summary, copy.jobs, copy.shares) == (run.summary, run.jobs, run.shares)

@@ -2,7 +2,11 @@
 
 import csv
 import errno
+import itertools
 import os
+import shutil
+import signal
+import sys
 
 import pytest
 
@@ -64,3 +68,38 @@ def test_a_name_stays_text_in_a_spreadsheet(tmp_path, name, cell):
     run(tmp_path, name)
     (row,) = csv.DictReader((tmp_path / "groups.csv").read_text().splitlines())
     assert row["name"] == cell
+
+
+def run_and_die(out, step):
+    """In a child process: SIGKILL before the file operation number ``step`` of publishing."""
+    seen = []
+
+    def count(event, _arguments):
+        if event == "tempfile.mkdtemp" or (seen and event.startswith(("open", "os.", "ctypes."))):
+            seen.append(event)
+            if len(seen) == step:
+                signal.raise_signal(signal.SIGKILL)
+
+    try:
+        sys.addaudithook(count)
+        run(out, "newer")
+    finally:
+        os._exit(0)
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux swaps two folders in one step")
+@pytest.mark.filterwarnings("ignore:.*fork.*:DeprecationWarning")
+def test_a_kill_at_any_step_leaves_a_whole_run(tmp_path):
+    for name in ("old", "newer"):
+        run(tmp_path / name, name)
+    whole, left = [contents(tmp_path / "old"), contents(tmp_path / "newer")], []
+    for step in itertools.count(1):
+        out = shutil.copytree(tmp_path / "old", tmp_path / str(step))
+        if not (child := os.fork()):
+            run_and_die(out, step)
+        if not os.WIFSIGNALED(os.waitpid(child, 0)[1]):
+            break
+        left.append(whole.index(contents(out)))
+    assert left == sorted(left)
+    assert set(left) == {0, 1}
