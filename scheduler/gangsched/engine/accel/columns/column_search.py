@@ -13,6 +13,7 @@ from attrs import define
 from gangsched.engine.accel.columns.columns import ColumnCache
 from gangsched.engine.accel.columns.signature_column import SignatureColumn
 from gangsched.engine.accel.plans.run import Run
+from gangsched.engine.accel.scan.filtered_run import FilteredRun
 from gangsched.engine.accel.scan.scanner import Scanner
 from gangsched.engine.cluster.world import World
 from gangsched.engine.placing.pod_algorithm import PodAlgorithm
@@ -54,6 +55,7 @@ class ColumnSearch:
         self.nominations = world.nominator
         self.cache = ColumnCache(world.table)
         self.run = Run(world.table)
+        self._filtered = FilteredRun(self.run, self.scanner, self.snapshot) if self.scanner and plans else None
         self._world = world
         self._cursor = world.table.row_cursor()
         self._listed = -1
@@ -74,9 +76,13 @@ class ColumnSearch:
         rows, status = snapshot.placement.rows, pod.status
         if column is None or not (snapshot.table.names if rows is None else rows):
             return None
-        if column.per_node or self.algorithm.upstream_order or (self.rotates and self._moves_start(framework)):
+        order_matters = self.algorithm.upstream_order or (self.rotates and self._moves_start(framework))
+        nominated = status.nominated_node_name or pod.priority <= self.nominations.highest
+        if column.per_node or order_matters:
+            if self._filtered is not None and rows is None and not (order_matters or nominated or status.allocated):
+                return self._filtered.find(framework, state, pod, column)
             return None if self.scanner is None else self.scanner.find(framework, state, pod, column)
-        if status.nominated_node_name or pod.priority <= self.nominations.highest:
+        if nominated:
             return self._find_beside(framework, state, pod, column)
         if rows is not None or status.allocated:  # a pod being resized uses other amounts than a plan counts
             return self._answer(framework, state, pod, column, self._best(column))

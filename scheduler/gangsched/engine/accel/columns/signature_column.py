@@ -63,6 +63,8 @@ class SignatureColumn:
         self._told = told
         self._ground = ground = ground.plus(own)
         self.guarded = bool(ground.guards)
+        self.relative = bool(ground.relative)
+        """Whether some score is normalised over the feasible nodes."""
         self._still = ground.still
         self._buffer: array[int] = array("i" if ground.largest < 2**31 else "q", [0]) * len(table.names)
         self._totals: NDArray[np.signedinteger] = np.frombuffer(self._buffer, self._buffer.typecode)

@@ -55,11 +55,19 @@ class Run:
         self.length = 0
         self.plan.clear()
 
-    def replan(self, column: SignatureColumn) -> None:
-        """Replace the plan. It stays empty while the run is short, or if the column cannot plan."""
+    @property
+    def long_enough(self) -> bool:
+        return self.length >= START
+
+    def replan(self, column: SignatureColumn, among: Rows | None = None) -> None:
+        """Replace the plan. It stays empty while the run is short, or if the column cannot plan.
+
+        ``among`` limits it to some of the run's rows.
+        """
         self.plan.clear()
-        if self.length >= START:
-            self.plan += reversed(column.plan(self._all_rows(), min(AHEAD * self.length, LONGEST)) or ())
+        if self.long_enough:
+            rows = self._all_rows() if among is None else among
+            self.plan += reversed(column.plan(rows, min(AHEAD * self.length, LONGEST)) or ())
             if not self.plan:
                 self.length = 0  # do not try again for every pod
 
