@@ -38,6 +38,7 @@ class _Known:
     framework: Framework
     column: SignatureColumn
     versions: tuple[tuple[ParticularColumns, Hashable], ...]
+    keys: tuple[Hashable, ...]
 
     def serves(self, pod: Pod, framework: Framework, table: NodeTable) -> bool:
         """Whether ``pod``, which has the same spec object, has the column too."""
@@ -46,7 +47,8 @@ class _Known:
         for plugin, version in self.versions:
             if plugin.column_version(table) != version:
                 return False
-        return alike(pod, self.pod)
+        # The members of an indexed job differ in a label, which seldom changes a key.
+        return alike(pod, self.pod) or self.keys == tuple(plugin.column_key(pod, table) for plugin, _ in self.versions)
 
 
 @frozen(eq=False)
@@ -93,10 +95,11 @@ class ColumnCache:
             return known.column if known.column.usable() else None
         plugins = framework.capabilities.for_spec[pod.spec].particular
         versions = tuple((plugin, plugin.column_version(self.table)) for plugin in plugins)  # asked before the keys
-        column = self._find(framework, pod, plugins)
+        keys = tuple(plugin.column_key(pod, self.table) for plugin in plugins)
+        column = self._find(framework, pod, keys)
         if len(self._known) >= MAX_COLUMNS:
             self._known.clear()
-        self._known[pod.spec] = _Known(pod, framework, column, versions)
+        self._known[pod.spec] = _Known(pod, framework, column, versions, keys)
         return column if column.usable() else None
 
     def beside(
@@ -124,8 +127,7 @@ class ColumnCache:
         """The column of that number, if it is still kept."""
         return self._columns.get(number)
 
-    def _find(self, framework: Framework, pod: Pod, plugins: Sequence[ParticularColumns]) -> SignatureColumn:
-        keys = tuple(plugin.column_key(pod, self.table) for plugin in plugins)
+    def _find(self, framework: Framework, pod: Pod, keys: tuple[Hashable, ...]) -> SignatureColumn:
         kind = (framework.capabilities.for_spec[pod.spec], self._signature(pod), keys)
         number = self._number(kind)
         known = self._columns.get(number)
