@@ -11,7 +11,6 @@ from gangsched.cli.progress import Progress
 from gangsched.manifests import read_files
 from gangsched.manifests.context import OperatorGangs
 from gangsched.manifests.sources import Source
-from gangsched.replay.nodes import named_nodes
 from gangsched.report.input_notes import dump_summary, unheeded_by_volcano, unheeded_queues
 from gangsched_framework.errors import on_one_line
 from gangsched_framework.objects import ClusterObject
@@ -37,7 +36,11 @@ def apply_files(
         cluster = snapshot(connect(kubeconfig, kube_context), engine.core.frameworks, tell)
     decoder = engine.decoder
     decoder.context.operator_gangs = gangs
-    made = [] if nodes is None else named_nodes(nodes, decoder)
+    made: Sequence[ClusterObject] = ()
+    if nodes is not None:
+        from gangsched.replay.nodes import named_nodes
+
+        made = named_nodes(nodes, decoder)
     progress = Progress()
     try:
         loaded = read_files(

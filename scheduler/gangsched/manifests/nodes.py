@@ -24,7 +24,7 @@ def read_node(context: Context, manifest: Raw, meta: Metadata) -> Node:
     if context.defaults.api_defaulting and status.get(field) is None:
         field = "capacity"
     round_up = context.defaults.api_defaulting
-    amounts = part(status, field, lambda raw: tuple(amounts_of(raw, round_up=round_up).items())) or ()
+    amounts = part(status, field, lambda raw: _amounts(tuple(raw.items()), round_up)) or ()
     return Node(
         name=meta.name,
         uid=meta.uid,
@@ -39,6 +39,11 @@ def read_node(context: Context, manifest: Raw, meta: Metadata) -> Node:
         conditions=each(status, "conditions", lambda c: (c.get("type") or "", c.get("status") or "")),
         declared_features=tuple(status.get("declaredFeatures") or ()),
     )
+
+
+@lru_cache(maxsize=1024)
+def _amounts(quantities: tuple[tuple[str, object], ...], round_up: bool) -> tuple[tuple[str, int], ...]:
+    return tuple(amounts_of(dict(quantities), round_up=round_up).items())
 
 
 @lru_cache(maxsize=1024)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from functools import lru_cache
 
 from gangsched.manifests.errors import InputError, describe, found, missing
 from gangsched.manifests.fields import Raw, each, need, one_of, part, unique
@@ -22,12 +23,20 @@ _PERCENTAGE = re.compile(r"(\d{1,2}|100)%", re.ASCII)
 def validate_node(manifest: Raw) -> None:
     """Taints, resource names, whole numbers of pods and devices."""
     spec, status = manifest.get("spec") or {}, manifest.get("status") or {}
-    part(manifest, "spec", lambda _: each(spec, "taints", _validate_taint))
-    part(manifest, "spec", lambda _: unique(spec, "taints", lambda taint: (taint.get("key"), taint.get("effect"))))
-    for field in _AMOUNTS:
-        for name in status.get(field) or {}:
+    if spec.get("taints"):
+        part(manifest, "spec", lambda _: each(spec, "taints", _validate_taint))
+        part(manifest, "spec", lambda _: unique(spec, "taints", lambda taint: (taint.get("key"), taint.get("effect"))))
+    _validate_amounts(*(tuple((status.get(field) or {}).items()) for field in _AMOUNTS))
+
+
+@lru_cache(maxsize=1024)
+def _validate_amounts(*written: tuple[tuple[str, object], ...]) -> None:
+    """Runs once for all nodes of a type. ``written`` holds the items of each field in ``_AMOUNTS``."""
+    status = dict(zip(_AMOUNTS, map(dict, written), strict=True))
+    for field, amounts in status.items():
+        for name in amounts:
             require_qualified(name, "status", field, name)
-    part(manifest, "status", _require_whole_amounts)
+    part({"status": status}, "status", _require_whole_amounts)
 
 
 def validate_priority_class(manifest: Raw) -> None:
