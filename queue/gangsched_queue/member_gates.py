@@ -38,12 +38,17 @@ class Gatekeepers:
     questions: Sequence[Question] = field(
         init=False, default=Factory(lambda it: questions_of(it.plugins), takes_self=True)
     )
+    claimless: Sequence[Question] = field(init=False, default=Factory(lambda it: it._claimless(), takes_self=True))
+    """The questions that are enough for a pod without claims."""
     marks: Mapping[str, frozenset[str]] = field(
         init=False, default=Factory(lambda it: {plugin: frozenset((plugin,)) for plugin in it.tree}, takes_self=True)
     )
     """``tree`` plugin -> the rejectors of a pod that nobody else has rejected."""
     telling: frozenset[str] = field(init=False, default=Factory(lambda it: it._telling(), takes_self=True))
     """Verdicts ('' = none) on a newcomer that hold for all whom the ``pod`` plugins let pass."""
+
+    def _claimless(self) -> Sequence[Question]:
+        return questions_of([plugin for plugin in self.plugins if not getattr(plugin, "gates_only_claims", False)])
 
     def _telling(self) -> frozenset[str]:
         return frozenset(verdict for verdict in ("", *self.tree) if self._asks_all_of_pod("", verdict))

@@ -37,7 +37,8 @@ class PreEnqueue:
         """Run PreEnqueue and note in the entity who gates it: of several, the last in tree order (conformance §2)."""
         if isinstance(entity, QueuedPodInfo):
             keepers = self._keepers.get(entity.pod.scheduler_name, _NOBODY)
-            status = run_pre_enqueue(keepers.questions, entity.pod, entity.gating_plugin)
+            questions = keepers.questions if entity.pod.spec.has_claims else keepers.claimless
+            status = run_pre_enqueue(questions, entity.pod, entity.gating_plugin)
             if status is not None:
                 entity.unschedulable_plugins |= {status.plugin}
         elif entity.alike is not None:
@@ -72,7 +73,7 @@ class PreEnqueue:
             )
         if like and kind is not None and not (info.pod.spec.has_claims and _is_volatile(info.pod)):
             keepers = kind.keepers
-            status = run_pre_enqueue(keepers.questions, info.pod)
+            status = run_pre_enqueue(keepers.questions if info.pod.spec.has_claims else keepers.claimless, info.pod)
             plugin = status.plugin if status is not None else ""
             if plugin in keepers.telling if first else not plugin or plugin == entity.gating_plugin:
                 entity.alike, entity.gating_plugin, entity.refusal = kind, plugin, status

@@ -53,6 +53,7 @@ class DynamicResources(ClaimWriter):
 
     name = DYNAMIC_RESOURCES
     pre_enqueue_scope = "pod"
+    gates_only_claims = True
     prepares_state = True
     evicts = False  # its post-filters do not make a profile a preempting one
 

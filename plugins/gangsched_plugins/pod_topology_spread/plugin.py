@@ -130,7 +130,7 @@ class PodTopologySpread:
 
     def column_key(self, pod: Pod, table: NodeTable) -> Hashable:
         """The pod's constraints and whether it matches them itself; None without constraints."""
-        if not pod.spec.topology_spread_constraints and not (self._defaults and self._owners.candidates(pod)):
+        if not pod.spec.topology_spread_constraints and not (self._defaults and self._handle.selector_owners):
             return None  # default constraints need a Service or a controller that selects the pod
         try:
             constraints = [(a, c) for a in (HARD, SOFT) for c in self._constraints(pod, a)]
