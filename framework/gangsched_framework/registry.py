@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import inspect
+from collections import UserDict
 from collections.abc import Callable, Iterator, Mapping
 from functools import lru_cache
 from importlib.metadata import entry_points
+from pkgutil import resolve_name
 from typing import Any
 
 from gangsched_framework.errors import ConfigurationError
@@ -18,6 +20,16 @@ from gangsched_framework.runtime.guards import CONTRACT, Guard
 ENTRY_POINT_GROUP = "gangsched.plugins"
 
 
+class _Classes(UserDict[str, Any]):
+    """Classes by name. An entry may be ``"module:Class"``, which is imported when it is first read."""
+
+    def __getitem__(self, name: str) -> type[Any]:
+        if isinstance(self.data[name], str):
+            self.data[name] = resolve_name(self.data[name])
+        cls: type[Any] = self.data[name]
+        return cls
+
+
 class Registry:
     """Maps names to plugin classes, which are called as ``cls(args, handle)``.
 
@@ -25,11 +37,11 @@ class Registry:
     """
 
     def __init__(self, plugins: Mapping[str, type[Any]] | None = None) -> None:
-        self._classes: dict[str, type[Any]] = {}
+        self._classes = _Classes()
         self._guests: set[str] = set()
         self.supplied: dict[str, type[Any]] = {}
         """The plugins added by ``supply``, in order."""
-        self.session_plugins: dict[str, type[Any]] = {}
+        self.session_plugins = _Classes()
         """The in-tree Volcano plugins. A registered class with ``on_session_open`` replaces the one of its name."""
         for name, cls in (plugins or {}).items():
             self._add(name, cls)
@@ -42,6 +54,10 @@ class Registry:
         """
         self._add(name, cls)
         self._guests.add(name)
+
+    def defer(self, name: str, path: str) -> None:
+        """Add a trusted kube plugin as ``"module:Class"``. It is imported on first use, and not checked."""
+        self._classes[name] = path
 
     def supply(self, cls: type[Any]) -> None:
         """Add a class that a user passes directly. It replaces an installed plugin of its name.
@@ -104,7 +120,7 @@ class Registry:
 
     def opens_sessions(self, name: str) -> bool:
         """Whether ``name`` is a registered class that serves Volcano sessions."""
-        return hasattr(self._classes.get(name), "on_session_open")
+        return hasattr(self._classes.data.get(name), "on_session_open")  # a deferred one does not: import none
 
     def implements(self, name: str, point: str) -> bool:
         """Whether the plugin has the methods of extension point ``point``."""

@@ -5,19 +5,12 @@ from __future__ import annotations
 from typing import Any
 
 from gangsched_framework.registry import Registry
-from gangsched_plugins.backfill import EasyBackfill, NoBackfill
-from gangsched_plugins.capacity import Capacity
 from gangsched_plugins.default_binder import DefaultBinder
 from gangsched_plugins.default_preemption import DefaultPreemption
-from gangsched_plugins.drf import DRF
 from gangsched_plugins.dynamic_resources import DynamicResources
-from gangsched_plugins.gang import Gang
 from gangsched_plugins.gang_scheduling import GangScheduling
-from gangsched_plugins.gpu_sharing import GPUSharing
-from gangsched_plugins.hdrf import HDRF
 from gangsched_plugins.image_locality import ImageLocality
 from gangsched_plugins.inter_pod_affinity import InterPodAffinity
-from gangsched_plugins.job_order import ArrivalSort, DurationSort
 from gangsched_plugins.node_affinity import NodeAffinity
 from gangsched_plugins.node_name import NodeName
 from gangsched_plugins.node_ports import NodePorts
@@ -27,14 +20,10 @@ from gangsched_plugins.node_unschedulable import NodeUnschedulable
 from gangsched_plugins.pass_throughs import NodeDeclaredFeatures
 from gangsched_plugins.pod_group_pods_count import PodGroupPodsCount
 from gangsched_plugins.pod_topology_spread import PodTopologySpread
-from gangsched_plugins.priority import Priority
 from gangsched_plugins.priority_sort import PrioritySort
-from gangsched_plugins.proportion import Proportion
-from gangsched_plugins.queue_drf import QueueDRF
 from gangsched_plugins.scheduling_gates import SchedulingGates
 from gangsched_plugins.taint_toleration import TaintToleration
 from gangsched_plugins.topology_placement_generator import TopologyPlacementGenerator
-from gangsched_plugins.volcano import SESSION_PLUGINS
 from gangsched_plugins.volumes import NodeVolumeLimits, VolumeBinding, VolumeRestrictions, VolumeZone
 
 # In the order of the default profile (spec node-plugins.md §1.1), group plugins last.
@@ -64,18 +53,46 @@ _PLUGINS: tuple[type[Any], ...] = (
     PodGroupPodsCount,
 )
 
+# The others are imported on first use, which shortens the start of most commands. Each entry is class: module.
+
 # Not in the default profile: tiers of a dynamic queueSort (spec fair-share.md §2.3).
-_FAIR_SHARE: tuple[type[Any], ...] = (Priority, Gang, DRF, HDRF, Proportion, Capacity, QueueDRF)
+_FAIR_SHARE = {
+    "Priority": "priority",
+    "Gang": "gang",
+    "DRF": "drf",
+    "HDRF": "hdrf",
+    "Proportion": "proportion",
+    "Capacity": "capacity",
+    "QueueDRF": "queue_drf",
+}
 
 # Not in the default profile: what the policy presets enable.
-_BATCH: tuple[type[Any], ...] = (ArrivalSort, DurationSort, NoBackfill, EasyBackfill)
+_BATCH = {"ArrivalSort": "job_order", "DurationSort": "job_order", "NoBackfill": "backfill", "EasyBackfill": "backfill"}
 
 # Not in the default profile: for pods that request part of a GPU.
-_DEVICES: tuple[type[Any], ...] = (GPUSharing,)
+_DEVICES = {"GPUSharing": "gpu_sharing"}
+
+# Session plugins, in the package volcano. Each has the name of its module.
+_VOLCANO = {
+    "Priority": "priority",
+    "Gang": "gang",
+    "Conformance": "conformance",
+    "Overcommit": "overcommit",
+    "Drf": "drf",
+    "Predicates": "predicates",
+    "Proportion": "proportion",
+    "Capacity": "capacity",
+    "NodeOrder": "nodeorder",
+    "Binpack": "binpack",
+    "Sla": "sla",
+}
 
 
 def default_registry() -> Registry:
     """A new registry of every in-tree plugin; third parties' are added by ``load_entry_points``."""
-    registry = Registry({plugin.name: plugin for plugin in (*_PLUGINS, *_FAIR_SHARE, *_BATCH, *_DEVICES)})
-    registry.session_plugins = {plugin.name: plugin for plugin in SESSION_PLUGINS}
+    registry = Registry({plugin.name: plugin for plugin in _PLUGINS})
+    for name, module in (_FAIR_SHARE | _BATCH | _DEVICES).items():
+        registry.defer(name, f"gangsched_plugins.{module}:{name}")
+    for name, module in _VOLCANO.items():
+        registry.session_plugins[module] = f"gangsched_plugins.volcano.{module}:{name}"
     return registry

@@ -18,7 +18,6 @@ from gangsched.config.plugin_loading import plugin_registry as plugin_registry
 from gangsched.config.policies import with_policy
 from gangsched.config.user_plugins import enable_supplied, require_same_plugins
 from gangsched.engine.explain import Explanation, explain
-from gangsched.engine.explain_session import explain_in_session
 from gangsched.engine.model.decisions import Bind, DeallocateClaim, Decision, Evict
 from gangsched.engine.model.report import SESSION, CycleReport, SkippedRetries, changes
 from gangsched.engine.model.settings import SECOND, Settings
@@ -36,11 +35,10 @@ from gangsched_framework.queue_state import QueueState
 from gangsched_framework.registry import Registry
 from gangsched_framework.saved_state import State
 from gangsched_framework.volcano.tiers import VOLCANO
-from gangsched_plugins.fairshare.view import ShareWatch
-from gangsched_plugins.volcano.shares import session_shares
 
 if TYPE_CHECKING:
     from gangsched.why.model import Answer
+    from gangsched_plugins.fairshare.view import ShareWatch
 
 Source = str | os.PathLike[str] | Mapping[str, Any] | ClusterObject
 """A file or directory name, a manifest as a dict, or a framework object."""
@@ -417,6 +415,8 @@ class Engine:
             raise GangschedError(f"pod {key} is not known{did_you_mean(key, sorted(self.core.world.pods))}")
         if self.core.volcano is not None and known.scheduler_name == VOLCANO:
             self.core.require_closed("explain")
+            from gangsched.engine.explain_session import explain_in_session
+
             return explain_in_session(self.core.volcano, known)
         return explain(self.core, known)
 
@@ -443,6 +443,8 @@ class Engine:
         if (volcano := self.core.volcano) is not None and (self.config.volcano is not None or not self.shares_fairly):
             self.core.require_closed("shares")
             with volcano.dry_run() as session:
+                from gangsched_plugins.volcano.shares import session_shares
+
                 return session_shares(session, volcano.plugins.by_name, volcano.handle)
         return self.share_watch().view()
 
@@ -459,6 +461,8 @@ class Engine:
             plugins: Iterable[object] = order.plugins if order is not None else ()
             if (volcano := self.core.volcano) is not None and (capacity := volcano.config.plugins.get("capacity")):
                 plugins = [self.registry.build("Capacity", {"hierarchical": capacity.hierarchy}, volcano.handle)]
+            from gangsched_plugins.fairshare.view import ShareWatch
+
             self._watch = ShareWatch(accounts, plugins)
         return self._watch
 

@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import json
+import subprocess
+import sys
 from pathlib import Path
 from typing import Any
 
 import pytest
 
+from gangsched_framework.registry import Registry
 from gangsched_framework.testing import FakeHandle
 from gangsched_plugins import names
 from gangsched_plugins.default_registry import default_registry
@@ -66,3 +69,16 @@ def test_every_plugin_registers_the_recorded_events(facts: dict[str, Any]) -> No
     recorded = {name: events for name, events in facts["events"].items() if name not in GROUP_PLUGINS}
     got = {name: registered_events(registry.build(name, {}, handle)) for name in recorded}
     assert got == {name: sorted(events) for name, events in recorded.items()}
+
+
+def test_deferred_plugins_keep_the_contract_and_their_names() -> None:
+    registry = default_registry()
+    assert list(Registry({name: registry.class_of(name) for name in registry})) == list(registry)
+    assert [cls.name for cls in registry.session_plugins.values()] == list(registry.session_plugins)
+
+
+@pytest.mark.slow
+def test_a_default_engine_imports_no_optional_plugin() -> None:
+    program = "import sys, gangsched.cli.run as run; run.Engine().run(); print(*sys.modules)"
+    modules = set(subprocess.check_output([sys.executable, "-c", program], text=True).split())
+    assert not modules & {f"gangsched_plugins.{name}" for name in ("volcano", "fairshare", "backfill")}

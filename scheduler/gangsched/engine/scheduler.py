@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
+from typing import TYPE_CHECKING
 
 from attrs import evolve
 
@@ -16,7 +17,6 @@ from gangsched.engine.model.results import NOMINATION_CLEARED, Failure
 from gangsched.engine.model.settings import SECOND, Settings
 from gangsched.engine.model.stage_log import StageLog
 from gangsched.engine.model.trace import TraceStep
-from gangsched.engine.volcano.scheduler import VolcanoScheduler
 from gangsched.engine.wiring import wire
 from gangsched_framework.errors import ConfigurationError, GangschedError, whole
 from gangsched_framework.events import Action, ClusterEvent, Resource
@@ -29,6 +29,9 @@ from gangsched_framework.saved_state import State
 from gangsched_framework.status import error
 from gangsched_framework.volcano.tiers import DEFAULT_VOLCANO, VOLCANO, VolcanoConfig
 from gangsched_queue.checkpoint import export_queue, restore_queue
+
+if TYPE_CHECKING:
+    from gangsched.engine.volcano.scheduler import VolcanoScheduler
 
 LEFTOVER_PERIOD = 30 * SECOND
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
-from typing import cast
+from typing import TYPE_CHECKING, cast
 
 from attrs import frozen
 
@@ -15,7 +15,6 @@ from gangsched.engine.accel.retries.memo import Memo
 from gangsched.engine.accel.retries.no_space import NoSpace
 from gangsched.engine.accel.retries.order import RetryOrder
 from gangsched.engine.accel.retries.skipper import RetrySkipper
-from gangsched.engine.accel.sessions.fast_search import FastSearch
 from gangsched.engine.cluster.handle import EngineClock, EngineHandle
 from gangsched.engine.cluster.world import World
 from gangsched.engine.kube.event_handlers import EventHandlers
@@ -28,8 +27,6 @@ from gangsched.engine.model.trace import Tracer
 from gangsched.engine.placing.commit import Committer
 from gangsched.engine.placing.pod_algorithm import PodAlgorithm
 from gangsched.engine.placing.seam import ORACLE
-from gangsched.engine.volcano.scheduler import VolcanoScheduler
-from gangsched.engine.volcano.search import Search
 from gangsched_framework.backfill import BackfillPlugin
 from gangsched_framework.errors import ConfigurationError
 from gangsched_framework.framework import Framework
@@ -41,6 +38,9 @@ from gangsched_framework.state.snapshot import Snapshot
 from gangsched_framework.volcano.tiers import VOLCANO, VolcanoConfig
 from gangsched_queue.scheduling_queue import SchedulingQueue
 from gangsched_queue.settings import QueueSettings
+
+if TYPE_CHECKING:
+    from gangsched.engine.volcano.scheduler import VolcanoScheduler
 
 
 @frozen(eq=False)
@@ -100,6 +100,11 @@ def wire(
 
 
 def _volcano(registry: Registry, handle: EngineHandle, config: VolcanoConfig) -> VolcanoScheduler:
+    # Imported on use, so that a run without Volcano starts faster.
+    from gangsched.engine.accel.sessions.fast_search import FastSearch
+    from gangsched.engine.volcano.scheduler import VolcanoScheduler
+    from gangsched.engine.volcano.search import Search
+
     third_party = list(filter(registry.opens_sessions, config.plugins))
     search = Search() if handle.oracle else FastSearch(config, handle.world.table, third_party)
     return VolcanoScheduler(config, registry, handle, search)
