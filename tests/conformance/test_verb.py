@@ -99,7 +99,7 @@ def test_what_differs_by_decision_passes_only_if_it_differs_and_is_printed_apart
     assert result.output.splitlines() == [
         "a: differs, as decided: we know better",
         "b: does not differ, though it should: we know better",
-        "2 passed, 1 failed",
+        "2 passed, 1 failed (of the passed, 1 matched and 1 differed as decided)",
     ]
     assert result.exit_code == 1
 

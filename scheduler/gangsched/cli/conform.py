@@ -77,7 +77,11 @@ def _print_text(outcomes: Iterable[Outcome]) -> int:
         verb = "differs, as decided" if outcome.verdict == "passed" else "does not differ, though it should"
         click.echo(f"{outcome.name}: {verb}: {outcome.reason}")
     summary = f"{counts['passed']} passed, {counts['failed']} failed"
-    click.echo(summary + (f", {counts['skipped']} skipped" if counts["skipped"] else ""))
+    if counts["skipped"]:
+        summary += f", {counts['skipped']} skipped"
+    if differing := sum(outcome.verdict == "passed" for outcome in apart):
+        summary += f" (of the passed, {counts['passed'] - differing} matched and {differing} differed as decided)"
+    click.echo(summary)
     return counts["failed"]
 
 
@@ -106,6 +110,7 @@ def _text(value: Any) -> str:
 def _print_json(outcomes: Iterable[Outcome]) -> int:
     played = list(outcomes)
     counts = {verdict: sum(o.verdict == verdict for o in played) for verdict in ("passed", "failed", "skipped")}
+    counts["matched"] = sum(o.verdict == "passed" and not o.differs for o in played)
     click.echo(json.dumps(counts | {"scenarios": [_scenario(outcome) for outcome in played]}, indent=1))
     return counts["failed"]
 

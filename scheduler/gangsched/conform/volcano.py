@@ -12,16 +12,11 @@ from gangsched.conform.compare import broken
 from gangsched.conform.records import Record
 from gangsched.conform.scenario import Difference, Outcome, Scenario
 from gangsched.conform.volcano_player import VolcanoPlayer
+from gangsched.conform.volcano_quirks import DEPARTURES, stale_heap_may_explain
 from gangsched_framework.errors import ConfigurationError, GangschedError
 
 TOLERANCE = 1e-9
-"""Relative difference at which numbers still are equal (conformance README of volcano, §6)."""
-
-DEPARTURES = {
-    "S20": "a discarded eviction restores the pod everywhere; Volcano leaves it out of node scores and pod counts",
-    "S13": "preempt and reclaim serve the queue and job that come first now; Volcano's heap may be out of date",
-}
-"""The recorded ``quirks`` that the engine does not copy, with the rule it follows."""
+"""Relative difference at which numbers still are equal."""
 
 _OPENING = ("open", "orders")
 _WHOLE = (*_OPENING, "probes", "enqueue", "binds", "evicts", "pipelined", "tasks", "nodes", "end", "podGroups")
@@ -33,20 +28,33 @@ def play(scenario: Scenario, *, state_only: bool = False, oracle: bool = False) 
         return Outcome(scenario.name, scenario.where, "failed", reason=scenario.document["unreadable"])
     try:
         found, note = compare(scenario, state_only=state_only, oracle=oracle)
-        quirks = [quirk for quirk in scenario.document.get("quirks") or () if quirk in DEPARTURES]
+        quirks = _explaining_quirks(scenario, found) if found and not state_only else []
     except Exception as problem:
         return Outcome(scenario.name, scenario.where, "failed", (broken(problem),), "the record cannot be played")
-    if found and quirks and not found[0].field.startswith(_OPENING):
+    if quirks:
         reason = "; ".join(f"quirk {quirk}: {DEPARTURES[quirk]}" for quirk in quirks)
         return Outcome(scenario.name, scenario.where, "passed", tuple(found), reason, differs=True)
     return Outcome(scenario.name, scenario.where, "failed" if found else "passed", tuple(found), note)
 
 
-def compare(scenario: Scenario, *, state_only: bool = False, oracle: bool = False) -> tuple[list[Difference], str]:
+def _explaining_quirks(scenario: Scenario, found: list[Difference]) -> list[str]:
+    """The record's quirks that account for its differences. Its label alone excuses nothing."""
+    listed = [quirk for quirk in DEPARTURES if quirk in (scenario.document.get("quirks") or ())]
+    if "S20" in listed:
+        found, _ = compare(scenario, imitate_s20=True)
+        if not found:
+            return ["S20"]
+    sessions = scenario.document["result"].get("sessions")
+    return listed if "S13" in listed and stale_heap_may_explain(sessions, found) else []
+
+
+def compare(
+    scenario: Scenario, *, state_only: bool = False, oracle: bool = False, imitate_s20: bool = False
+) -> tuple[list[Difference], str]:
     """The differences of the first session that has any, and a note on what was not compared."""
     given, result = scenario.document["scenario"], scenario.document["result"]
     try:
-        player = VolcanoPlayer(given, oracle=oracle)
+        player = VolcanoPlayer(given, oracle=oracle, imitate_s20=imitate_s20)
     except ConfigurationError as refusal:
         return ([] if "confError" in result else [Difference(None, "confError", None, str(refusal))]), ""
     recorded, note = result.get("sessions") or [], ""

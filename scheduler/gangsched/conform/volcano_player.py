@@ -12,6 +12,7 @@ from gangsched.config.problems import Source
 from gangsched.config.volcano import VolcanoReader
 from gangsched.conform.records import Record
 from gangsched.conform.volcano_objects import Raw, group_of, objects_of, pod_of
+from gangsched.conform.volcano_quirks import hide_restored_victims
 from gangsched.conform.volcano_records import answer, job_name, orders, placements, plugin_state
 from gangsched.engine.model.decisions import Bind, Evict, SetCondition
 from gangsched.engine.model.settings import SECOND, Settings
@@ -34,13 +35,14 @@ def _defaults() -> tuple[Registry, SchedulerConfig]:
 class VolcanoPlayer:
     """Raises ConfigFileError for a refused configuration."""
 
-    def __init__(self, scenario: Raw, *, oracle: bool = False) -> None:
+    def __init__(self, scenario: Raw, *, oracle: bool = False, imitate_s20: bool = False) -> None:
         registry, kube = _defaults()
         source = Source("conf", scenario["conf"])
         config = VolcanoReader(Source("conf"), registry, lenient=True).read(parse_document(source))
         config = evolve(config, builtin_queues=False)
-        self._scenario = scenario
-        self._core = Scheduler(kube.profiles, registry, settings=Settings(oracle=oracle), volcano=config)
+        self._scenario, self._imitate_s20 = scenario, imitate_s20
+        settings = Settings(oracle=oracle or imitate_s20)
+        self._core = Scheduler(kube.profiles, registry, settings=settings, volcano=config)
         assert self._core.volcano is not None
         self._volcano = self._core.volcano
         self._host = Host(self._core)
@@ -59,6 +61,8 @@ class VolcanoPlayer:
             if event["before"] == number:
                 self._deliver(event)
         session = volcano.open()
+        if self._imitate_s20:
+            hide_restored_victims(session)
         record: Record = {"open": plugin_state(session, volcano.plugins.by_name), "orders": orders(session)}
         probes = self._scenario.get("probes") if number == 1 else None
         record["probes"] = [{**probe, "result": answer(session, probe)} for probe in probes or ()]

@@ -1,0 +1,48 @@
+"""The recorded ``quirks`` that the engine does not copy, and the means to check that one explains a difference."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from functools import partial
+from typing import Any
+
+from gangsched.conform.records import Record
+from gangsched.conform.scenario import Difference
+from gangsched_framework.volcano import Session, TaskInfo
+from gangsched_framework.volcano.infos import BOUND, RUNNING
+
+DEPARTURES = {
+    "S20": "a discarded eviction restores the pod everywhere; Volcano leaves it out of node scores and pod counts",
+    "S13": "preempt and reclaim serve the queue and job that come first now; Volcano's heap may be out of date",
+}
+
+
+def hide_restored_victims(session: Session) -> None:
+    """Imitate S20: predicates and scores do not see a pod whose eviction was discarded. Needs the plain search."""
+    hidden: dict[TaskInfo, None] = {}
+
+    def restored(task: TaskInfo) -> None:
+        if task.status in (BOUND, RUNNING):
+            hidden[task] = None
+
+    def without_hidden(callback: Callable[..., Any], *arguments: Any) -> Any:
+        mark = session.snapshot.mark()
+        for task in hidden:
+            session.snapshot.remove(task.pod, task.node_name)
+        answer = callback(*arguments)
+        session.snapshot.rollback(mark)
+        return answer
+
+    session.add_event_handler(restored, lambda task: hidden.pop(task, None))
+    for family in ("predicate", "batch_node_order"):
+        callbacks = session.callbacks[family]
+        callbacks[:] = [(plugin, tier, partial(without_hidden, call)) for plugin, tier, call in callbacks]
+
+
+def stale_heap_may_explain(sessions: Sequence[Record], found: Sequence[Difference]) -> bool:
+    """Whether S13 can be the cause: the session opened alike, and preempt or reclaim then decided otherwise."""
+    fields = {each.field.partition(".")[0].partition("[")[0] for each in found}
+    if fields & {"open", "orders", "probes"} or not fields & {"evicts", "pipelined"}:
+        return False
+    actions = sessions[found[0].step or 0].get("actions") or {}
+    return any(actions[name]["events"] for name in ("preempt", "reclaim") if name in actions)
