@@ -60,6 +60,29 @@ def test_what_a_session_decided_is_compared(path, to):
     assert play(scenario, OPENING).verdict == "passed"
 
 
+def test_a_record_that_s20_explains_is_listed_with_its_differences():
+    outcome = play(SCENARIOS["random-preempt-0333"], Options())
+    assert (outcome.verdict, outcome.differs, bool(outcome.differences)) == ("passed", True, True)
+
+
+@pytest.mark.parametrize("name", ["random-preempt-0333", "random-hdrf-1212"])
+@pytest.mark.parametrize("field, to", [("binds", [["default/other", "n1"]]), ("evicts", ["default/other"])])
+def test_a_quirk_excuses_no_other_difference(name, field, to):
+    assert play(changed(name, field, to=to), Options()).verdict == "failed"
+
+
+def test_s13_may_explain_other_victims():
+    scenario = changed("preempt-one-victim", "evicts", to=["default/other"])
+    scenario.document["quirks"] = ["S13"]
+    assert play(scenario, Options()).reason.startswith("quirk S13")
+
+
+def test_a_field_that_volcano_ignored_does_not_fail_its_recording():
+    scenario = deepcopy(SCENARIOS["deserved-p3"])
+    scenario.document["scenario"]["conf"] += "\nunknown: true\n"
+    assert play(scenario, Options()).verdict == "passed"
+
+
 def test_an_unreadable_record_fails_alone(tmp_path):
     good = json.dumps(SCENARIOS["deserved-p3"].document)
     (tmp_path / "r.jsonl").write_text("\n".join([good, good[:50], good.replace('"allocatable"', '"x"'), good]))

@@ -47,7 +47,7 @@ def is_volcano(content: object) -> bool:
 
 
 class VolcanoReader:
-    """``read`` raises ConfigFileError and fills ``warnings``. ``lenient`` skips unknown plugins, as Volcano does."""
+    """``read`` raises ConfigFileError and fills ``warnings``. ``lenient`` skips unknown plugins and fields."""
 
     def __init__(self, source: Source, registry: Registry, *, lenient: bool = False) -> None:
         self._source, self._registry, self._lenient = source, registry, lenient
@@ -132,7 +132,7 @@ class VolcanoReader:
 
     def _fields(self, raw: object, path: ValuePath, known: Collection[str]) -> dict[str, Any]:
         fields: dict[str, Any] = self._typed(raw, path, dict)
-        for key in fields:
+        for key in () if self._lenient else fields:
             self._require(str(key), (*path, key), "field", known)
         return fields
 
