@@ -78,6 +78,7 @@ def test_a_circle_of_parents_is_invalid():
     circle = [make_composite_pod_group(name).parent(parent).obj() for name, parent in ("ab", "ba")]
     engine = cluster(*circle, evolve(group, parent_name="a"), pod)
     assert {answer.cause for answer in engine.why()} == {engine.why("a").cause} == {"invalid"}
+    assert engine.why("g").details[0].startswith("Remove parentCompositePodGroupName")
 
 
 @both

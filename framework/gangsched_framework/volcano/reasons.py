@@ -90,13 +90,15 @@ class Diagnosis:
 
     ``refusals`` holds the first refusal of each action, or under ``session`` why no action sees the job. ``discarded``
     maps the pods that had found a node, before the gang fell short, to that node. ``vetoes`` is filled by
-    ``VolcanoScheduler.diagnose`` and while tracing.
+    ``VolcanoScheduler.diagnose`` and while tracing. Only ``diagnose`` fills ``kept``: the status, Pipelined or
+    Allocated, of each pod that held a node to the end of the session and was not bound.
     """
 
     refusals: dict[str, Refusal] = field(factory=dict)
     fit_errors: dict[str, FitErrors] = field(factory=dict)
     discarded: dict[str, str] = field(factory=dict)
     vetoes: dict[Veto, None] = field(factory=dict)
+    kept: dict[str, str] = field(factory=dict)
 
     @property
     def cause(self) -> Refusal | None:

@@ -59,10 +59,15 @@ def fit(engine: Engine, path: str) -> Fit:
         text = json.dumps({"apiVersion": "v1", "kind": "List", "items": _renamed(manifests, number)}, default=str)
         return read_files([STDIN], decoder=decoder, stdin=io.StringIO(text), now=engine.now).objects
 
+    def copies(count: int) -> tuple[ClusterObject, ...]:
+        return tuple(obj for number in range(count) for obj in copy(number))
+
     @cache
     def obstacle(count: int) -> tuple[str | None, str] | None:
-        objects = tuple(obj for number in range(count) for obj in copy(number))
-        fork = settled(engine, Change(add=objects))
+        return refusal(engine, copies(count))
+
+    def refusal(start: Engine, objects: tuple[ClusterObject, ...]) -> tuple[str | None, str] | None:
+        fork = settled(start, Change(add=objects))
         if victims := fork.evicted.keys() - engine.evicted.keys():
             return "capacity", f"it would evict {counted(len(victims), 'pod')}."
         waiting = next((obj for obj in objects if isinstance(obj, Pod) and obj.key not in fork.bindings), None)
@@ -80,6 +85,8 @@ def fit(engine: Engine, path: str) -> Fit:
     too_many = first_true(lambda count: obstacle(count) is not None, guess + 1, most)
     if too_many is None or (found := obstacle(too_many)) is None:
         return Fit(most, len(pods), None, f"More may fit: the search ends at {MAX_PODS:,} pods.")
+    # Elastic copies that arrive together share the shortage, so the message is about one that comes after the others.
+    found = refusal(settled(engine, Change(add=copies(too_many - 1))), copy(too_many - 1)) or found
     return Fit(too_many - 1, len(pods), *found)
 
 

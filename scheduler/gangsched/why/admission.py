@@ -5,14 +5,20 @@ from __future__ import annotations
 from gangsched.engine.why_waiting import waiting
 from gangsched.why.cluster import Cluster, Finding
 from gangsched.why.jobs import Goal, Jobs, is_ungated
+from gangsched.why.nodes import requests_of
 from gangsched.why.wording import counted, listed
 from gangsched_framework.objects import POD_GROUP, EntityKey
+from gangsched_framework.resources import PODS
 from gangsched_framework.volcano.tiers import VOLCANO
 
 
 def not_admitted(cluster: Cluster, goal: Goal) -> Finding | None:
     return (
-        _no_scheduler(cluster, goal) or _broken(cluster, goal) or _quorum(cluster.jobs, goal) or _gated(cluster, goal)
+        _no_scheduler(cluster, goal)
+        or _no_action(cluster, goal)
+        or _broken(cluster, goal)
+        or _quorum(cluster.jobs, goal)
+        or _gated(cluster, goal)
     )
 
 
@@ -24,6 +30,19 @@ def _no_scheduler(cluster: Cluster, goal: Goal) -> Finding | None:
     summary = f"no scheduler is named {pods[0].scheduler_name}, the schedulerName of {counted(len(pods), 'pod')}."
     hint = f"The schedulers are {listed(served)}. A configuration (-c) can add a profile of that name."
     return Finding("no-scheduler", summary, [hint], left=pods)
+
+
+def _no_action(cluster: Cluster, goal: Goal) -> Finding | None:
+    """In a session, only backfill binds the pods that request nothing, and only allocate binds the others."""
+    volcano = cluster.core.volcano
+    if volcano is None or not goal.pending or not all(map(cluster.jobs.in_sessions, goal.pending)):
+        return None
+    best_effort = all(requests_of(pod.spec).keys() == {PODS} for pod in goal.pending)
+    action, request = ("backfill", "nothing") if best_effort else ("allocate", "resources")
+    if action in volcano.config.actions:
+        return None
+    summary = f"only Volcano's action {action} binds pods that request {request}, and it is not configured."
+    return Finding("no-scheduler", summary, [f"Add {action} to the actions of the configuration."])
 
 
 def _broken(cluster: Cluster, goal: Goal) -> Finding | None:
@@ -42,6 +61,8 @@ def _broken(cluster: Cluster, goal: Goal) -> Finding | None:
     else:
         reason = "a group above it is not there, or is its own ancestor"
     fix = "Create the missing group, or correct the name that refers to it."
+    if goal.pending and reason.endswith("is its own ancestor"):
+        fix = "Remove parentCompositePodGroupName from the group that should be the root."
     return Finding("invalid", reason if reason.endswith("?") else f"{reason}.", [fix])
 
 

@@ -14,6 +14,7 @@ from gangsched.why.jobs import Goal
 from gangsched_framework.objects import EntityKey, Pod
 from gangsched_framework.status import Code, GroupedRefusals
 from gangsched_framework.volcano import Diagnosis, Limit
+from gangsched_framework.volcano.infos import PIPELINED
 
 _QUEUE_PLUGINS = ("Proportion", "Capacity")
 
@@ -24,9 +25,11 @@ class Attempt:
 
     ``reasons`` counts the nodes that refused ``pod``. ``refusal`` is one that looked at no node, such as PreFilter's.
     ``queue`` is what the job's queue, or the order of jobs, has against it. ``rolled_back`` counts pods by group.
+    ``pipelined``: it fits once terminating pods have gone.
     """
 
     fits: bool = False
+    pipelined: bool = False
     error: str = ""
     pod: Pod | None = None
     group: EntityKey | None = None
@@ -94,4 +97,8 @@ def of_session(diagnosis: Diagnosis, goal: Goal) -> Attempt:
     if (cause := diagnosis.cause) is not None:
         attempt.queue, attempt.limit = str(cause), cause.limit
     attempt.fits = not (cause or diagnosis.fit_errors or diagnosis.discarded)
+    if attempt.fits and diagnosis.kept:
+        attempt.fits, attempt.pipelined = False, PIPELINED in diagnosis.kept.values()
+        if not attempt.pipelined:
+            attempt.refusal = "its pods find nodes, but the job_ready callback of a plugin refuses to bind them"
     return attempt

@@ -8,13 +8,14 @@ from functools import cached_property
 from attrs import define, field
 
 from gangsched.why.attempt import Attempt, of_cycle, of_session
-from gangsched.why.jobs import Goal, Jobs
+from gangsched.why.jobs import Goal, Job, Jobs
 from gangsched.why.model import Cause, Simulator
 from gangsched.why.nodes import Exclusion, Nodes
 from gangsched_framework.accounting.shares import QueueShare
 from gangsched_framework.objects import DEFAULT_QUEUE, QUEUE_NAME, EntityKey, Group, Pod
 from gangsched_framework.queue_state import EntityState, QueueState
 from gangsched_framework.volcano import Diagnosis
+from gangsched_framework.volcano.infos import INQUEUE
 
 
 @define(eq=False)
@@ -70,6 +71,29 @@ class Cluster:
     def priorities(self) -> Counter[int]:
         """The number of bound pods of each priority."""
         return Counter(pod.priority for pod in self.core.world.pods.values() if pod.node_name)
+
+    @cached_property
+    def terminating(self) -> list[Pod]:
+        return [pod for pod in self.core.world.pods.values() if pod.node_name and pod.deleting]
+
+    def has_queue_limits(self, pod: Pod) -> bool:
+        """Whether the pod's own scheduler limits queues. The other scheduler's limits do not concern it."""
+        if self.core.volcano is not None and self.jobs.in_sessions(pod):
+            return not {"proportion", "capacity"}.isdisjoint(self.core.volcano.config.plugins)
+        framework = self.core.frameworks.get(pod.scheduler_name)
+        return framework is not None and not {"Proportion", "Capacity"}.isdisjoint(framework.plugins)
+
+    @cached_property
+    def admitted(self) -> list[Job]:
+        """The jobs that Volcano has admitted and not started. Their minResources count against later jobs."""
+        volcano, jobs = self.core.volcano, self.jobs
+        return [
+            job
+            for _, job in sorted(jobs.by_name.items())
+            if volcano is not None
+            and (job.root is None or (any(group.min_resources for group in job.groups) and not jobs.started(job.root)))
+            and any(volcano.phase_of(job.root or pod.entity_key) == INQUEUE for pod in jobs.pending(job.pods))
+        ]
 
     def root_of(self, pod: Pod) -> Group | None:
         root = self.jobs.of_pod(pod).root

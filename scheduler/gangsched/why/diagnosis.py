@@ -11,7 +11,7 @@ from gangsched.why.cluster import Cluster, Finding
 from gangsched.why.jobs import Goal, size_of
 from gangsched.why.model import Cause
 from gangsched.why.nodes import Exclusion, requests_of, shapes_of, total_of
-from gangsched.why.queues import borrowers, is_entitled, own_limit
+from gangsched.why.queues import admitted_ahead, borrowers, guarantees, is_entitled, own_limit
 from gangsched.why.wording import amount, counted, listed, number, per_unit
 from gangsched_framework.claims.of_pod import named_resource_claims, volume_claims
 from gangsched_framework.objects import Group, Pod
@@ -58,6 +58,7 @@ class _Shortage:
         self.short.sort(key=lambda name: self.nodes.free(name).sum() / self.total[name])
         self.resource = self.short[0] if self.short else self._scarcest()
         self.filtered = {text: n for text, n in attempt.reasons.items() if not text.startswith(_COUNTED_HERE)}
+        self.ahead = [] if self.left else admitted_ahead(cluster, goal, attempt)
         self.domain: list[int] | None = None
         self.outside_domain: list[Pod] = []
 
@@ -85,6 +86,12 @@ class _Shortage:
             details.append(
                 borrowers(self.cluster, self.pod, attempt.limit.resource if attempt.limit else self.resource)
             )
+        if cause == "queue":
+            details.append(guarantees(self.cluster, attempt))
+        if cause == "queue" and self.ahead:
+            details.append(f"Admitted before it and still waiting: {listed(job.name for job in self.ahead)}.")
+        if attempt.pipelined:
+            details.append(self._terminating())
         if cause != "queue" and (limit := own_limit(self.cluster, self.needed, attempt)):
             details.append(f"Also, {limit}.")
         details = [line[0].upper() + line[1:] for line in details if line and line not in summary]
@@ -102,7 +109,16 @@ class _Shortage:
             if not nodes.slots(pod, empty=True).any():
                 return "pod-too-large", self._too_large(pod)
         if self.attempt.refusal and self.attempt.pod is not None:
-            return "constraint", f"pod {self.attempt.pod.name}: {self.attempt.refusal}."
+            pod, refusal = self.attempt.pod, self.attempt.refusal
+            claims = _rule_behind(refusal, pod) if "unbound immediate" in refusal else ""
+            return "constraint", f"pod {pod.name}: {refusal}{claims}."
+        if (refused := self.attempt.pod) is not None and any("pod affinity" in reason for reason in self.filtered):
+            for label in (term.topology_key for term in refused.spec.pod_affinity.required):
+                if not nodes.domains(label):
+                    return (
+                        "constraint",
+                        f"the pod affinity of {refused.name} needs the node label {label}; no node has it.",
+                    )
         for pod, *_ in self.shapes:
             if not nodes.slots(pod, empty=True)[nodes.allowed(pod)].any():
                 self.pod = pod
@@ -131,7 +147,7 @@ class _Shortage:
             return "queue", f"{self._needs()}. Queue {queue} deserves that much, but other queues hold it."
         if not attempt.queue or self.left:
             return None
-        if limit is not None and limit.name != "capability":
+        if limit is not None and limit.name != "capability" and not self.ahead:
             # minResources may ask for more than the pods do. A limit that is the cluster's size is not the queue's.
             size = self.nodes.allocatable(limit.resource).sum() / per_unit(limit.resource)
             if max(limit.allowed, limit.requested) >= size:
@@ -241,6 +257,13 @@ class _Shortage:
             subject = f"{count:,}" if reason.startswith("node(s)") else f"on {counted(count, 'node')}:"
             texts.append(f"{subject} {reason}{_rule_behind(reason, pod)}")
         return f"For {pod.name}, {listed(texts)}." if texts else ""
+
+    def _terminating(self) -> str:
+        pods = [pod for pod in self.cluster.terminating if self.resource in requests_of(pod.spec)]
+        if not pods:
+            return ""
+        held = amount(self.resource, total_of(pods)[self.resource])
+        return f"Terminating pods still hold {held}: {listed(pod.key for pod in pods)}."
 
     def _tree(self) -> str:
         failed, undone = self.attempt.group, self.attempt.rolled_back

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections import Counter
 
+from gangsched.engine.volcano.actions.eviction import NO_VICTIMS
 from gangsched.why.cluster import Cluster, Finding
 from gangsched.why.jobs import Goal
 from gangsched.why.wording import counted, listed
 from gangsched_framework.volcano import Diagnosis
+from gangsched_framework.volcano.infos import PIPELINED
 
 
 def why_no_preemption(cluster: Cluster, goal: Goal, finding: Finding) -> str:
@@ -17,7 +19,9 @@ def why_no_preemption(cluster: Cluster, goal: Goal, finding: Finding) -> str:
     if finding.cause == "pod-too-large":
         return "Preemption cannot help: the pod fits no empty node."
     if cluster.jobs.in_sessions(goal.pending[0]):
-        return _in_session(cluster, cluster.session.get(cluster.entity_of(goal)) or Diagnosis())
+        return _in_session(
+            cluster, cluster.session.get(cluster.entity_of(goal)) or Diagnosis(), cluster.queue_of(goal.pending[0])
+        )
     reclaim = " Only Volcano sessions reclaim from other queues." if finding.cause == "queue" and finding.left else ""
     return f"Preemption does not help: {_in_cycle(cluster, goal, finding)}.{reclaim}"
 
@@ -41,21 +45,36 @@ def _in_cycle(cluster: Cluster, goal: Goal, finding: Finding) -> str:
     return f"it would not fit even without the {counted(lower, 'pod')} of lower priority"
 
 
-def _in_session(cluster: Cluster, diagnosis: Diagnosis) -> str:
+def _in_session(cluster: Cluster, diagnosis: Diagnosis, queue: str) -> str:
     assert cluster.core.volcano is not None
     actions = cluster.core.volcano.config.actions
     if "preempt" not in actions and "reclaim" not in actions:
         return "Nothing is evicted: Volcano's actions include neither preempt nor reclaim."
     if diagnosis.refusals.keys() & {"session", "enqueue"}:
         return "Nothing is evicted: preempt and reclaim serve only jobs that their queue has admitted."
+    if PIPELINED in diagnosis.kept.values() and not diagnosis.message:
+        return "It needs no further eviction: it is pipelined, and starts when the terminating pods have gone."
     sentences = []
     for action in ("preempt", "reclaim"):
         vetoes = Counter(veto.plugin for veto in diagnosis.vetoes if veto.action == action and veto.plugin)
+        refusal = diagnosis.refusals.get(action)
         if action not in actions:
             reason = "it is not among Volcano's actions"
+        elif refusal is not None and refusal.plugin:  # the queue's own limit, which no choice of victims would lift
+            reason = str(refusal)
         elif vetoes:
             reason = listed(f"plugin {plugin} protects {counted(count, 'pod')}" for plugin, count in vetoes.items())
         else:
-            reason = str(diagnosis.refusals.get(action, "it serves only jobs below their minimum"))
+            reason = str(refusal or "it serves only jobs below their minimum")
+        if action == "reclaim" and refusal == NO_VICTIMS and (closed := _unreclaimable(cluster, queue)):
+            reason += f"; reclaimable is false in queue {listed(closed)}"
         sentences.append(f"No {action}: {reason}.")
     return " ".join(sentences)
+
+
+def _unreclaimable(cluster: Cluster, own: str) -> list[str]:
+    """The other queues that hold resources and forbid reclaim."""
+    holding = {name for name, share in cluster.shares.items() if share.allocated and name != own}
+    return sorted(
+        name for name, queue in cluster.core.world.queues.items() if name in holding and not queue.reclaimable
+    )

@@ -6,12 +6,13 @@ from collections.abc import Iterator, Sequence
 
 from gangsched.why.attempt import Attempt
 from gangsched.why.cluster import Cluster
+from gangsched.why.jobs import Goal, Job
 from gangsched.why.nodes import total_of
 from gangsched.why.wording import amount, listed, number, per_unit
 from gangsched_framework.fair_order import queue_refusal
 from gangsched_framework.objects import DEFAULT_QUEUE, Pod, Queue
 from gangsched_framework.quantity import UNIT
-from gangsched_framework.resources import PODS
+from gangsched_framework.resources import CPU, MEMORY, PODS
 
 
 def capability_of(queue: Queue, resource: str) -> int:
@@ -25,6 +26,12 @@ def exceeded(cluster: Cluster, pods: Sequence[Pod], attempt: Attempt) -> Iterato
     while (queue := queues.pop(name, None)) is not None and name in cluster.shares:
         for resource, value in total_of(pods).items():
             if resource != PODS and resource in (queue.capability or {}):
+                if (
+                    resource in (CPU, MEMORY)
+                    and not capability_of(queue, resource)
+                    and cluster.jobs.in_sessions(pods[0])
+                ):
+                    continue  # Volcano reads this 0 as no limit
                 required = round(cluster.shares[name].allocated.get(resource, 0) * per_unit(resource)) + value
                 if limit is not None and (limit.queue, limit.resource) == (name, resource):  # counts minResources
                     required = max(required, round((limit.used + limit.requested) * per_unit(resource)))
@@ -61,8 +68,37 @@ def is_entitled(cluster: Cluster, pods: Sequence[Pod]) -> bool:
     return bool(within) and all(within)
 
 
+def admitted_ahead(cluster: Cluster, goal: Goal, attempt: Attempt) -> list[Job]:
+    """The waiting jobs whose minResources count against the limit at which enqueue has refused this one."""
+    limit = attempt.limit
+    if limit is None or limit.requested > limit.allowed:
+        return []
+    if "enqueue" not in cluster.session[cluster.entity_of(goal)].refusals:
+        return []
+    return [
+        job for job in cluster.admitted if job is not goal.job and limit.queue in ("", cluster.queue_of(job.pods[0]))
+    ]
+
+
+def guarantees(cluster: Cluster, attempt: Attempt) -> str:
+    """A sentence on the guarantees of sibling queues, which lower the limit even while nobody uses them."""
+    limit = attempt.limit
+    if limit is None or limit.name not in ("deserved", "realCapability") or limit.queue not in cluster.shares:
+        return ""
+    parent = cluster.shares[limit.queue].parent or "root"
+    texts = [
+        f"{amount(limit.resource, value * per_unit(limit.resource))} to queue {name}"
+        for name, share in cluster.shares.items()
+        if name not in (limit.queue, "root") and (share.parent or "root") == parent
+        if (value := share.guarantee.get(limit.resource))
+    ]
+    return f"Guaranteed to others, even when unused: {listed(texts)}." if texts else ""
+
+
 def borrowers(cluster: Cluster, pod: Pod, resource: str) -> str:
     """A sentence on the other queues that hold more than they deserve; '' if none does."""
+    if not cluster.has_queue_limits(pod):
+        return ""
     others = cluster.shares.keys() - {cluster.queue_of(pod), "root", *(q.parent for q in cluster.shares.values())}
     found = []
     for name in others:

@@ -129,6 +129,12 @@ def test_a_replay_splits_the_wait_and_decides_as_before(policy):
     assert sum(causes.values()) == wait["waitSeconds"]
 
 
+def test_fit_describes_a_copy_that_comes_after_the_others():
+    found = gangsched_json("whatif", "-f", "../volcano/cluster.yaml", "--fit", "../volcano/research.yaml")["fit"]
+    assert found["copies"] == 1
+    assert found["summary"].startswith("needs 1 pod of 4 GPUs; 0 fit.")  # not "2 more": the first copy keeps its pods
+
+
 def test_run_shows_real_states_and_fits_the_terminal(monkeypatch):
     monkeypatch.setenv("COLUMNS", "80")
     text = gangsched("run", "-f", "../walkthrough").stdout

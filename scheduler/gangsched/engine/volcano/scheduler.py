@@ -255,6 +255,8 @@ class VolcanoScheduler:
         """Why each waiting job waits, according to a session held now."""
         with self.dry_run() as session:
             self.run_actions(session)
+            for job, each in session.changed.items():
+                each.kept = {task.pod.key: task.status for task in job.tasks if task.status in (PIPELINED, ALLOCATED)}
             found = {job.key: each for job, each in session.changed.items() if job.key in job.queue.waiting}
             return found | {key: Diagnosis({"session": why}) for key, why in sorted(self._cache.left_out.items())}
 

@@ -55,6 +55,21 @@ def add_nodes(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Re
         guess = sum(len(pods) / min(have[r] // n for r, n in requests_of(pods[0].spec).items()) for pods in shapes)
         kind = "add-larger-nodes" if larger else "add-nodes"
         yield prover.smallest(partial(_added, cluster, kind, model, like), ceil(guess), most)
+        if labels := _new_domain(cluster, finding, model):
+            like += f" in a new {listed(labels)} domain"
+            model = evolve(model, labels={**model.labels, **labels})
+            yield prover.smallest(partial(_added, cluster, kind, model, like), ceil(guess), most)
+
+
+def _new_domain(cluster: Cluster, finding: Finding, model: Node) -> dict[str, str]:
+    """Unused values for the labels of the pod's anti-affinity: more nodes in a rack that is taken do not help it."""
+    pod = finding.attempt.pod
+    terms = pod.spec.pod_anti_affinity.required if pod else ()
+    return {
+        label: next(value for n in count(1) if (value := f"new-{n}") not in cluster.nodes.domains(label))
+        for label in (term.topology_key for term in terms)
+        if label != HOSTNAME and label in model.labels
+    }
 
 
 def _added(cluster: Cluster, kind: str, model: Node, like: str, number: int) -> Remedy:

@@ -12,6 +12,7 @@ from gangsched.why.jobs import Job, belongs_to_node, size_of
 from gangsched.why.model import Change, Remedy
 from gangsched.why.nodes import requests_of
 from gangsched.why.proof import Prover, first_true
+from gangsched.why.queues import admitted_ahead
 from gangsched.why.wording import listed
 from gangsched_framework.objects import ClusterObject, Pod
 
@@ -22,6 +23,8 @@ def wait_for(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Rem
     if not finding.needed:
         return
     jobs, guess = _candidates(cluster, finding, prover.goal.job)
+    if not finding.left:
+        jobs = list(dict.fromkeys((*admitted_ahead(cluster, prover.goal, finding.attempt), *jobs)))
     count = first_true(lambda count: prover.works(_ended(jobs[:count]), cluster.engine), guess, len(jobs))
     if count is None:
         return
