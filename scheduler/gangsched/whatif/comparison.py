@@ -49,7 +49,8 @@ class Effect:
             notes.append(self.answer.brief)
         elif self.evicted and self.after >= self.before:
             notes.append("restarts on other nodes")
-        return self.job, _EFFECTS[self.kind], f"{self.before} → {self.after}/{self.pods}", "; ".join(notes)
+        effect = "gets fewer pods" if self.kind == "displaced" and self.after else _EFFECTS[self.kind]
+        return self.job, effect, f"{self.before} → {self.after}/{self.pods}", "; ".join(notes)
 
 
 def compare(unchanged: Engine, changed: Engine, drained: Mapping[str, str]) -> list[Effect]:

@@ -135,6 +135,11 @@ def test_fit_describes_a_copy_that_comes_after_the_others():
     assert found["summary"].startswith("needs 1 pod of 4 GPUs; 0 fit.")  # not "2 more": the first copy keeps its pods
 
 
+def test_a_job_that_only_shrinks_is_not_said_to_stay_out():
+    shown = gangsched("whatif", "-f", "../volcano/cluster.yaml", "-f", "../volcano/research.yaml", "--drain", "node-1")
+    assert re.search(r"sweep +gets fewer pods +4 → 2/4", shown.stdout)
+
+
 def test_run_shows_real_states_and_fits_the_terminal(monkeypatch):
     monkeypatch.setenv("COLUMNS", "80")
     text = gangsched("run", "-f", "../walkthrough").stdout

@@ -82,3 +82,14 @@ def test_no_session_is_skipped_while_a_plugin_reads_the_time():
 def test_a_plugin_that_breaks_the_contract_is_named(on_open, text):
     with pytest.raises(PluginError, match=f"plugin Mine: {text}"):
         cluster(None, OTHER, *job("j"), plugins=plugin(on_open)).run()
+
+
+def test_sort_keys_that_cannot_be_compared_are_blamed_on_their_plugin():
+    class Mixed:
+        name = "mixed"
+
+        def on_session_open(self, session):
+            session.add_job_order(lambda each: {"default/j": "5"}.get(each.uid, 0))
+
+    with pytest.raises(PluginError, match=r"mixed.*job_order"):
+        cluster(conf("allocate", "gang"), *job("j"), *job("k"), plugins=[Mixed]).run()
