@@ -90,6 +90,8 @@ def _http_options(cluster: dict[str, Any], user: dict[str, Any]) -> dict[str, An
     url = httpx.URL(cluster.get("server", ""))
     if url.scheme not in ("http", "https") or not url.host:
         raise ValueError("its cluster needs a server such as https://HOST:6443")
+    if any(map(str.isspace, str(user.get("token")))):  # the HTTP library's own error would quote the token
+        raise ValueError("token: holds a space or a line break")
     if "as" in user:
         raise ValueError("impersonation (as) is not supported; use that user's own credentials")
     for name, path in (cluster | user).items():
