@@ -107,6 +107,7 @@ def test_import_and_export(page):
     saved_on_windows = (EXAMPLES / "partial-quorum" / "workload.yaml").read_text().encode("utf-16")
     page.set_input_files("[type=file]", {"name": "w.yaml", "mimeType": "text/yaml", "buffer": saved_on_windows})
     expect(caption(page)).to_have_text("Start with 2 nodes, 6 groups, 5 pods")
+    expect(page.locator("#editor")).to_contain_text("pg3-pod-0")
 
     click(page, "Export YAML")
     with page.expect_download() as download:

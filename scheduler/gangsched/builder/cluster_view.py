@@ -59,7 +59,7 @@ def show_queue(board: Board, state: QueueState) -> None:
 def _entity(entity: EntityState) -> Item:
     note = f"gated by {entity.gated_by}" if entity.gated_by else ""
     if entity.expires is not None:  # the backoff queue is flushed once a second, after the expiry
-        note = f"until {entity.expires // SECOND + 1} s"
+        note = f"until {entity.expires // SECOND + 1}\N{NO-BREAK SPACE}s"
     return {"key": entity.key, "pods": sum(map(len, entity.members.values())) or 1, "note": note}
 
 

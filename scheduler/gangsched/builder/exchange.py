@@ -44,7 +44,7 @@ def import_sources(sources: Iterable[Source]) -> dict[str, Any]:
         notes += [f"Left out, as they are not scheduled: {', '.join(sorted(decoder.skipped))}.", *warnings_of(decoder)]
     entries = [_entry(manifest) for manifest in manifests if kind_of(decoder.context, manifest)]
     if not entries:
-        raise GangschedError("found no nodes, pods, groups or workloads to import")
+        raise GangschedError(" ".join(["found no nodes, pods, groups or workloads to import.", *notes]))
     return {"rows": fold(entries), "notes": notes}
 
 

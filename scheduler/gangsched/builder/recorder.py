@@ -53,8 +53,9 @@ class Recorder(Observer):
         board = self.board
         board.moment["stage"] = stage
         show_objects(board, added)
-        for obj in deleted:
-            board.update(key_of(obj), state="finished", node="", note="")
+        for key in map(key_of, deleted):
+            if board.items.get(key, {}).get("state") != "evicted":
+                board.update(key, state="finished", node="", note="")
         self._prepare_cycle()
         if board.steps:
             parts = [f"{verb} {_kinds(objects)}" for verb, objects in (("adds", added), ("ends", deleted)) if objects]
@@ -111,6 +112,8 @@ class Recorder(Observer):
             board.update(group.key, state=state, note=f"{bound} of {bound + left} bound" if bound + left else "")
         pending = [pod for pod in world.pods.values() if not pod.node_name]
         title = f"Result: {len(world.pods) - len(pending)} of {counted(len(world.pods), 'pod')} bound"
+        if evicted := sum(item.get("state") == "evicted" for item in board.items.values()):
+            title += f", {evicted} evicted"
         board.step("later", title, "More cycles would change nothing. Add pods or nodes to go on from here.")
         keys = (
             pod.group_key if pod.group_key and world.forest.group(pod.group_key) else pod.entity_key for pod in pending
@@ -149,7 +152,8 @@ class Recorder(Observer):
         flipped = [key for key in report.groups if board.items[key]["state"] == "S→F"]
         bound = [pod for pod, outcome in report.pods.items() if outcome.node]
         title = f"Final status: bind {names(*bound) or 'nothing'}"
-        board.step("walk", title, _explain_status(report, flipped), flipped or [report.entity])
+        running = bool(flipped and board.pods(report.entity, "bound"))
+        board.step("walk", title, _explain_status(report, flipped, running), flipped or [report.entity])
 
     def _show_arrivals(self) -> None:
         if self._arrivals is None:
@@ -174,14 +178,14 @@ class Recorder(Observer):
         board.step("requeue", title, detail, [key])
 
 
-def _explain_status(report: CycleReport, flipped: Sequence[str]) -> str:
+def _explain_status(report: CycleReport, flipped: Sequence[str], running: bool) -> str:
     status: Status | None = report.root or next((outcome.status for outcome in report.pods.values()), None)
     if any(isinstance(outcome, Refused) and outcome.nominated for outcome in report.pods.values()):
         return "The attempt counts as failed. Each nominated pod keeps its node reserved until the next one."
     if not flipped:
         return status.message if status is not None and not status.ok else "What was assumed is now bound."
     text = f"S→F: {names(*flipped)} succeeded in the walk, but a group above failed, so the final status is a failure."
-    if status is not None and not status.ok:
+    if running and status is not None and not status.ok:
         text += " A root also fails when it places no new pod. Pods that were bound earlier keep running."
     return text
 

@@ -89,8 +89,9 @@ def test_a_secret_stays_out_of_the_scenario():
         (JOB.replace("2", "90000"), "at most 256"),
         (str(EXAMPLES / "walkthrough" / "nodes.yaml"), "in.yaml:1: expected an object"),
         ("", "found no nodes"),
+        ("{apiVersion: v1, kind: Secret, metadata: {name: a}}", "not scheduled: Secret"),
     ],
-    ids=["quantity", "large workload", "a path is only text", "empty"],
+    ids=["quantity", "large workload", "a path is only text", "empty", "other kinds"],
 )
 def test_a_bad_import_says_why(text, message):
     assert message in answer("import", {"files": [{"name": "in.yaml", "text": text}]})["problem"]["message"]

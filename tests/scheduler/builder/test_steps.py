@@ -57,6 +57,20 @@ def test_a_pod_that_arrives_during_a_cycle_is_held_until_its_end():
     assert len(result(rows)) == 8
 
 
+def test_the_result_counts_evicted_pods_even_after_their_planned_end():
+    low, high = row("pods", "low", count=2, cpu=2, until=3), row("pods", "high", count=1, cpu=2, priority=9, stage=2)
+    step, items = picture([row("node", "n", cpu=4), low, high], "Result")
+    assert step["title"] == "Result: 1 of 1 pod bound, 1 evicted"
+    assert [items[f"single-pod-{n}"]["state"] for n in range(3)] == ["finished", "evicted", "bound"]
+
+
+def test_only_a_running_tree_is_said_to_fail_for_placing_nothing_new():
+    assert "no new pod" in picture(preset(), "bind nothing")[0]["detail"]
+    below_minimum = picture(preset(root={"minimum": "2"}), "bind nothing")[0]["detail"]
+    assert below_minimum.startswith("S→F")
+    assert "no new pod" not in below_minimum
+
+
 def test_preemption_frees_nodes_before_anything_is_assumed():
     _, items = picture(preset("Preemption"), "Preemption evicts")
     assert list(on_nodes(items)) == ["batch-pod-1"]

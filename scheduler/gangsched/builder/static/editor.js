@@ -98,6 +98,11 @@ function addButton(kind, fields) {
   });
 }
 
+/** Imported pods often get a row each, which only their names tell apart. */
+function podsLabel({ count, names }) {
+  return count === "1" && names ? names.split(" ")[0] : counted(count, "pod");
+}
+
 function label(row) {
   const facts = [
     row.policy === "gang" ? `min ${row.minimum}` : row.policy,
@@ -109,6 +114,6 @@ function label(row) {
     row.during && "mid-cycle",
     row.until && `ends in ${row.until}`,
   ];
-  const name = row.kind === "pods" ? counted(row.count, "pod") : row.name || "(no name)";
+  const name = row.kind === "pods" ? podsLabel(row) : row.name || "(no name)";
   return [el("b", name), el("span.muted", facts.filter(Boolean).join(" · "))];
 }
