@@ -78,7 +78,7 @@ def backlog(scale):
 
 
 def philly(scale):
-    """Ten days of Philly on 64 nodes: the README's kube replay against sessions with reclaim."""
+    """Ten days of Philly on 64 nodes: the kube cycle against sessions with reclaim."""
     until = None if scale == 1 else int(864_000 * scale)
 
     def replay(config, queues=None):

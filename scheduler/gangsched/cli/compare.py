@@ -26,8 +26,24 @@ from gangsched.runs.tables import Row
 
 _OF_REPLAY = (
     *("format", "columns", "queues", "until", "retry", "plugins", "gates", "groups"),
-    *("lenient", "pod_per_gpu", "evicted", "grace"),
+    *("lenient", "pod_per_gpu", "gangs", "evicted", "grace"),
 )
+_HOW_TO_VARY = {
+    **dict.fromkeys(("nodes", "load", "seed"), "gangsched sweep takes several clusters, loads and seeds"),
+    "retry": "compare retry modes with --policy kube --policy kube+on-release",
+}
+
+
+class _Experiment(Reporting):
+    """Whoever repeats an option here expects a run for each value, but click would keep only the last."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        _, _, given = self.make_parser(ctx).parse_args(list(args))
+        for option in given:
+            if option in replay.params and not option.multiple and given.count(option) > 1:
+                hint = _HOW_TO_VARY.get(option.name or "", "to vary it, compare the folders of replay --out")
+                raise click.UsageError(f"{option.opts[-1]} may be given once; {hint}", ctx)
+        return super().parse_args(ctx, args)
 
 
 def _shared_options(*of_replay: str) -> list[click.Parameter]:
@@ -51,6 +67,7 @@ def _arguments(policies: Sequence[str], configs: Sequence[str], gates: str, grou
             own = parse_policy(text) if policies else {}
             name = "+".join(filter(None, [config if len(configs) > 1 else "", text])) or config or "kube"
             named[name] = {**own, "config": [config, *own.get("config", ())]} if config else own
+    rest["operator_gangs"] = rest.pop("gangs")
     return {**rest, "policies": named, "feature_gates": gates, "group_scheduling": parse_choices(groups)}
 
 
@@ -59,7 +76,7 @@ def _print_csv(rows: Sequence[Row]) -> None:
     write_csv(sys.stdout, list(header), (header | row for row in rows))
 
 
-@click.command(cls=Reporting, params=_shared_options("nodes", "load", "seed"))
+@click.command(cls=_Experiment, params=_shared_options("nodes", "load", "seed"))
 @click.argument("sources", metavar="[TRACE] [RUN_FOLDER]…", nargs=-1, required=True)
 @report_option
 @click.pass_context
@@ -103,7 +120,7 @@ def _factors(_context: click.Context, _option: click.Parameter, texts: tuple[str
         raise found(repr(",".join(texts)), "numbers such as 0.8,1,1.2", "--load") from None
 
 
-@click.command(params=_shared_options())
+@click.command(cls=_Experiment, params=_shared_options())
 @click.argument("traces", metavar="TRACE…", nargs=-1, required=True)
 @click.option("--nodes", multiple=True, metavar="FILE|COUNTxSHAPE", help="A cluster, like 80x8gpu. May be repeated.")
 @click.option("--load", "loads", multiple=True, callback=_factors, metavar="FACTOR,…", help="Arrival rates: 0.8,1,1.2.")

@@ -93,18 +93,18 @@ def waiting_by_size(runs: Sequence[Run], by_size: Sequence[Row]) -> Figure:
     return figure
 
 
-def over_time(runs: Sequence[Run], end: float) -> Figure:
+def over_time(runs: Sequence[Run], start: float, end: float) -> Figure:
     figure, (use, backlog) = _figure(runs, rows=2, height=2.3)
-    edges, (unit, seconds) = np.linspace(0, end, POINTS + 1), _time_unit(end)
+    edges, (unit, seconds) = np.linspace(start, end, POINTS + 1), _time_unit(end)
     gpus = all(run.summary["gpu_utilisation"] and any(pod["gpus"] for pod in run.pods) for run in runs)
     for number, run in enumerate(runs):
         waiting = span_means([(job["created"], until, 1) for job, until in run.waits()], edges)
         for axes, means in ((use, usage(run, edges, gpus)), (backlog, waiting)):
             axes.plot(_middles(edges) / seconds, means, color=_colour(number))
-    use.set(ylabel="GPU utilisation" if gpus else "running pods", xlim=(0, end / seconds), ylim=(0, None))
+    use.set(ylabel="GPU utilisation" if gpus else "running pods", xlim=(start / seconds, end / seconds), ylim=(0, None))
     if gpus:
         use.yaxis.set_major_formatter(PercentFormatter(1))
-    backlog.set(xlabel=f"time ({unit})", ylabel="waiting jobs", xlim=(0, end / seconds), ylim=(0, None))
+    backlog.set(xlabel=f"time ({unit})", ylabel="waiting jobs", xlim=(start / seconds, end / seconds), ylim=(0, None))
     return figure
 
 
@@ -119,10 +119,10 @@ def usage(run: Run, edges: Floats, gpus: bool) -> Floats:
     return span_means(spans, edges) / capacity
 
 
-def queue_shares(runs: Sequence[Run], queues: Sequence[str], resource: str, end: float) -> Figure:
+def queue_shares(runs: Sequence[Run], queues: Sequence[str], resource: str, start: float, end: float) -> Figure:
     across = min(len(queues), 2)
     figure, panels = _figure(runs, rows=-(-len(queues) // across), across=across, height=1.7)
-    edges, (unit, seconds) = np.linspace(0, end, POINTS // 3 + 1), _time_unit(end)
+    edges, (unit, seconds) = np.linspace(start, end, POINTS // 3 + 1), _time_unit(end)
     for number, run in enumerate(runs):
         times = sorted({row["time"] for row in run.shares})
         following = dict(zip(times, [*times[1:], run.end], strict=False))
@@ -135,7 +135,7 @@ def queue_shares(runs: Sequence[Run], queues: Sequence[str], resource: str, end:
                 spans = [(row["time"], following[row["time"]], row[column]) for row in samples[queue]]
                 axes.plot(_middles(edges) / seconds, span_means(spans, edges), line, color=_colour(number))
     for axes, queue in zip(panels, queues, strict=False):
-        axes.set(xlim=(0, end / seconds), ylim=(0, None))
+        axes.set(xlim=(start / seconds, end / seconds), ylim=(0, None))
         axes.set_title(_short(queue), loc="left", size=9, weight="bold")
         axes.yaxis.set_major_locator(MaxNLocator(3))
     for axes in panels[len(queues) :]:

@@ -15,7 +15,16 @@ from gangsched.documents.writing import write_whole
 from gangsched.experiments.causes import causes_of_longest_waits
 from gangsched.experiments.difference import difference_lines, first_difference
 from gangsched.experiments.inputs import rereadable
-from gangsched.experiments.metrics import DEFINITIONS, METRICS, measure, shown, size_columns, size_unit, waits_by_size
+from gangsched.experiments.metrics import (
+    DEFINITIONS,
+    METRICS,
+    idle_warnings,
+    measure,
+    shown,
+    size_columns,
+    size_unit,
+    waits_by_size,
+)
 from gangsched.experiments.page import check_report, report_page
 from gangsched.experiments.policies import Options, Policies, listed, named_policies
 from gangsched.experiments.run import Run, read_run
@@ -67,8 +76,9 @@ class Comparison:
     @property
     def warnings(self) -> list[str]:
         traces = {run.trace_sha256 for run in self.runs} - {None}
-        differ = len(traces) > 1 or len({len(run.jobs) for run in self.runs}) > 1
-        return ["these runs did not replay the same trace, or not the same part of it"] if differ else []
+        differ = len(traces) > 1 or not all(_same_arrivals(self.runs[0], run) for run in self.runs[1:])
+        idle = dict.fromkeys(text for run in self.runs for text in idle_warnings(run.jobs))
+        return ["these runs did not replay the same trace, or not the same part of it", *idle] if differ else [*idle]
 
     def write_report(self, path: File, command: str = "") -> None:
         """Write one self-contained HTML file. It names ``command`` as the way to reproduce it."""
@@ -107,9 +117,17 @@ class Comparison:
         for row in self.by_size:
             unit = ("GPU" if row["unit"] == "gpus" else "pod") + ("" if row["up_to"] == 1 else "s")
             starved = f" ({row['never_placed']:,} never)" if row["never_placed"] else ""
-            cells = sizes.setdefault(f"mean wait, {row['size']} {unit}", {})
+            counts = {each["jobs"] for each in self.by_size if each["size"] == row["size"]}
+            jobs = f" (n={row['jobs']:,})" if len(counts) == 1 else ""
+            cells = sizes.setdefault(f"mean wait, {row['size']} {unit}{jobs}", {})
             cells[row["run"]] = shown(row["wait_mean"], "seconds") + starved
         return lines + [[title, *(cells.get(run.name, "-") for run in self.runs)] for title, cells in sizes.items()]
+
+
+def _same_arrivals(one: Run, other: Run) -> bool:
+    """To within a second, as a run folder may round its times."""
+    ours, theirs = (sorted(job["created"] for job in run.jobs) for run in (one, other))
+    return len(ours) == len(theirs) and all(abs(a - b) < 1 for a, b in zip(ours, theirs, strict=True))
 
 
 def compare(

@@ -13,7 +13,7 @@ from gangsched.runs.tables import Row
 SLOWDOWN_BOUND = 10
 """Seconds. Without a bound, the shortest jobs would decide the mean slowdown."""
 
-Unit = Literal["count", "seconds", "part", "ratio"]
+Unit = Literal["count", "seconds", "part", "ratio", "index"]
 
 
 class Metric(NamedTuple):
@@ -24,6 +24,7 @@ class Metric(NamedTuple):
 METRICS = {
     "jobs": Metric("jobs", "count"),
     "never_placed": Metric("never placed", "count"),
+    "unfinished": Metric("placed, not finished", "count"),
     "wait_mean": Metric("wait, mean", "seconds"),
     "wait_p50": Metric("wait, p50", "seconds"),
     "wait_p90": Metric("wait, p90", "seconds"),
@@ -35,8 +36,8 @@ METRICS = {
     "gpu_utilisation": Metric("GPU utilisation", "part"),
     "gpu_utilisation_until_last_arrival": Metric("GPU utilisation to last arrival", "part"),
     "cpu_utilisation": Metric("CPU utilisation", "part"),
-    "jain_share": Metric("fairness of shares", "ratio"),
-    "jain_waiting": Metric("fairness of waits", "ratio"),
+    "jain_share": Metric("fairness of shares", "index"),
+    "jain_waiting": Metric("fairness of waits", "index"),
     "evictions": Metric("evictions", "count"),
 }
 
@@ -45,6 +46,8 @@ DEFINITIONS = {
     "wait": "From a job's arrival until its minimum number of pods runs. Jobs that were never placed are counted "
     "separately, so read the two together.",
     "completion": "From a job's arrival to the end of its last pod, for jobs that finished.",
+    "placed, not finished": "Jobs that still ran when the replay ended, or were evicted or deleted for good. "
+    "Completion and slowdown leave them out.",
     "p50, p90, p99": "The smallest value that this percentage of the jobs does not exceed.",
     "bounded slowdown": f"max(1, completion / max(duration, {SLOWDOWN_BOUND} s)), for jobs that finished.",
     "utilisation": "What running pods request, divided by what the nodes offer, over the whole run. The figure to the "
@@ -68,6 +71,7 @@ def measure(summary: Mapping[str, Any], jobs: Sequence[Row]) -> dict[str, float 
         **summary,
         "jobs": len(jobs),
         "never_placed": sum(job["placed"] is None for job in jobs),
+        "unfinished": sum(job["placed"] is not None and job["finished"] is None for job in jobs),
         "slowdown_mean": _mean([_slowdown(job) for job in jobs if job["completion"] is not None]),
         "cpu_utilisation": summary["utilisation"].get("cpu"),
         "jain_waiting": jain([fmean(each) for each in waits.values()]),
@@ -76,6 +80,19 @@ def measure(summary: Mapping[str, Any], jobs: Sequence[Row]) -> dict[str, float 
     for prefix, spread in (("wait", summary["waiting_seconds"]), ("completion", summary["completion_seconds"])):
         values |= {f"{prefix}_{name}": value for name, value in spread.items() if spread["count"]}
     return {name: None if values.get(name) is None else round(values[name], 6) for name in METRICS}
+
+
+def idle_warnings(jobs: Sequence[Row]) -> list[str]:
+    """A slice from the middle of a trace keeps its times, so its replay starts with an empty cluster."""
+    if not jobs:
+        return ["no job arrived before the replay ended; --until counts from time 0 of the trace"]
+    first = min(job["created"] for job in jobs)
+    if first < 3600 or first < 0.1 * max(job["created"] for job in jobs):
+        return []
+    return [
+        f"the first job arrives after {shown(first, 'seconds')}, and utilisation counts that idle time; "
+        "shift the submit times to start at 0"
+    ]
 
 
 def _slowdown(job: Row) -> float:
@@ -120,4 +137,4 @@ def shown(value: float | None, unit: Unit) -> str:
         return duration(round(value * 1e9))
     if unit == "count":
         return f"{value:,.1f}".removesuffix(".0")
-    return f"{value:.1%}" if unit == "part" else f"{value:,.{3 if value < 10 else 1}f}"
+    return f"{value:.1%}" if unit == "part" else f"{value:,.{3 if unit == 'index' else 2}f}"

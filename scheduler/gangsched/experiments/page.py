@@ -69,7 +69,9 @@ def report_page(
     title = " on ".join(filter(None, [", ".join(run.name for run in runs), ", ".join(filter(None, traces))]))
     whole = max(run.end for run in runs) or 1
     last_start = max((job["placed"] or job["created"] for run in runs for job in run.jobs), default=0)
-    end = min(whole, 1.1 * last_start) or whole
+    start = min((job["created"] for run in runs for job in run.jobs), default=0)
+    start, end = (start, min(whole, start + 1.1 * (last_start - start))) if last_start > start else (0, whole)
+    step = shown((end - start) / charts.POINTS, "seconds")
     tail = f" No job starts after the time shown; the replay ends at {shown(whole, 'seconds')}." if end < whole else ""
     parts = [
         _HEAD,
@@ -89,10 +91,10 @@ def report_page(
         ),
         _chart(
             "Utilisation and backlog",
-            f"Each point is the mean over {shown(end / charts.POINTS, 'seconds')}. Equal curves hide each other.{tail}",
-            charts.svg(charts.over_time, runs, end),
+            f"Each point is the mean over {step}. Equal curves hide each other.{tail}",
+            charts.svg(charts.over_time, runs, start, end),
         ),
-        *_queues(runs, end),
+        *_queues(runs, start, end),
         *_longest_waits(runs),
         _tag("h2", "Definitions"),
         f"<dl>{''.join(_tag('dt', term) + _tag('dd', text) for term, text in DEFINITIONS.items())}</dl>",
@@ -104,7 +106,7 @@ def report_page(
     return "\n".join(parts) + "\n"
 
 
-def _queues(runs: Sequence[Run], end: float) -> Iterator[str]:
+def _queues(runs: Sequence[Run], start: float, end: float) -> Iterator[str]:
     from gangsched.experiments import charts
 
     title = "Allocated against deserved"
@@ -121,7 +123,7 @@ def _queues(runs: Sequence[Run], end: float) -> Iterator[str]:
     drawn = names[: charts.MOST_QUEUES]
     text = "Solid: what each queue held. Dotted: what it deserved."
     text += f" The {len(drawn)} largest of {len(sizes):,} queues are drawn." if len(drawn) < len(sizes) else ""
-    yield _chart(title, text, charts.svg(charts.queue_shares, runs, drawn, resource, end))
+    yield _chart(title, text, charts.svg(charts.queue_shares, runs, drawn, resource, start, end))
 
     def cell(queue: Row | None) -> str:
         if queue is None:

@@ -20,7 +20,7 @@ from gangsched.documents.writing import write_whole
 from gangsched.experiments.comparison import process_count, replay_with_shares
 from gangsched.experiments.inputs import Packed, Packer, code_digest, installed_plugins, rereadable
 from gangsched.experiments.intervals import mean_interval
-from gangsched.experiments.metrics import METRICS, measure, shown, size_columns, size_unit, waits_by_size
+from gangsched.experiments.metrics import METRICS, idle_warnings, measure, shown, size_columns, size_unit, waits_by_size
 from gangsched.experiments.policies import Policies, listed, named_policies
 from gangsched.experiments.workers import in_processes, on_dask
 from gangsched.manifests.errors import InputError, found
@@ -173,7 +173,8 @@ def _run(packed: Packed, *blobs: bytes) -> Row:
             raise GangschedError(with_own_paths(str(problem))) from None
     metrics = measure(replay.summary, replay.jobs) | size_columns(waits_by_size(replay.jobs, size_unit([replay.jobs])))
     row = {"error": None, "decisions_hash": replay.summary["decisions_hash"], **metrics}
-    return {"row": row, "notes": [*map(with_own_paths, notes[:100])]}
+    idle = [f"warning: {text}" for text in idle_warnings(replay.jobs)]
+    return {"row": row, "notes": [*map(with_own_paths, notes[:100]), *idle]}
 
 
 class _Cache:
@@ -208,12 +209,12 @@ class _Progress:
     def __init__(self, total: int, tell: Callable[[str], None]) -> None:
         self._total, self._tell = total, tell
         self._done, self._start = 0, time.monotonic()
-        self._told: set[tuple[str, ...]] = set()
+        self._told: set[str] = set()
 
     def tell_notes(self, result: Row) -> None:
-        if (notes := tuple(result["notes"])) not in self._told:
-            self._told.add(notes)
-            for note in notes:
+        for note in result["notes"]:
+            if note not in self._told:
+                self._told.add(note)
                 self._tell(note)
 
     def ended(self, run: Row, result: Row) -> None:

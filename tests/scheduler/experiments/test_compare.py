@@ -10,6 +10,7 @@ import pytest
 from gangsched import compare, replay_trace
 from gangsched.experiments.page import replay_command
 from tests.scheduler.cli.command import gangsched, gangsched_json
+from tests.scheduler.runs.test_replay_trace import TEMPLATE, trace_of
 
 TWO = ("--nodes", "1x8gpu", "--policy", "fifo", "--policy", "strict-fifo")
 HEAD = "apiVersion: kubescheduler.config.k8s.io/v1\nkind: KubeSchedulerConfiguration\n"
@@ -48,6 +49,13 @@ def test_each_run_equals_the_replay_that_its_command_names():
         assert replayed["decisions_hash"] == run.summary["decisions_hash"]
 
 
+def test_operator_gangs_reach_the_replay(tmp_path):
+    spec = {"pytorchReplicaSpecs": {"Worker": {"replicas": 3, "template": TEMPLATE}}}
+    trace = trace_of(tmp_path, "kubeflow.org/v1", "PyTorchJob", spec)
+    (run,) = gangsched_json("compare", trace, "--nodes", "1xcpu=2", "--operator-gangs", "always")["runs"]
+    assert (run["jobs"], run["never_placed"]) == (1, 1)
+
+
 def test_several_configurations():
     Path("a.yaml").write_text(HEAD + "retry: on-release\n")
     Path("b.yaml").write_text(HEAD + "podInitialBackoffSeconds: 900\npodMaxBackoffSeconds: 900\n")
@@ -59,6 +67,26 @@ def test_several_configurations():
 def test_a_job_that_never_fits_is_listed_even_if_the_replay_ends_at_once():
     (run,) = compare(URGENT[:1], "1x4gpu", causes=True).runs
     assert [job["name"] for job, _ in run.longest_waits()] == ["job-000001"]
+
+
+def test_the_table_counts_the_jobs_behind_its_means():
+    result = compare("jobs.csv", "1x8gpu", policies="fifo", until=150)
+    assert [result.table[0][key] for key in ("never_placed", "unfinished", "completion_mean")] == [2, 1, 100]
+    assert "mean wait, 3-4 GPUs (n=2)" in repr(result)
+
+
+def test_a_folder_with_other_arrivals_gets_a_warning():
+    replay_trace("jobs.csv", "1x8gpu", out="run")
+    assert compare("jobs.csv", "1x8gpu", runs="run").warnings == []
+    assert "not replay the same trace" in compare("jobs.csv", "1x8gpu", runs="run", load=0.5).warnings[0]
+
+
+def test_a_slice_that_starts_late_gets_a_warning_and_fills_its_charts():
+    Path("late.csv").write_text("submit,duration,gpus\n864000,3000,8\n864001,100,8\n")
+    line = ("late.csv", "--nodes", "1x8gpu", "--policy", "fifo")
+    assert "the first job arrives after 10d" in gangsched("compare", *line, "--report", "r.html").stderr
+    assert "Each point is the mean over 10" in Path("r.html").read_text(encoding="utf-8")  # 3,100 s in 300 points
+    assert "warning: no job arrived" in gangsched("sweep", *line, "--until", "1d").stderr
 
 
 def test_an_eviction_is_a_difference():
@@ -108,6 +136,8 @@ def test_a_damaged_folder_is_refused(file, old, new, message):
         ("compare jobs.csv --policy fifo+sjf", "repeat --policy"),
         ("compare jobs.csv --policy fifo --policy sjf -j 2 --nodes 0x8gpu", "found 0 nodes"),
         ("compare jobs.csv jobs.csv", "sweep takes several"),
+        ("compare jobs.csv --nodes 1x8gpu --nodes 2x8gpu", "--nodes may be given once; gangsched sweep"),
+        ("sweep jobs.csv --evicted lost --evicted=restart", "--evicted may be given once"),
         ("compare .", "a folder that replay --out wrote"),
         ("compare . --policy sjf", "--policy needs a TRACE"),
         ("compare jobs.csv --report jobs.csv", "ends in .html"),
