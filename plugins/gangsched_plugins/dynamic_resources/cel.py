@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import operator
 import re
 import sys
 from collections.abc import Callable, Hashable, Mapping
@@ -12,7 +13,7 @@ import celpy
 from attrs import frozen
 from celpy.celparser import CELParseError
 from celpy.celtypes import BoolType, DoubleType, IntType, ListType, MapType, StringType
-from celpy.evaluation import CELEvalError, Evaluator
+from celpy.evaluation import CELEvalError, Evaluator, boolean
 
 from gangsched_framework.claims.devices import Device
 from gangsched_framework.quantity import UNIT, parse_quantity
@@ -21,7 +22,10 @@ MAX_ITERATIONS = 1000
 """Of all macros (``all``, ``exists``, ``map`` …) in one evaluation."""
 _MAX_RESULTS = 100_000
 _SEMVER = re.compile(r"(\d+)\.(\d+)\.(\d+)(?:-([0-9A-Za-z.-]+))?(?:\+[0-9A-Za-z.-]+)?")
-_PLAIN_READ = re.compile(r"""\bdevice\.(?:driver\b|(?:attributes|capacity)\[["']([\w.-]+)["']\]\.(\w+)\b(?!\s*\())""")
+_PLAIN_READ = re.compile(r"""\bdevice\.(?:driver\b|(?:attributes|capacity)\[["']([\w.-]+)["']\]\.\??(\w+)\b(?!\s*\())""")
+_TEXT_OR_OPTIONAL = re.compile(
+    r"""//[^\n]*|[rR]("{3}|'{3}|["']).*?\1|("{3}|'{3}|["'])(?:\\.|[^\\])*?\2|(?P<optional>[.\[])\s*\?""", re.DOTALL
+)
 
 
 @frozen(order=True)
@@ -38,7 +42,9 @@ class _Semver:
     pre_release: tuple[tuple[bool, int | str], ...]
 
 
-def _semver(text: str) -> _Semver:
+def _semver(text: str, normalize: bool = False) -> _Semver:
+    if normalize:  # v1.9 means 1.9.0
+        text = text.removeprefix("v") + ".0" * (2 - text.count("."))
     match = _SEMVER.fullmatch(text)
     if match is None:
         raise ValueError(f"{text} is no semantic version")
@@ -49,6 +55,53 @@ def _semver(text: str) -> _Semver:
 
 def _nano(value: Any) -> int:
     return value.nano if isinstance(value, _Quantity) else int(value) * UNIT
+
+
+class _Optional(MapType):
+    """The result of ``a.?b`` or ``a[?b]``. It is a map because the library selects fields only from those."""
+
+    def __init__(self, value: Any = None) -> None:
+        super().__init__()
+        self.value: Any = value.value if isinstance(value, _Optional) else value
+
+    def __getitem__(self, key: Any) -> _Optional:
+        try:
+            return self if self.value is None else _Optional(self.value[key])
+        except LookupError:
+            return _Optional()
+
+
+def _without_optional_syntax(expression: str) -> str:
+    """The library cannot parse ``a.?b``, so it gets ``a._optional().b``. Strings and comments stay as they are."""
+    return _TEXT_OR_OPTIONAL.sub(lambda m: f"._optional(){m['optional']}" if m["optional"] else m[0], expression)
+
+
+def _untyped_number(value: Any) -> Any:
+    """Kubernetes compares an int with a uint or a double, which the library's own types refuse."""
+    if isinstance(value, BoolType | bool) or not isinstance(value, int | float):
+        return value
+    return int(value) if isinstance(value, int) else float(value)
+
+
+def _equal(a: Any, b: Any) -> bool:
+    """Values of different types are unequal. The library raises instead."""
+    if isinstance(a, _Optional) and isinstance(b, _Optional):
+        return _equal(a.value, b.value)
+    if isinstance(a, BoolType | bool) != isinstance(b, BoolType | bool):
+        return False
+    try:
+        return bool(_untyped_number(a) == _untyped_number(b))
+    except TypeError:
+        return False
+
+
+def _comparison(compare: Callable[[Any, Any], Any]) -> Callable[..., Any]:
+    return boolean(lambda a, b: compare(_untyped_number(a), _untyped_number(b)))
+
+
+def _substring(text: str, start: int, end: int | None = None) -> Any:
+    first, last = int(start), len(text) if end is None else int(end)
+    return StringType(text[first:last]) if 0 <= first <= last <= len(text) else CELEvalError("index out of range")
 
 
 _FUNCTIONS: dict[str, Callable[..., Any]] = {
@@ -74,7 +127,21 @@ _FUNCTIONS: dict[str, Callable[..., Any]] = {
     "trim": lambda text: StringType(text.strip()),
     "indexOf": lambda text, part: IntType(text.find(part)),
     "split": lambda text, separator: ListType(map(StringType, text.split(separator))),
+    "substring": _substring,
+    "replace": lambda text, old, new, limit=-1: StringType(_bounded(text.replace(old, new, limit))),
+    "_optional": _Optional,
+    "hasValue": lambda a: BoolType(a.value is not None),
+    "value": lambda a: CELEvalError("optional.none() dereference") if a.value is None else a.value,
+    "or": lambda a, other: other if a.value is None else a,
+    "orValue": lambda a, default: default if a.value is None else a.value,
     "_+_": lambda a, b: _bounded(a + b),
+    "_==_": _comparison(_equal),
+    "_!=_": _comparison(lambda a, b: not _equal(a, b)),
+    "_in_": _comparison(lambda a, items: any(_equal(a, item) for item in items)),
+    "_<_": _comparison(operator.lt),
+    "_<=_": _comparison(operator.le),
+    "_>_": _comparison(operator.gt),
+    "_>=_": _comparison(operator.ge),
 }
 _TYPES: Mapping[str, Callable[[Any], Any]] = {
     "string": StringType,
@@ -116,13 +183,15 @@ class _Evaluator(Evaluator):
         return super().evaluate(context)
 
     def macro_has_eval(self, exprlist: Any) -> BoolType:
-        return BoolType(super().macro_has_eval(exprlist))
+        field = self.visit_children(exprlist)[0]
+        return BoolType(not isinstance(field, CELEvalError) and _Optional(field).value is not None)
 
     def member_dot_arg(self, tree: Any) -> Any:
-        if tree.children[1] != "bind":
-            return super().member_dot_arg(tree)
-        name, value, body = tree.children[2].children
+        """Returns an error as a value, so that ``false && error`` is false."""
         try:
+            if tree.children[1] != "bind":
+                return super().member_dot_arg(tree)
+            name, value, body = tree.children[2].children
             return self.sub_evaluator(body).evaluate(
                 {str(next(name.find_data("ident")).children[0]): self.visit(value)}
             )
@@ -142,7 +211,7 @@ class Selector:
     """One expression. Devices that agree in all that it reads share one evaluation."""
 
     def __init__(self, expression: str) -> None:
-        self._expression = expression
+        self._expression = _without_optional_syntax(expression)
         self._program: Any = None
         self._results: dict[Hashable, bool | str] = {}
         plain = "device" not in _PLAIN_READ.sub("", expression)
@@ -180,6 +249,7 @@ selector = lru_cache(256)(Selector)
 def _as_cel(device: Device) -> MapType:
     fields = {
         "driver": StringType(device.id[0]),
+        "allowMultipleAllocations": BoolType(False),  # not modelled; the reader warns of a device that sets it
         "attributes": _by_domain({name: _TYPES[kind](value) for name, (kind, value) in device.attributes.items()}),
         "capacity": _by_domain({name: _Quantity(nano) for name, nano in device.capacity.items()}),
     }
