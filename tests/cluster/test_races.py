@@ -9,7 +9,7 @@ from gangsched import Engine, GangschedError
 from gangsched.live.lease import Lease
 from gangsched.live.profile import live_config
 from tests.claim_manifests import BASE, claim, gpus, pv, pvc, storage_class
-from tests.cluster.objects import gang, job, nodes, pod
+from tests.cluster.objects import COSCHEDULING, VOLCANO, gang, job, nodes, pod
 from tests.cluster.scripted import ScriptedClient, SteppedHost, deleted, stored
 
 
@@ -68,9 +68,22 @@ def test_a_waiting_gang_is_written_once_and_its_foreign_group_never():
     assert (len(live.client.sent("/status")), len(live.client.sent("/events"))) == (5, 5)
 
 
-def test_a_coscheduling_gang_has_the_priority_of_its_pods():
-    live = SteppedHost(*nodes(1), pod("a", cpu=4, priority=5), *job("g", 2, priority=9))
+@pytest.mark.parametrize("api", [COSCHEDULING, VOLCANO])
+def test_a_gang_without_a_priority_has_that_of_its_pods(api):
+    live = SteppedHost(*nodes(1), pod("a", cpu=4, priority=5), *job("g", 2, api, priority=9))
     assert sorted(live.run()) == ["g-0", "g-1"]
+
+
+@pytest.mark.parametrize("api", [COSCHEDULING, VOLCANO])
+@pytest.mark.parametrize("priority", [10, 2000])
+def test_a_group_never_exposes_its_pods_to_a_less_important_preemptor(api, priority):
+    group, member = job("g", 1, api, cpu=4, nodeName="n1", priority=1000, schedulerName="other")
+    live = SteppedHost(*nodes(1), group, member, preempt=True)
+    live.host.apply(deleted(live.get("g")))
+    live.put(group)
+    live.put(pod("p", priority=priority))
+    live.run()
+    assert any(request.method == "DELETE" for request in live.client.requests) == (priority > 1000)
 
 
 def test_a_pod_may_join_its_group_later():

@@ -129,6 +129,7 @@ def test_nothing_that_may_hold_a_credential_survives_reading():
     container = {"name": "c", "args": ["hunter2"], "env": [{"value": "hunter2"}], "livenessProbe": hidden}
     spec = {field: [container] for field in ("containers", "initContainers", "ephemeralContainers")}
     meta = {"annotations": {"kapp.k14s.io/original": "hunter2", "job": '{"env": "hunter2"}', "team": "vision"}}
+    meta["annotations"]["kubernetes.io/change-cause"] = "kubectl set env deploy/web PASSWORD=hunter2 --record=true"
     status = {"containerStatuses": [{"name": "c", "state": {"terminated": {"message": "hunter2"}}}]}
     for each in (
         stored(pod("p"), metadata=meta, spec=spec, status=status),

@@ -159,6 +159,7 @@ def test_preemption_needs_the_flag_and_recovers_from_a_refused_eviction(plane):
     assert plane.gangsched("schedule").says("FailedScheduling default/urgent-1").stop() == 0
     assert conditions(plane, "low-1") == conditions(plane, "low-2") == {}
     scheduler = plane.gangsched("schedule", "--allow-preemption").says("cannot evict default/low-")
+    assert conditions(plane, "low-1") == conditions(plane, "low-2") == {}
     plane.create(*yaml.safe_load_all((DEPLOY / "rbac-preemption.yaml").read_text()))
     for name in ("urgent-0", "urgent-1"):
         node = eventually(lambda name=name: plane.items(PODS)[name]["status"].get("nominatedNodeName"))

@@ -12,10 +12,10 @@ from gangsched.engine.scheduler import Scheduler
 from gangsched.live.informer import Change, Tell
 from gangsched.live.resources import Key, Ref
 from gangsched.manifests import Decoder, InputError
-from gangsched.manifests.groups import COSCHEDULING_API
 from gangsched.updates import sharing_equal_parts
 from gangsched_framework.errors import PluginError
 from gangsched_framework.objects import (
+    KUBE_GROUP_API,
     ClusterObject,
     CompositePodGroup,
     Condition,
@@ -46,7 +46,8 @@ class Cache:
         """Uids of the pods that the engine has placed and the watch has not yet shown on a node."""
         self._victims: dict[str, Condition] = {}
         self._priorities: dict[EntityKey, int] = {}
-        """The highest priority that a pod of each group has had."""
+        """The highest priority that a pod of each group has had. It lasts while the group has pods."""
+        self._members: Counter[EntityKey] = Counter()
 
     def load(self, changes: Iterable[Change], schedule: Callable[[], None]) -> None:
         """Take the first list. Partly bound gangs are scheduled before other pods can take their nodes."""
@@ -84,8 +85,7 @@ class Cache:
         self._decoder.forget(ref.kind, ref.name, ref.namespace)
         if (obj := self.objects.pop(ref.key, None)) is not None:
             self._core.delete(obj)
-            if isinstance(obj, PodGroup):
-                self._priorities.pop(obj.key, None)
+            self._count_member(obj, -1)
 
     def skip(self, entity: EntityKey) -> None:
         """Keep a pod or group from later engines, which it would break too."""
@@ -120,8 +120,17 @@ class Cache:
             return None
         if not decoded:
             return None
+        self._count_member(decoded[0], 1)
+        self._count_member(self.objects.get(ref.key), -1)
         self.objects[ref.key] = decoded[0]
         return decoded[0]
+
+    def _count_member(self, obj: object, step: int) -> None:
+        if isinstance(obj, Pod) and (key := obj.group_key):
+            self._members[key] += step
+            if not self._members[key]:
+                del self._members[key]
+                self._priorities.pop(key, None)
 
     def _deliver(self, obj: ClusterObject) -> None:
         if isinstance(obj, Pod):
@@ -129,8 +138,9 @@ class Cache:
         elif not isinstance(obj, PodGroup | CompositePodGroup):
             self._core.update(obj)
         elif obj.uid not in self._skipped:
-            if obj.api_group == COSCHEDULING_API:  # it has no priority of its own
-                obj = evolve(obj, priority=self._priorities.get(obj.key, obj.priority))
+            # A victim counts with its group's priority, and only a native group must agree with its pods.
+            if obj.api_group != KUBE_GROUP_API and (highest := self._priorities.get(obj.key)) is not None:
+                obj = evolve(obj, priority=max(highest, obj.effective_priority) if obj.priority_class_name else highest)
             known = self._core.known(obj)
             if isinstance(known, PodGroup) and (known.priority, known.gang) != (obj.priority, obj.gang):
                 self._core.delete(known)  # only native groups keep these fixed, as the engine expects
@@ -155,7 +165,7 @@ class Cache:
                     self._core.delete(known)
         if pod.group_key and pod.priority > self._priorities.get(pod.group_key, pod.priority - 1):
             self._priorities[pod.group_key] = pod.priority
-            if (group := self.objects.get(key_of(pod.group_key))) and group.api_group == COSCHEDULING_API:
+            if (group := self.objects.get(key_of(pod.group_key))) and group.api_group != KUBE_GROUP_API:
                 self._deliver(group)
         try:
             self._core.update(pod)

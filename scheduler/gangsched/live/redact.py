@@ -10,7 +10,8 @@ from gangsched.manifests.server import trimmed_pod
 _CONTAINER = ("name", "image", "ports", "resources", "restartPolicy")
 """What is kept. Commands and values also hide in probes, hooks and fields that future versions add."""
 
-_COPY_OF_MANIFEST = re.compile(r"last-?applied|/applied$|/original$", re.IGNORECASE)
+_DROPPED_ANNOTATION = re.compile(r"last-?applied|/applied$|/original$|/change-cause$", re.IGNORECASE)
+"""Copies of the manifest, and the command line that changed it, such as ``kubectl set env``."""
 _EMBEDDED_CONTAINER = re.compile(r"""\b(env|command|args)\\?["']?\s*:""")
 
 
@@ -39,7 +40,7 @@ def _metadata(holder: Manifest) -> None:
     meta = holder.get("metadata") or {}
     meta.pop("managedFields", None)
     for name, text in list((meta.get("annotations") or {}).items()):
-        if _COPY_OF_MANIFEST.search(name) or _EMBEDDED_CONTAINER.search(text):
+        if _DROPPED_ANNOTATION.search(name) or _EMBEDDED_CONTAINER.search(text):
             del meta["annotations"][name]
 
 

@@ -27,10 +27,18 @@ def bind(pod: Ref, node: str, writer: Writer) -> None:
 
 
 def evict(pod: Ref, condition: Manifest, writer: Writer) -> None:
-    """As kube-scheduler does: set DisruptionTarget, then delete with the pod's own grace period."""
+    """As kube-scheduler does: set DisruptionTarget, then delete with the pod's own grace period.
+
+    A dry run comes first, so that a pod which RBAC or a webhook protects does not keep running with that condition.
+    """
+    _delete(pod, writer, dryRun=["All"])
     set_status(pod, {"conditions": [condition]}, writer, also_bound=True)
+    _delete(pod, writer)
+
+
+def _delete(pod: Ref, writer: Writer, **options: object) -> None:
     try:
-        writer.request("DELETE", pod.path, {"preconditions": {"uid": pod.uid}})
+        writer.request("DELETE", pod.path, {"preconditions": {"uid": pod.uid}, **options})
     except ApiError as error:
         if error.code not in (404, 409):  # gone, or replaced
             raise
