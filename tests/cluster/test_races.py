@@ -86,6 +86,16 @@ def test_a_group_never_exposes_its_pods_to_a_less_important_preemptor(api, prior
     assert any(request.method == "DELETE" for request in live.client.requests) == (priority > 1000)
 
 
+def test_a_pod_is_told_once_that_its_group_is_absent():
+    group, ours, theirs = gang("g", [pod("a"), pod("b", schedulerName="other")])
+    live = SteppedHost(*nodes(1), ours, theirs)
+    assert live.run(11) == live.run(11) == {}
+    events = [(each["regarding"]["name"], each["note"]) for each in live.client.sent("/events")]
+    assert events == [("a", 'podgroup "g" not found')]
+    live.put(group, spec={"minMember": 1})
+    assert live.run(11) == {"a": "n1"}
+
+
 def test_a_pod_may_join_its_group_later():
     group, first, second = job("g", 2, cpu=4)
     live = SteppedHost(group, first, pod("g-1", cpu=4))

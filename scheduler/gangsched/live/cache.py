@@ -92,6 +92,14 @@ class Cache:
         self._skipped.add(self.refs[key_of(entity)].uid)
         self._tell(f"warning: {entity} made a plugin fail; it is skipped until it is created again")
 
+    def waiting_for_group(self) -> list[Pod]:
+        """This scheduler's pending pods whose PodGroup is absent."""
+        absent = {key for key in self._members if key_of(key) not in self.objects}
+        if not absent:
+            return []
+        pods = (obj for obj in self.objects.values() if isinstance(obj, Pod) and obj.group_key in absent)
+        return [pod for pod in pods if pod.scheduler_name == self._name and not pod.node_name]
+
     def is_current(self, ref: Ref) -> bool:
         """Whether the object still exists, in any version."""
         return ref.key in self.refs and self.refs[ref.key].uid == ref.uid

@@ -43,6 +43,7 @@ _SLICE = SECOND // 20
 _RETRY_BINDING = 2 * SECOND
 """How long a failed binding keeps its node. The queue would retry a gang at once, and so flood a refusing server."""
 _RETRY_EVICTION = 10 * SECOND
+_CHECK_GROUPS = 10 * SECOND
 
 
 @define
@@ -87,6 +88,7 @@ class LiveHost:
                 pass
 
         self._cache.load(changes, schedule)
+        self._after(_CHECK_GROUPS, self._report_absent_groups)
 
     def apply(self, change: Change) -> None:
         deleted = change.manifest is None
@@ -156,6 +158,13 @@ class LiveHost:
                 case DeallocateClaim():
                     write = partial(writes.deallocate, refs[Key("ResourceClaim", decision.claim)], decision)
                     self._writer.submit(Urgency.STATUS, write, partial(status.warn_if_failed, decision.claim))
+
+    def _report_absent_groups(self) -> None:
+        """Such a pod never gets a cycle, so nothing else would tell its owner why it waits."""
+        for pod in self._cache.waiting_for_group():
+            event = RecordEvent("Warning", "FailedScheduling", pod.key, f'podgroup "{pod.group_name}" not found')
+            self._status.event(self._cache.refs[Key("Pod", pod.key)], event)
+        self._after(_CHECK_GROUPS, self._report_absent_groups)
 
     def _after(self, delay: int, call: Callable[[], None]) -> None:
         insort(self._timers, (self._core.now + delay, call), key=itemgetter(0))
