@@ -22,7 +22,9 @@ MAX_ITERATIONS = 1000
 """Of all macros (``all``, ``exists``, ``map`` …) in one evaluation."""
 _MAX_RESULTS = 100_000
 _SEMVER = re.compile(r"(\d+)\.(\d+)\.(\d+)(?:-([0-9A-Za-z.-]+))?(?:\+[0-9A-Za-z.-]+)?")
-_PLAIN_READ = re.compile(r"""\bdevice\.(?:driver\b|(?:attributes|capacity)\[["']([\w.-]+)["']\]\.\??(\w+)\b(?!\s*\())""")
+_PLAIN_READ = re.compile(
+    r"""\bdevice\.(?:driver\b|(?:attributes|capacity)\[["']([\w.-]+)["']\]\.\??(\w+)\b(?!\s*\())"""
+)
 _TEXT_OR_OPTIONAL = re.compile(
     r"""//[^\n]*|[rR]("{3}|'{3}|["']).*?\1|("{3}|'{3}|["'])(?:\\.|[^\\])*?\2|(?P<optional>[.\[])\s*\?""", re.DOTALL
 )

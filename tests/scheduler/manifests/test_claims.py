@@ -10,6 +10,8 @@ from gangsched.manifests import Decoder
 from gangsched.manifests.errors import InputError
 from tests.claim_manifests import BASE, RESOURCE, claim, gpus, manifest, outcome, pod, pv, pvc, storage_class, want
 
+BY_CLASS = "deviceclass.resource.kubernetes.io/gpu"
+
 
 def read(tmp_path, *items):
     (tmp_path / "in.json").write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": items}))
@@ -46,6 +48,11 @@ def test_errors_name_the_field(wrong, path):
         ([pod("p", claims="c"), claim("c")], "holds no ResourceSlice"),
         ([pod("p", claims="c", nodeName="n1"), claim("c")], "holds no device"),
         ([gpus("n1", {"allowMultipleAllocations": True})], "allowMultipleAllocations: is not modelled"),
+        ([gpus("n1", 0), gpus("n1", name="more")], 'resourceSliceCount: is 1, but the input has 2 for "n1"'),
+        (
+            [pod("p", containers=[{"name": "c", "image": "i", "resources": {"limits": {BY_CLASS: 1}}}])],
+            f"{BY_CLASS}: is not modelled",
+        ),
         ([manifest(RESOURCE, "DeviceTaintRule", "r")], "DeviceTaintRule of .* is not read"),
         ([claim("c") | {"apiVersion": "resource.k8s.io/v1beta1"}], "v1beta1 is not read"),
     ],

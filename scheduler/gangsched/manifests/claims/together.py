@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Sequence
+from operator import attrgetter
 
 from gangsched.manifests.context import Context
 from gangsched_framework.claims.devices import (
@@ -30,7 +32,29 @@ def with_claims_first(context: Context, objects: list[ClusterObject]) -> list[Cl
     _References(context, list(stored.values())).check(pods)
     if not stored:
         return objects
+    _warn_of_incomplete_pools(context, [obj for obj in stored.values() if isinstance(obj, ResourceSlice)])
+    if any(kind is DeviceClass for kind, _ in stored):
+        _warn_of_class_requests(context, [obj for obj in objects if isinstance(obj, Pod) and not obj.node_name])
     return [*sorted(stored.values(), key=_rank), *(obj for obj in objects if not isinstance(obj, Stored))]
+
+
+def _warn_of_incomplete_pools(context: Context, slices: Sequence[ResourceSlice]) -> None:
+    counts = Counter((each.driver, each.pool, each.generation) for each in slices)
+    newest = {(each.driver, each.pool): each for each in sorted(slices, key=attrgetter("generation"))}
+    for each in newest.values():
+        if (count := counts[each.driver, each.pool, each.generation]) != each.slice_count:
+            context.where, context.label = "", f"ResourceSlice/{each.name}"
+            why = f'spec.pool.resourceSliceCount: is {each.slice_count}, but the input has {count} for "{each.pool}"'
+            context.warn_once("incomplete pool", f"{why}; the pool's devices are not allocated until the two agree")
+
+
+def _warn_of_class_requests(context: Context, pods: Sequence[Pod]) -> None:
+    """Every DeviceClass has an implicit extended resource name."""
+    for spec, pod in {pod.spec: pod for pod in pods}.items():
+        for name in (name for each in (*spec.containers, *spec.init_containers) for name in each.requests):
+            if name.startswith("deviceclass.resource.kubernetes.io/"):
+                context.where, context.label = "", f"Pod/{pod.name}"
+                context.warn_once("class request", f"{name}: is not modelled; ask for the device with a ResourceClaim")
 
 
 def _rank(obj: Stored) -> int:
