@@ -49,7 +49,7 @@ def _put_back(waiting: WaitingEntities, entity: Entity, place: Place, sort_key: 
     if isinstance(entity, QueuedPodGroupInfo):
         waiting.trees[entity.key] = entity, place
     if sort_key is not None and isinstance(waiting.active, EntityHeap):
-        (waiting.active if place is ACTIVE else waiting.backoff.entity_heap).enter(entity, sort_key)
+        EntityHeap.enter(waiting.active if place is ACTIVE else waiting.backoff.entity_heap, entity, sort_key)
     elif sort_key is not None and waiting.backlog is not None:
         waiting.backlog.restore(entity, sort_key)
     elif place is ACTIVE:

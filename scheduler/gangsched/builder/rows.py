@@ -137,8 +137,9 @@ def row_of(manifest: Manifest, keep_in_extra: list[str]) -> Row:
         rest = None
         if field == "labels":
             rest = {_HOSTNAME: value[_HOSTNAME]} if _HOSTNAME in value else None
-            value = ", ".join(f"{key}={text or ''}" for key, text in value.items() if key != _HOSTNAME)
-        row[field] = value[0]["key"] if field == "topology" else str(value)
+            row[field] = ", ".join(f"{key}={text or ''}" for key, text in value.items() if key != _HOSTNAME)
+        else:
+            row[field] = value[0]["key"] if field == "topology" else str(value)
         manifest = put(manifest, path, rest)
     if "minimum" in FIELDS[kind]:
         row["policy"] = "gang" if "minimum" in row else "basic"

@@ -146,6 +146,6 @@ def decode(document: Mapping[str, Any]) -> Any:
 def _constructor(name: str, fields: list[str]) -> Callable[[list[Any]], Any]:
     cls: Any = stored_types().get(name)
     unknown = [name] if cls is None else [f"{name}.{field}" for field in fields if field not in (_fields(cls) or ())]
-    if unknown:
+    if cls is None or unknown:
         raise GangschedError(f"holds {unknown[0]}, which this release does not know; upgrade gangsched")
     return lambda items: cls(**dict(zip(fields, items, strict=True)))

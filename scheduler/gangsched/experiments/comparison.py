@@ -147,7 +147,7 @@ def compare(
     report. ``processes=None`` uses every CPU. Raises GangschedError.
     """
     given = runs.items() if isinstance(runs, Mapping) else [(None, each) for each in listed(runs)]
-    finished = [_finished(name, each) for name, each in given]
+    finished = [_finished(None if name is None else str(name), each) for name, each in given]
     if trace is not None:
         if "out" in options:
             raise found("one folder for all policies", 'one for each: policies={"a": {"out": …}}', "out")

@@ -73,7 +73,8 @@ def read_run(path: File) -> Run:
     with _reading(folder / "summary.json") as file:
         summary = json.loads(file.read_bytes())
         measure(summary, [])
-        float(summary["end_seconds"]), dict(summary["definitions"]), summary["decisions_hash"].lower()
+        # Fail now, with the file's name, if a key that the report needs is missing or malformed.
+        _ = float(summary["end_seconds"]), dict(summary["definitions"]), summary["decisions_hash"].lower()
         if len(groups) != summary["gangs"]["submitted"] or len(pods) < summary["pods"]["submitted"]:
             raise InputError(name, None, "groups.csv or pods.csv does not have the rows that summary.json counts")
     columns = ("time", "queue", "resource", "allocated", "deserved")

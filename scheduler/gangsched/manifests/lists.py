@@ -37,7 +37,7 @@ def list_items(manifest: Raw) -> list[Raw]:
 
 def list_item(header: Raw, index: int, item: object) -> Raw:
     """One item of the list whose apiVersion and kind stand in ``header``."""
-    if item.__class__ is not dict and not isinstance(item, Mapping):
+    if not isinstance(item, (dict, Mapping)):
         raise found(describe(item), "an object with apiVersion and kind", "items", index)
     if "items" in item and is_list(item):
         raise found("a list of objects", "an object", "items", index)

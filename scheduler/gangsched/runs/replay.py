@@ -91,7 +91,7 @@ class Replay:
 
 
 def replay_trace(
-    trace: File | Iterable[Any],
+    trace: File | Iterable[Any] | None,
     nodes: File | Iterable[Node | Mapping[str, Any]] | None = None,
     *,
     policy: str | None = None,

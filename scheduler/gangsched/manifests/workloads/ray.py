@@ -61,9 +61,9 @@ def expand_ray(workload: Workload) -> list[ClusterObject]:
 def _head(workload: Workload, cluster: Raw, path: tuple[Step, ...], mode: str) -> list[Pod]:
     head = cluster.get("headGroupSpec") or {}
     template = head.get("template")
-    containers = list(((template or {}).get("spec") or {}).get("containers") or ())
+    containers: list[Raw] = list(((template or {}).get("spec") or {}).get("containers") or ())
     if template and containers:
-        image = containers[0].get("image")
+        image = containers[0].get("image", "")
         if cluster.get("enableInTreeAutoscaling"):
             resources = (cluster.get("autoscalerOptions") or {}).get("resources")
             containers.append(

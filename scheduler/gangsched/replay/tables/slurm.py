@@ -69,7 +69,8 @@ def _amount(field: str, text: str) -> str:
         return str(_gpus(text) or "") if re.search("[=:]|gpu", text) else text
     if "=" not in text:
         return text
-    return dict(item.partition("=")[::2] for item in text.split(",")).get(_TRES_NAMES[field], "")
+    pairs = (item.partition("=") for item in text.split(","))
+    return {key: amount for key, _, amount in pairs}.get(_TRES_NAMES[field], "")
 
 
 def _gpus(resources: str) -> int:

@@ -44,7 +44,7 @@ class Batch(Generic[F]):
         The batch must be due before ``until``.
         """
         delays, due, rounds = self.delays, self.due, 0
-        while len(delays) > 1 or due < now:  # the backoff still grows, or the first retry is late
+        while delays[1:] or due < now:  # the backoff still grows, or the first retry is late
             last, rounds, delays = max(due, now), rounds + 1, delays[1:] or delays
             due = release_time(last + delays[0])
             if due >= until:

@@ -17,9 +17,9 @@ class NoSpace:
             for plugin in framework.filter_plugins
             if plugin.name == "NodeResourcesFit" and hasattr(plugin, "free_space")
         }
-        self._post_filters = {
+        self._powerless = {
             name: [
-                framework.plugins[ref.name]
+                getattr(framework.plugins[ref.name], "powerless", None)
                 for point in ("postFilter", "podGroupPostFilter")
                 for ref in framework.profile.points.get(point, ())
             ]
@@ -35,5 +35,5 @@ class NoSpace:
         space.refresh()
         if space.fits_now(shape):
             return False
-        plugins = self._post_filters[shape.scheduler_name]
-        return all(hasattr(plugin, "powerless") and plugin.powerless(shape.priority) for plugin in plugins)
+        checks = self._powerless[shape.scheduler_name]
+        return all(powerless is not None and powerless(shape.priority) for powerless in checks)

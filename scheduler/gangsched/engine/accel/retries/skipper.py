@@ -42,7 +42,7 @@ class _Class:
     framework: Framework
     key: MemoKey
     failure: Refusal
-    timers: Batches[Refusal] = field(factory=Batches)
+    timers: Batches[Refusal] = field(factory=Batches[Refusal])
     version: Hashable = None
     passed_over: bool = False
     fails: bool = False
