@@ -67,8 +67,7 @@ class SchedulingQueue:
 
     def add(self, pod: Pod, announce: bool = True) -> None:
         """A waiting pod appears. A member's arrival is also an event, unless an update brought it (``announce``)."""
-        if pod.status.nominated_node_name or self.nominator.node_of:
-            self.nominator.add(pod)  # even a gated pod's nomination counts for others
+        self.nominator.add(pod)  # even a gated pod's nomination counts for others
         leaf = pod.group_key
         self.arrivals += 1
         info = QueuedPodInfo(pod, self.clock.time, self.arrivals)
