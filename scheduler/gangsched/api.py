@@ -378,8 +378,9 @@ class Engine:
 
     @property
     def volcano_note(self) -> str:
-        """A line for the user if Volcano's pods have arrived and nobody configured it; else ''."""
-        if self.core.volcano is None or self.config.volcano is not None:
+        """A line for the user if Volcano's pods or a session plugin started it and nobody configured it; else ''."""
+        config, has_plugin = self.config.volcano, any(map(self.registry.opens_sessions, self.registry.supplied))
+        if self.core.volcano is None or not (config is None or (has_plugin and config.source == "default")):
             return ""
         return (
             "schedulerName volcano: using Volcano's default configuration (no preempt, no reclaim); give yours with -c"

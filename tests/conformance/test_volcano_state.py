@@ -159,3 +159,11 @@ def test_e66_hierarchical_drf_and_proportion_in_one_tier_are_refused() -> None:
         document = {"scenario": {**CIRCLE, "conf": text}, "result": {"confError": "conflict"}}
         found, _ = volcano.compare(Scenario("conf", "volcano", "here", document))
         assert (found == []) is refused
+
+
+def test_a_bound_victim_that_volcano_restores_as_running_is_a_listed_difference():
+    scenario = deepcopy(SCENARIOS["preempt-gang-not-completable"])
+    scenario.document["scenario"]["pods"][0]["phase"] = "Pending"
+    outcome = volcano.play(scenario)
+    assert (outcome.verdict, outcome.differs) == ("passed", True), outcome.differences
+    assert ("Running", "Bound") in [(each.expected, each.got) for each in outcome.differences]

@@ -86,3 +86,23 @@ def test_a_pod_that_wants_a_rack_of_its_own_gets_a_node_in_a_new_rack(scheduler)
 def test_an_affinity_over_a_label_that_no_node_has(scheduler):
     pod = make_pod("p").label("app", "x").affinity("rack", {"app": "x"}).requests(cpu=1).scheduler(scheduler).obj()
     assert cluster(DEFAULT, pod).why("p").summary.endswith("needs the node label rack; no node has it.")
+
+
+def test_without_the_gang_plugin_no_quorum_is_missing():
+    objects = (*FULL, *job("j", 2, 3))
+    assert cluster(conf("allocate", "gang predicates"), *objects).why("j").cause == "quorum"
+    answer = cluster(conf("allocate", "predicates"), *objects).why("j")
+    assert answer.cause == "capacity"
+    assert [remedy.kind for remedy in answer.remedies] == ["add-nodes", "wait-for-jobs"]
+
+
+def test_a_kube_profile_without_gang_scheduling_needs_no_quorum():
+    profile = {"plugins": {"multiPoint": {"disabled": [{"name": "GangScheduling"}]}}}
+    config = {
+        "apiVersion": "kubescheduler.config.k8s.io/v1",
+        "kind": "KubeSchedulerConfiguration",
+        "profiles": [profile],
+    }
+    engine = cluster(config, job("j", 3)[0], *make_pods(2, "j").in_group("j").requests(cpu=3).obj())
+    engine.run()
+    assert (len(engine.bindings), engine.why("j").cause) == (1, "capacity")

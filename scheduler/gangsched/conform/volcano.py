@@ -40,10 +40,13 @@ def play(scenario: Scenario, *, state_only: bool = False, oracle: bool = False) 
 def _explaining_quirks(scenario: Scenario, found: list[Difference]) -> list[str]:
     """The record's quirks that account for its differences. Its label alone excuses nothing."""
     listed = [quirk for quirk in DEPARTURES if quirk in (scenario.document.get("quirks") or ())]
-    if "S20" in listed:
-        found, _ = compare(scenario, imitate_s20=True)
-        if not found:
+    # The label S20 marks only the effect on scores and pod counts, not a Bound victim that became Running.
+    pods = scenario.document["scenario"].get("pods") or ()
+    if "S20" in listed or any(pod.get("node") and pod.get("phase", "Pending") == "Pending" for pod in pods):
+        left, _ = compare(scenario, imitate_s20=True)
+        if not left:
             return ["S20"]
+        found = left if "S20" in listed else found
     sessions = scenario.document["result"].get("sessions")
     return listed if "S13" in listed and stale_heap_may_explain(sessions, found) else []
 

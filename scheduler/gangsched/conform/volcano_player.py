@@ -21,6 +21,7 @@ from gangsched.host import Host
 from gangsched_framework.objects import ClusterObject, Pod, PodStatus
 from gangsched_framework.registry import Registry
 from gangsched_framework.volcano import JobInfo
+from gangsched_framework.volcano.infos import BOUND, RUNNING
 from gangsched_plugins.default_registry import default_registry
 
 _RECORDED_AT = 240 * 86_400 * SECOND
@@ -61,6 +62,7 @@ class VolcanoPlayer:
             if event["before"] == number:
                 self._deliver(event)
         session = volcano.open()
+        bound = [task for task in session.tasks.values() if task.status == BOUND]
         if self._imitate_s20:
             hide_restored_victims(session)
         record: Record = {"open": plugin_state(session, volcano.plugins.by_name), "orders": orders(session)}
@@ -79,6 +81,9 @@ class VolcanoPlayer:
         # The recorder dropped the status of pods, nominations included.
         self._host.carry_out([each for each in decisions if not isinstance(each, SetCondition)])
         record["podGroups"] = {job_name(key): self._group_status(job) for key, job in session.jobs.items()}
+        for task in bound if self._imitate_s20 else ():  # the imitated status ends with the session
+            if task.status == RUNNING:
+                task.status = BOUND
         self._core.advance(SECOND)
         return record
 

@@ -12,17 +12,22 @@ from gangsched_framework.volcano import Session, TaskInfo
 from gangsched_framework.volcano.infos import BOUND, RUNNING
 
 DEPARTURES = {
-    "S20": "a discarded eviction restores the pod everywhere; Volcano leaves it out of node scores and pod counts",
+    "S20": "a discarded eviction restores the pod everywhere; Volcano leaves it out of node scores and pod counts, "
+    "and calls it Running even if it was Bound",
     "S13": "preempt and reclaim serve the queue and job that come first now; Volcano's heap may be out of date",
 }
 
 
 def hide_restored_victims(session: Session) -> None:
-    """Imitate S20: predicates and scores do not see a pod whose eviction was discarded. Needs the plain search."""
+    """Imitate S20: a pod whose eviction was discarded is Running, and predicates and scores do not see it.
+
+    Needs the plain search.
+    """
     hidden: dict[TaskInfo, None] = {}
 
     def restored(task: TaskInfo) -> None:
         if task.status in (BOUND, RUNNING):
+            task.status = RUNNING
             hidden[task] = None
 
     def without_hidden(callback: Callable[..., Any], *arguments: Any) -> Any:

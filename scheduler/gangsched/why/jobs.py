@@ -111,14 +111,27 @@ class Jobs:
         succeeded = (pod for pod in finished.values() if pod.status.phase == "Succeeded")
         return [*filter(self.is_bound, self.members.get(leaf, ())), *succeeded]
 
+    def _ignores_minimum(self, key: EntityKey) -> bool:
+        """Without its gang plugin, a scheduler binds any pod that fits, so the first pod starts the job."""
+        volcano, pods = self.core.volcano, self.members.get(key) if key.kind == POD_GROUP else self.below(key)
+        if not pods:
+            return False
+        if volcano is not None and self.in_sessions(pods[0]):
+            return "gang" not in volcano.plugins.by_name
+        framework = self.core.frameworks.get(pods[0].scheduler_name)
+        return framework is not None and "GangScheduling" not in framework.plugins
+
     def missing(self, key: EntityKey, counts: Callable[[Pod], bool]) -> int:
         """How many pods or child groups the minimum lacks, if of the pending pods only those that ``counts`` run."""
         group = self.forest.group(key)
         if group is None or (key.kind != POD_GROUP and self.forest.root(key) is None):
             return 1
         if key.kind != POD_GROUP:
-            return max(0, group.required - sum(not self.missing(child, counts) for child in self.forest.children(key)))
+            met = sum(not self.missing(child, counts) for child in self.forest.children(key))
+            return 0 if met >= group.required or (met and self._ignores_minimum(key)) else group.required - met
         pods = [*self._done(key), *filter(counts, self.pending(self.members.get(key, ())))]
+        if self._ignores_minimum(key):
+            return 0 if pods else group.required
         return max(group.required - len(pods), self.missing_tasks(group, pods).total())
 
     @staticmethod
@@ -132,18 +145,20 @@ class Jobs:
         """The smallest pending pods that would give the group its minimum."""
         group = self.forest.group(key)
         assert group is not None
+        ignored = self._ignores_minimum(key)
+        required = min(group.required, 1) if ignored else group.required
         if key.kind != POD_GROUP:
             able = (child for child in self.forest.children(key) if not self.missing(child, is_ungated))
-            return [pod for pods in sorted(map(self.needed, able), key=size_of)[: group.required] for pod in pods]
+            return [pod for pods in sorted(map(self.needed, able), key=size_of)[:required] for pod in pods]
         done, of_tasks, others = self._done(key), [], []
-        tasks = self.missing_tasks(group, done)
+        tasks = Counter[str]() if ignored else self.missing_tasks(group, done)
         for pod in sorted(filter(is_ungated, self.pending(self.members.get(key, ()))), key=lambda p: size_of([p])):
             if tasks[task_of(pod)] > 0:
                 tasks[task_of(pod)] -= 1
                 of_tasks.append(pod)
             else:
                 others.append(pod)
-        return of_tasks + others[: max(0, group.required - len(done) - len(of_tasks))]
+        return of_tasks + others[: max(0, required - len(done) - len(of_tasks))]
 
     def goal(self, job: Job, part: EntityKey | None = None) -> Goal:
         """For the job, or a pod or group in it: the outermost minimum that is not met, or else all its pending pods."""

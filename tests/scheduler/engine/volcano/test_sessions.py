@@ -9,6 +9,7 @@ from click.testing import CliRunner
 
 from gangsched import GangschedError, replay_trace
 from gangsched.cli.run import run
+from gangsched.engine.model.decisions import Bind
 from gangsched.engine.model.report import SESSION
 from gangsched.engine.model.settings import SECOND
 from gangsched.replay import evictions
@@ -216,3 +217,35 @@ def test_a_replay_that_evicts_in_a_circle_ends_with_an_error(monkeypatch):
     rows = [{**row, "gpus": 8} for row in ROWS[1:]]
     with pytest.raises(GangschedError, match="evicted 5 times while no pod finished"):
         replay_trace(rows, "1x8gpu", config=conf("allocate, reclaim", "priority conformance"), quiet=True)
+
+
+def test_backfill_binds_the_allocated_tasks_of_a_ready_job_by_name():
+    class AllThree:
+        def on_session_open(self, session):
+            session.add_job_ready(lambda job: job.counts.ready == 3)
+
+    engine = cluster(conf("backfill", "predicates"), *job("j", 3, cpu=0, phase="Inqueue"), plugins=[AllThree])
+    binds = [each.pod for each in engine.step().decisions if isinstance(each, Bind)]
+    assert binds == ["default/j-0", "default/j-1", "default/j-2"]
+
+
+def test_a_task_pipelined_without_victims_changes_the_order_of_sibling_queues():
+    config = conf("preempt", "gang drf")
+    config["tiers"][0]["plugins"][1]["enableHierarchy"] = True
+    objects = []
+    for name in ("x1", "x2", "y1"):
+        tree = {"volcano.sh/hierarchy": f"root/{name[0]}/{name}", "volcano.sh/hierarchy-weights": "1/1/1"}
+        objects += [Queue(name, annotations=tree), *job(name, queue=name, cpu=2, phase="Inqueue")]
+    volcano = cluster(config, *objects).core.volcano
+    session = volcano.open()
+    volcano.run_actions(session, ["preempt"])
+    assert sorted(task.pod.name for task in session.tasks.values() if task.status == "Pipelined") == ["x1-0", "y1-0"]
+
+
+def test_a_session_plugin_does_not_hide_the_line_about_the_default_configuration():
+    class Mine:
+        def on_session_open(self, session):
+            session.add_job_order(lambda job: 0)
+
+    assert "default configuration" in cluster(None, *job("j"), plugins=[Mine]).volcano_note
+    assert not cluster(RECLAIM, *job("j"), plugins=[Mine]).volcano_note

@@ -33,9 +33,12 @@ def backfill(session: Session, search: Search) -> None:
         statement = Statement(session)
         statement.allocate(task, node)
         if session.job_ready(job):
+            first = len(session.binds)
             statement.commit()
             while unbound[job]:
                 dispatch(session, unbound[job].pop(0))
+            # Session.Allocate walks a map of the job's allocated tasks, so the newest does not come first.
+            session.binds[first:] = sorted(session.binds[first:], key=lambda each: each.uid)
         else:
             statement.keep()
             unbound[job].append(task)

@@ -50,11 +50,16 @@ def in_task_order(session: Session, tasks: list[TaskInfo]) -> list[TaskInfo]:
 
 
 def in_order(session: Session, items: Iterable[Item], key: Callable[[Item], Key]) -> Iterator[Item]:
-    """The first of the remaining items each time. Evictions change others' shares, so they cause a new sort."""
-    rest, evictions = list(items), -1
+    """The first of the remaining items each time.
+
+    An eviction changes the shares of other jobs and queues, so it causes a new sort. Queues are also sorted again after
+    a task was pipelined, which changes the shares of their common ancestors.
+    """
+    rest, sorted_at = list(items), -1
     while rest:
-        if len(rest) > 1 and evictions != len(session.evictions):
-            evictions = len(session.evictions)
+        state = session.version if isinstance(rest[0], QueueInfo) else len(session.evictions)
+        if len(rest) > 1 and sorted_at != state:
+            sorted_at = state
             rest.sort(key=key)
             rest.reverse()
         item = rest.pop()
