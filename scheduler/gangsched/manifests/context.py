@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections import ChainMap
+from collections.abc import Iterator, Mapping, MutableMapping
+from contextlib import contextmanager
 from typing import Literal
 
 from attrs import Factory, define, frozen
@@ -97,8 +99,8 @@ class Context:
     _implied_classes: dict[str, PriorityClass] = Factory(dict)
     _warned: dict[str, tuple[str, int]] = Factory(dict)
     _group_apis: dict[str, str] = Factory(dict)
-    _created: dict[str, int] = Factory(dict)
-    _numbered: dict[str, int] = Factory(dict)
+    _created: MutableMapping[str, int] = Factory(dict)
+    _numbered: MutableMapping[str, int] = Factory(dict)
 
     def engine_time(self, text: str) -> int:
         """Engine nanoseconds of an RFC 3339 time."""
@@ -189,6 +191,18 @@ class Context:
         number = self._numbered.get(identity, 0)
         self._numbered[identity] = number + 1
         return f"{prefix}{number:05d}"
+
+    @contextmanager
+    def reverting_counters(self) -> Iterator[None]:
+        """If the block raises, the uids and generated names that it took are free again."""
+        before = self._created, self._numbered
+        self._created, self._numbered = layers = ChainMap({}, before[0]), ChainMap({}, before[1])
+        try:
+            yield
+        finally:
+            self._created, self._numbered = before
+        for counters, layer in zip(before, layers, strict=True):
+            counters.update(layer.maps[0])
 
     def class_of(self, name: str, priority: int | None) -> PriorityClass | None:
         """The class of an object: the one it names, else the global default when it has no priority either.

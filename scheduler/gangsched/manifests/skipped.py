@@ -30,16 +30,16 @@ _CREATE_PODS = frozenset(
 """Kinds that create pods even if no pod template shows in them."""
 
 
-def skip(context: Context, manifest: Raw) -> None:
+def skip(context: Context, manifest: Raw, why: str = "is not read") -> None:
     """Count the object, and warn if it matters."""
     name, api = printable(manifest["kind"]), printable(manifest["apiVersion"])
     context.skipped[name] = context.skipped.get(name, 0) + 1
     if context.from_server and context.has_cluster_pods and name not in _STILL_DECIDING:
         return
     if name in _CREATE_PODS or _holds_pod_template(manifest):
-        context.skip_workload(manifest, f"{name} of {api} is not read")
+        context.skip_workload(manifest, f"{name} of {api} {why}")
     elif not warn_of_project(context, api, name) and name in _DECIDING:
-        context.warn_once(f"kind {api} {name}", f"{name} of {api} is not read, its objects are skipped")
+        context.warn_once(f"kind {api} {name}", f"{name} of {api} {why}, its objects are skipped")
 
 
 def _holds_pod_template(manifest: Raw) -> bool:

@@ -43,8 +43,13 @@ def tidied(group: Group) -> bool:
 
 def duration_of(identity: Identity, pod: Pod) -> int | None:
     """How long the pod runs, in nanoseconds; None = for ever. Raises InputError."""
-    _annotated(identity, pod, TIME_LIMIT)  # only checked here: a Backfill plugin reads it
+    time_limit_of(identity, pod)  # only checked here: a Backfill plugin reads it
     return _annotated(identity, pod, DURATION)
+
+
+def time_limit_of(identity: Identity, pod: Pod) -> int | None:
+    """The user's estimate of the duration. Raises InputError."""
+    return _annotated(identity, pod, TIME_LIMIT)
 
 
 def _annotated(identity: Identity, pod: Pod, annotation: str) -> int | None:

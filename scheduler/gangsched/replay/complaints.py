@@ -10,6 +10,8 @@ from gangsched.manifests.errors import InputError
 from gangsched.manifests.sources import shown
 from gangsched_framework.errors import GangschedError, PluginError
 
+_MOST_WARNINGS = 20
+
 
 @define
 class Complaints:
@@ -24,6 +26,7 @@ class Complaints:
     skipped: int = 0
     first: str = ""
     tell: Callable[[str], None] = lambda _line: None
+    _warnings: int = 0
 
     @property
     def name(self) -> str:
@@ -35,8 +38,19 @@ class Complaints:
         problem.where = problem.where or (f"{self.name}:{line}" if line else self.name)
         return problem
 
-    def add(self, line: int, problem: GangschedError) -> None:
-        """Raise ``problem``, placed in this trace, or count it."""
+    def warn(self, line: int, problem: InputError, consequence: str) -> None:
+        """Tell of a fault that does not end the replay."""
+        self._warnings += 1
+        if self._warnings <= _MOST_WARNINGS:
+            self.tell(f"warning: {self.at(line, problem)} ({consequence})")
+        elif self._warnings == _MOST_WARNINGS + 1:
+            self.tell(f"warning: {self.name}:{line}: further faults of this sort are not shown")
+
+    def add(self, line: int, problem: GangschedError, *, optional: bool = False) -> None:
+        """Raise ``problem``, placed in this trace, or count it. That of an optional event is a warning."""
+        if optional and isinstance(problem, InputError):
+            self.warn(line, problem, "the event is skipped")
+            return
         if isinstance(problem, InputError):
             problem = self.at(line, problem)
         if not self.lenient or isinstance(problem, PluginError):  # a plugin's fault is not the line's

@@ -41,6 +41,8 @@ class TraceEvent:
     verb: Literal["add", "update", "delete"]
     identity: Identity
     obj: ClusterObject | None = None
+    optional: bool = False
+    """Whether the replay warns and goes on if the event cannot be applied."""
 
 
 @frozen

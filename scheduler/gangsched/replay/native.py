@@ -7,13 +7,12 @@ from collections.abc import Iterator, Mapping
 from typing import Any, NoReturn
 
 from gangsched.manifests import Decoder, Defaults
-from gangsched.manifests.errors import InputError, describe, found, missing, not_one_of, printable, unknown_field
-from gangsched.manifests.kinds import KIND_NAMES
+from gangsched.manifests.errors import InputError, describe, found, missing, printable, unknown_field
 from gangsched.replay.events import CLUSTER_WIDE, Identity, TraceEvent, TraceHeader
+from gangsched.replay.native_objects import NativeObjects
 from gangsched.replay.reading import TraceText
 from gangsched.replay.times import parse_seconds
 from gangsched_framework.errors import GangschedError
-from gangsched_framework.objects import ClusterObject
 
 VERSION = 1
 _HEADER_FIELDS = ("gangsched_trace", "name", "start", "config", "feature_gates", "recorded")
@@ -42,8 +41,6 @@ class NativeTrace:
     def __init__(self, text: TraceText) -> None:
         self._text = text
         self._complaints = text.complaints
-        self._newest: dict[Identity, ClusterObject] = {}
-        self._skipped: set[Identity] = set()  # objects of kinds that are not read
         line, header = text.first
         try:
             self._header = _header(parse_line(header))
@@ -51,6 +48,7 @@ class NativeTrace:
             self._decoder.context.has_cluster_pods = self._header.recorded
         except InputError as problem:
             raise self._complaints.at(line, problem) from None
+        self._objects = NativeObjects(self._decoder, self._complaints)
 
     @property
     def header(self) -> TraceHeader:
@@ -96,29 +94,14 @@ class NativeTrace:
 
     def _events_of(self, time: int, line: int, verb: str, body: Any) -> Iterator[TraceEvent]:
         if verb == "delete":
-            identity = _identity(body)
-            self._decoder.forget(identity.kind, identity.name, identity.namespace)
-            if self._newest.pop(identity, None) is None and identity in self._skipped:
-                self._skipped.discard(identity)
-                return
-            if identity.kind not in KIND_NAMES:
-                raise not_one_of(identity.kind, KIND_NAMES, "delete", "kind")
-            yield TraceEvent(time, line, "delete", identity)
+            yield from self._objects.delete(time, line, _identity(body))
             return
         if not isinstance(body, Mapping):
             raise found(describe(body), "an object of the Kubernetes API", verb)
-        current = self._newest.get(_named(body)) if verb == "update" else None
-        place = f"{self._complaints.name}:{line}"
         try:
-            objects = self._decoder.decode(body, where=place, now=time, current=current)
+            yield from self._objects.apply(time, line, body, update=verb == "update")
         except InputError as problem:
             raise problem.under(verb) from None
-        if not objects or "items" in body:
-            self._skipped.update(each for each in _claimed(body) if not objects or each.kind not in KIND_NAMES)
-        for obj in objects:
-            identity = Identity.of(obj)
-            self._newest[identity] = obj
-            yield TraceEvent(time, line, "add" if verb == "add" else "update", identity, obj)
 
 
 def parse_line(text: str) -> Any:
@@ -254,23 +237,6 @@ def _identity(body: Any) -> Identity:
     except InputError as problem:
         raise problem.under("delete") from None
     return Identity(kind, namespace, name)
-
-
-def _claimed(body: Mapping[str, Any]) -> list[Identity]:
-    """The identities that a decoded manifest, or each item of a list, claims."""
-    kind, items = body["kind"], body.get("items")
-    if not kind.endswith("List") or items is None:
-        return [_named(body)]
-    return [_named({"kind": kind.removesuffix("List"), **item}) for item in items]
-
-
-def _named(body: Mapping[str, Any]) -> Identity:
-    """The identity a manifest claims; whatever is wrong with it is the decoder's to find."""
-    meta = body.get("metadata")
-    meta = meta if isinstance(meta, Mapping) else {}
-    kind = str(body.get("kind"))
-    namespace = "" if kind in CLUSTER_WIDE else str(meta.get("namespace") or "default")
-    return Identity(kind, namespace, str(meta.get("name")))
 
 
 def _word(body: Mapping[str, Any], name: str) -> str:

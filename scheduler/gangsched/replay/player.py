@@ -209,7 +209,7 @@ class Player:
             else:
                 self._change(event.identity, event.obj)
         except GangschedError as problem:
-            self.complaints.add(event.line, problem)
+            self.complaints.add(event.line, problem, optional=event.optional)
             return
         self.events += 1
         self.arrived = event.time
