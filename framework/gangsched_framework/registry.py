@@ -80,7 +80,7 @@ class Registry:
             raise ConfigurationError(f'plugin "{name}": found a {type(cls).__name__}, allowed a class')
         called = getattr(cls, "name", None)
         if called is None:
-            raise ConfigurationError(f'plugin "{name}": its class has no name, allowed name = "{name}"')
+            raise ConfigurationError(f'plugin "{name}": its class has no name; add name = "{name}" to it')
         if called != name and not hasattr(called, "__get__"):  # what works it out is asked when the plugin is built
             raise ConfigurationError(f'plugin "{name}" calls itself "{called}"')
         for method, contract in CONTRACT.items():

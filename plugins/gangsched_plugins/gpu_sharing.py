@@ -44,7 +44,7 @@ class GPUSharing:
 
     def __init__(self, args: Mapping[str, Any], handle: Handle) -> None:
         if args:
-            raise ConfigurationError(f"found {', '.join(args)}, allowed no arguments")
+            raise ConfigurationError(f"this plugin takes no arguments; remove {', '.join(args)}")
         self._handle = handle
         self._device_of: dict[str, dict[str, int]] = {}  # by node, then by pod
         self._next_device = 0
@@ -99,7 +99,7 @@ class GPUSharing:
                 return _NO_PART
             index = self.choose_gpu(pod, node, free)
             if index not in range(len(free)) or free[index] < part:
-                return error(f"choose_gpu returned {index!r}, allowed the index of at least {part} in {free}")
+                return error(f"choose_gpu returned {index!r}, allowed the index of a GPU with {part} free in {free}")
             new = self._next_device + len(chosen)
             chosen[_identity(pod)] = min((each for each in shared if shared[each] == free[index]), default=new)
             self._next_device = new + 1

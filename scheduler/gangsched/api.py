@@ -74,7 +74,7 @@ class Engine:
         idle: bool = False,
     ) -> None:
         if node_order not in (None, "name", "upstream"):
-            raise GangschedError(f"node_order: found {node_order!r}, allowed name and upstream")
+            raise GangschedError(f"node_order: found {node_order!r}, allowed 'name' or 'upstream'")
         if not isinstance(config, str | os.PathLike | Mapping | list | tuple | SchedulerConfig | None):
             raise GangschedError(
                 f"config: found a {type(config).__name__}, allowed a file name, a mapping, SchedulerConfig"
@@ -202,7 +202,7 @@ class Engine:
         """
         time = whole("run_until", time, "nanoseconds")
         if time < self.now:
-            raise GangschedError(f"run_until: found {time}, allowed a time from {self.now} on")
+            raise GangschedError(f"run_until: time {time} is in the past; give {self.now} (engine.now) or later")
         skipped: list[SkippedRetries] = []
         self.on_skipped.append(skipped.append)
         try:
@@ -482,4 +482,4 @@ def _refuse_group(call: str, obj: ClusterObject) -> None:
         what = str(obj.key)
     else:
         return
-    raise GangschedError(f"{call}: found {what}, allowed no groups while the feature gate {GROUPS} is off")
+    raise GangschedError(f"{call}: {what} needs the feature gate {GROUPS}, which is off; turn it on")

@@ -10,7 +10,7 @@ from typing import Any
 
 from attrs import astuple, evolve
 
-from gangsched.manifests.errors import InputError, describe, found
+from gangsched.manifests.errors import InputError, describe
 from gangsched_framework.claims.devices import ResourceClaim
 from gangsched_framework.claims.volumes import PersistentVolume, PersistentVolumeClaim
 from gangsched_framework.objects import ClusterObject, CompositePodGroup, Group, Node, Pod, PodGroup
@@ -29,7 +29,12 @@ def updated_pod(current: Pod, new: Pod) -> Pod:
     _refuse_changes(current, fixed)
     for gate in new.scheduling_gates:
         if gate not in current.scheduling_gates:
-            raise _at(current, found(f"a new gate {describe(gate)}", "the removal of gates only", "schedulingGates"))
+            raise _at(
+                current,
+                InputError(
+                    f"an update cannot add a gate ({describe(gate)}); set it when the pod is created", "schedulingGates"
+                ),
+            )
     status = evolve(current.status, phase=new.status.phase, allocated=new.status.allocated)
     return evolve(
         new,
@@ -112,7 +117,10 @@ def _refuse_changes(current: Pod | Group, fixed: Mapping[str, tuple[object, obje
         if old != new:
             raise _at(
                 current,
-                found(describe(new), f"{describe(old)} as before, or a deletion and an addition", *path.split(".")),
+                InputError(
+                    f"cannot change from {describe(old)} to {describe(new)}; delete the object and add it again",
+                    *path.split("."),
+                ),
             )
 
 

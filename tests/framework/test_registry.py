@@ -148,7 +148,7 @@ class Nameless:
 
 
 NAMELESS = {
-    "no name": (Nameless, 'plugin "X": its class has no name, allowed name = "X"'),
+    "no name": (Nameless, 'plugin "X": its class has no name; add name = "X" to it'),
     "another name": (Bare, 'plugin "X" calls itself "Bare"'),
     "a name that is no text": (type("Numbered", (Bare,), {"name": 5}), 'plugin "X" calls itself "5"'),
 }

@@ -152,7 +152,7 @@ MISTAKES: dict[str, tuple[Callable[[], object], str]] = {
     ),
     "a status of no container": (
         lambda: POD.allocated(cpu=1),
-        "allocated: found a pod without a container, allowed one with requests",
+        "allocated: the pod has no container; call requests() first",
     ),
 }
 

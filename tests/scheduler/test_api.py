@@ -44,7 +44,7 @@ NO_GROUPS = {"GenericWorkload": False, "CompositePodGroup": False, "TopologyAwar
 )
 def test_groups_are_refused_where_their_gate_is_off(obj: ClusterObject, what: str) -> None:
     engine = Engine(feature_gates=NO_GROUPS)
-    text = f"apply: found {what}, allowed no groups while the feature gate GenericWorkload is off"
+    text = f"apply: {what} needs the feature gate GenericWorkload, which is off; turn it on"
     with pytest.raises(GangschedError, match=f"^{text}$"):
         engine.apply(obj)
     engine.apply(make_node("n1").obj(), make_pod("alone").obj())
@@ -95,7 +95,7 @@ MISUSES: dict[str, tuple[Callable[[Engine], object], str]] = {
         lambda engine: engine.core.bind_failed("default/p", "no", uid="u"),
         "p is not being bound",
     ),
-    "an unknown order of nodes": (lambda _: Engine(node_order="random"), "node_order: found 'random', allowed name"),  # type: ignore[arg-type]
+    "an unknown order of nodes": (lambda _: Engine(node_order="random"), "node_order: found 'random', allowed 'name'"),  # type: ignore[arg-type]
 }
 
 make: Any = Engine
@@ -115,8 +115,14 @@ OF_WRONG_TYPES: dict[str, tuple[Callable[[Any], object], str]] = {
     "no pod to explain": (lambda engine: engine.explain(None), "explain: found a NoneType, allowed"),
     "nothing to delete": (lambda engine: engine.delete(None), "delete: found a NoneType, allowed file names"),
     "a file to delete that is not there": (lambda engine: engine.delete("no.yaml"), "no.yaml: cannot be read"),
-    "text as an object of the core": (lambda engine: engine.core.add("x"), "found a str, allowed a framework object"),
-    "text to delete from the core": (lambda engine: engine.core.delete("x"), "found a str, allowed a framework object"),
+    "text as an object of the core": (
+        lambda engine: engine.core.add("x"),
+        "found a str, allowed an object such as a Pod",
+    ),
+    "text to delete from the core": (
+        lambda engine: engine.core.delete("x"),
+        "found a str, allowed an object such as a Pod",
+    ),
     "a number as configuration": (lambda _: make(3), "config: found a int, allowed a file name"),
     "gates as text": (lambda _: make(feature_gates="A=true"), "feature gates: found a str, allowed a mapping"),
     "choices as text": (lambda _: make(group_scheduling="x"), "groupScheduling"),

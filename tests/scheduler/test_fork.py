@@ -193,7 +193,7 @@ def test_an_open_cycle_is_refused():
     engine = Engine()
     engine.apply(make_pod("p").obj())
     engine.core.pop()
-    with pytest.raises(GangschedError, match="allowed when it is submitted"):
+    with pytest.raises(GangschedError, match="submit that cycle first"):
         engine.fork()
 
 

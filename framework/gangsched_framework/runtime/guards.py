@@ -266,7 +266,7 @@ class Guard:
             if suspect and not (len(arguments[-1]) == count and all(map(_is_int, arguments[-1]))):
                 left = ", ".join(dict.fromkeys(_kind(each) for each in arguments[-1]))
                 held = f"{len(arguments[-1])} scores ({left})"
-                raise self._broken(f"{method} left {held}, allowed as many int as it was given, {count}")
+                raise self._broken(f"{method} left {held}; it must leave one int for each score, {count} in all")
             return found
 
         return guard

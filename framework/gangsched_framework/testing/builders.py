@@ -304,7 +304,7 @@ class _PodShape:
     def allocated(self, **quantities: Quantity) -> Self:
         """Amounts in the status of the current container (a resize under way)."""
         if not self._spec.containers:
-            raise GangschedError("allocated: found a pod without a container, allowed one with requests")
+            raise GangschedError("allocated: the pod has no container; call requests() first")
         name = self._spec.containers[-1].name
         return self._with_status(allocated={**self._pod.status.allocated, name: StatusAmounts(_amounts(quantities))})
 

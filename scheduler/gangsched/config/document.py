@@ -148,7 +148,7 @@ def parse_document(source: Source) -> object:
         raise ConfigFileError(unread, "decode", [Problem((), error.message)], error.line) from None
     written = [index for index, document in enumerate(documents) if document is not None]
     if len(written) > 1:
-        problem = Problem((), f"found {len(written)} documents, allowed one")
+        problem = Problem((), f"found {len(written)} YAML documents; give each configuration its own file")
         raise ConfigFileError(source, "decode", [problem], line_of(text, written[1], ()))
     return documents[written[0]] if written else None
 

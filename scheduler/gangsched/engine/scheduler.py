@@ -279,7 +279,7 @@ class Scheduler:
     def require_closed(self, call: str) -> None:
         """Raise GangschedError while a host holds a cycle, whose tentative steps stand in the snapshot."""
         if self._open is not None and self._open.open:
-            raise GangschedError(f"{call}: {self._open}, allowed when it is submitted")
+            raise GangschedError(f"{call}: {self._open}; submit that cycle first")
 
     def _next(self) -> AnyCycle | None:
         if self._open is not None:

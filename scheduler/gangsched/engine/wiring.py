@@ -132,7 +132,9 @@ def _queue(handle: EngineHandle, settings: Settings) -> SchedulingQueue:
             if backlog is None:
                 raise ConfigurationError(f"backfill plugin {ref.name} needs retry on-release, found backoff")
             if name in backlog.backfill:
-                raise ConfigurationError(f"profile {name}: found a second backfill plugin, {ref.name}; allowed one")
+                raise ConfigurationError(
+                    f"profile {name}: found a second backfill plugin, {ref.name}; disable one of them"
+                )
             backlog.backfill[name] = cast("BackfillPlugin", framework.plugins[ref.name])
     if backlog is not None and not settings.oracle:
         backlog.no_space = NoSpace(handle)

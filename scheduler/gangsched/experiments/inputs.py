@@ -183,7 +183,7 @@ def _read(path: str) -> bytes:
     try:
         size = os.path.getsize(path)
         if size > LARGEST_FILE:
-            raise InputError(path, None, "found more than 1 GiB, allowed that much in a sweep; compress it with gzip")
+            raise InputError(path, None, "a sweep takes files of at most 1 GiB; compress it with gzip")
         with open(path, "rb") as stream:
             return stream.read(size)
     except OSError as problem:

@@ -105,7 +105,9 @@ def sweep(
     tell = (lambda _: None) if quiet else _tell
     named, processes = named_policies(policies, options), process_count(processes)
     if clash := [name for each in named.values() for name in ("trace", "nodes", "load", "seed", "out") if name in each]:
-        raise found(f"the option {clash[0]}", "traces, nodes, loads, seeds and cache as arguments", "sweep")
+        raise InputError(
+            f"remove the option {clash[0]}; use the arguments traces, nodes, loads, seeds and cache", "sweep"
+        )
     grid = _grid(traces, list(named), nodes, loads, seeds)
     packer = Packer()
     with rereadable([{**run, "policy": None, **named[run["policy"]]} for run in grid]) as every:

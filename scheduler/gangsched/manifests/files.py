@@ -84,7 +84,9 @@ def read_files(
         for source in chain(first, open_sources(paths, stdin)):
             reading.scan(source)
         if not reading.has_documents:
-            raise found("no object", "manifests", where=", ".join(map(shown, paths)))
+            raise InputError(
+                "found no object; give YAML or JSON with apiVersion and kind", where=", ".join(map(shown, paths))
+            )
         objects = reading.objects(beside)
     if unread := unread_folders(paths):
         more = f" ({len(unread) - 1} more)" if len(unread) > 1 else ""

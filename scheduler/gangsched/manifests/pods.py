@@ -58,7 +58,7 @@ class PodReader:
             spec = self.templates.spec_for(template, meta.labels)
             priority, preemption_policy = self._priority(template)
             if node_name and template.scheduling_gates and self.context.strict:
-                raise found(describe(node_name), "nothing as long as there are schedulingGates", "nodeName")
+                raise InputError("cannot be set on a pod with schedulingGates; remove it or the gates", "nodeName")
         except InputError as error:
             raise error.under("spec") from None
         if not (node_name and self.context.from_server):  # the real scheduler has already dealt with these fields

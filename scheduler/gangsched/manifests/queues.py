@@ -90,7 +90,7 @@ def _validate(spec: Raw) -> None:
     for (path, lower), (other, upper) in combinations(amounts.items(), 2):
         for resource, amount in lower.items():
             if amount > upper.get(resource, amount):
-                raise found(f"more than {other[0]}", f"at most the {resource} of {other[0]}", *path, resource)
+                raise InputError(f"exceeds the {resource} of {other[0]}; lower it or raise {other[0]}", *path, resource)
 
 
 def _with_hierarchy(annotations: Mapping[str, str]) -> Mapping[str, str]:

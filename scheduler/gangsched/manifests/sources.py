@@ -173,7 +173,7 @@ def _read(stream: IO[bytes] | IO[str], name: str) -> bytes | str:
     try:
         raw = stream.read(MAX_BYTES + 1)
     except UnicodeDecodeError:
-        raise InputError("found bytes that are not UTF-8, allowed UTF-8", where=name) from None
+        raise InputError("found bytes that are not UTF-8; save the file as UTF-8", where=name) from None
     if len(raw) > MAX_BYTES:
         raise _too_large(name)
     return raw
@@ -218,7 +218,7 @@ def _without_logs(raw: bytes) -> bytes:
 
 
 def _cut(name: str) -> InputError:
-    return InputError("found a cut gzip file", where=name)
+    return InputError("the gzip file is truncated; copy it again", where=name)
 
 
 def _decoded(name: str, raw: bytes) -> str:
@@ -238,5 +238,7 @@ def _unreadable(path: str, error: Exception) -> InputError:
 
 def _too_large(name: str) -> InputError:
     return found(
-        "more", f"{MAX_BYTES // 2**20} MiB of text in one file; split it, or compact JSON with jq -c", where=name
+        "too much text",
+        f"{MAX_BYTES // 2**20} MiB of text in one file; split it, or compact JSON with jq -c",
+        where=name,
     )

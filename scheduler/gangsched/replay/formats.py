@@ -10,7 +10,7 @@ from itertools import chain
 
 from attrs import evolve
 
-from gangsched.manifests.errors import describe, found, not_one_of
+from gangsched.manifests.errors import InputError, describe, found, not_one_of
 from gangsched.replay.complaints import Complaints
 from gangsched.replay.events import EventSource
 from gangsched.replay.native import NativeTrace
@@ -50,7 +50,10 @@ def open_trace(
     text = TraceText(complaints)
     if known == "native" or (known is None and text.beginning.startswith("{")):
         if pod_per_gpu or given:
-            raise found("a native trace", "a job table", "--pod-per-gpu" if pod_per_gpu else "--columns")
+            raise InputError(
+                "applies to job tables only; leave it out for a native trace",
+                "--pod-per-gpu" if pod_per_gpu else "--columns",
+            )
         return NativeTrace(text)
     table, layout = _table(text, known, given)
     return TableTrace(table, layout, complaints, text.sha256, columns=given, pod_per_gpu=pod_per_gpu)
@@ -76,7 +79,9 @@ def _table(text: TraceText, known: Format | None, given: Mapping[str, str]) -> t
         raise complaints.at(table.line, found("a list of nodes", "a trace of jobs; give this file to --nodes"))
     layout = LAYOUTS[known] if known else detect_layout(table.header)
     if layout.name == "sacct" and table.separator == " ":
-        raise complaints.at(table.line, found("sacct's aligned output, which cuts long values", "that of sacct -P"))
+        raise complaints.at(
+            table.line, found("sacct's aligned output, which cuts long values", "the output of sacct -P")
+        )
     return table, layout
 
 

@@ -106,7 +106,7 @@ def shape_of(text: str) -> Resources:
         elif not equals:
             raise found(describe(item), "NAME=QUANTITY or a number of GPUs such as 8gpu")
         if name in named:
-            raise found(f"{name} twice", "each resource once")
+            raise InputError(f"found {name} twice; give each resource once")
         named[name] = _amount(name, quantity)
     return resources_from_amounts({name: amount_of(quantity) for name, quantity in AMPLE.items()} | named)
 

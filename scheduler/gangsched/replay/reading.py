@@ -90,7 +90,10 @@ class TraceText:
         for number, text in chain([self._first], self._lines):
             size += len(text)
             if too_large or size > LARGEST_TABLE:
-                raise found("a larger table", f"at most {LARGEST_TABLE // 2**20} MiB", where=self.complaints.name)
+                raise InputError(
+                    f"a table may have at most {LARGEST_TABLE // 2**20} MiB; split it or drop columns",
+                    where=self.complaints.name,
+                )
             if _not_utf8(text):
                 text = text.encode(errors="surrogateescape").decode("cp1252", errors="backslashreplace")
             yield number, text
@@ -106,12 +109,14 @@ class TraceText:
             self._stream = _as_text(self._bytes, complaints.name)  # kept, as dropping it would close the bytes
             for number, text in enumerate(_raw_lines(self._stream), start=1):
                 if len(text) > LONGEST_LINE:
-                    complaints.add(number, found(f"a line of more than {LONGEST_LINE} bytes", "shorter ones"))
+                    complaints.add(
+                        number, InputError(f"found a line of more than {LONGEST_LINE} bytes; write one record per line")
+                    )
                 elif not text.isspace():
                     complaints, blank = self.complaints, 0
                     yield number, text.removesuffix("\n")
                 elif (blank := blank + len(text)) > MOST_BLANK:
-                    raise complaints.at(number, found("more blank lines", f"{MOST_BLANK // 2**20} MiB in a row"))
+                    raise complaints.at(number, found("too many blank lines", f"{MOST_BLANK // 2**20} MiB in a row"))
         except (OSError, EOFError, zlib.error, UnicodeError) as problem:
             if number == 0 and isinstance(problem, OSError) and problem.errno is not None:
                 raise InputError(unreadable(problem), where=complaints.name) from None

@@ -177,7 +177,9 @@ def _vary(source: EventSource, variation: Variation) -> None:
     if isinstance(source, TableTrace):
         source.variation = variation
     elif variation != Variation():
-        raise found("a native trace", "a job table", "load" if variation.seed is None else "seed")
+        raise InputError(
+            "applies to job tables only; leave it out for a native trace", "load" if variation.seed is None else "seed"
+        )
 
 
 def _engine(config: Config, header: TraceHeader, complaints: Complaints, options: dict[str, Any]) -> Engine:

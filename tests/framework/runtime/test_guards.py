@@ -131,7 +131,7 @@ def test_scores_are_normalised_to_as_many_integers(
         change(arguments[-1])
 
     ask = getattr(built(**{method: normalize}), method)
-    with pytest.raises(PluginError, match="allowed as many int as it was given, 3") as refused:
+    with pytest.raises(PluginError, match="it must leave one int for each score, 3 in all") as refused:
         ask(*range(CONTRACT[method].parameters - 1), [1, 2, 3])
     assert f"{method} left {left}" in str(refused.value)
 

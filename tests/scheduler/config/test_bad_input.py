@@ -47,7 +47,7 @@ FILES: dict[str, tuple[str | bytes, str]] = {
     ),
     "a list": ("- a", ":1: document: found a list, allowed a mapping"),
     "text": ("hello", ':1: document: found the text "hello", allowed a mapping'),
-    "two documents": (TOP + "---\n" + TOP, ":4: found 2 documents, allowed one"),
+    "two documents": (TOP + "---\n" + TOP, ":4: found 2 YAML documents; give each configuration its own file"),
     "an unknown field": (TOP + "profile: []", ':3: unknown field "profile"; did you mean "profiles"?'),
     "an unknown field in the wrong case": (
         TOP + "Profiles: []",

@@ -170,35 +170,35 @@ def _submitted(core: Scheduler) -> Cycle:
 MISUSES: dict[str, tuple[Callable[[Scheduler], object], str]] = {
     "decide twice": (
         lambda core: _decided(core).decide(),
-        "decide: the cycle of pod/default/p is decided, allowed popped",
+        "decide: the cycle of pod/default/p is decided; call decide() only when it is popped",
     ),
     "submit what is not decided": (
         lambda core: _popped(core).submit(),
-        "submit: the cycle of pod/default/p is popped, allowed decided",
+        "submit: the cycle of pod/default/p is popped; call submit() only when it is decided",
     ),
     "submit twice": (
         lambda core: _submitted(core).submit(),
-        "submit: the cycle of pod/default/p is submitted, allowed decided",
+        "submit: the cycle of pod/default/p is submitted; call submit() only when it is decided",
     ),
     "decide what is submitted": (
         lambda core: _submitted(core).decide(),
-        "decide: the cycle of pod/default/p is submitted, allowed popped",
+        "decide: the cycle of pod/default/p is submitted; call decide() only when it is popped",
     ),
     "pop while a cycle is popped": (
         lambda core: (_popped(core), core.pop()),
-        "pop: the cycle of pod/default/p is popped, allowed when it is submitted",
+        "pop: the cycle of pod/default/p is popped; submit that cycle first",
     ),
     "step while a cycle is decided": (
         lambda core: (_decided(core), core.step()),
-        "pop: the cycle of pod/default/p is decided, allowed when it is submitted",
+        "pop: the cycle of pod/default/p is decided; submit that cycle first",
     ),
     "rehearse another while a cycle is decided, whose pod stands in the snapshot": (
         lambda core: (_decided(core), core.rehearse(make_pod("q").obj().entity_key)),
-        "rehearse: the cycle of pod/default/p is decided, allowed when it is submitted",
+        "rehearse: the cycle of pod/default/p is decided; submit that cycle first",
     ),
     "explain another while a cycle is decided": (
         lambda core: (_decided(core), explain(core, core.world.pods["default/q"])),
-        "explain: the cycle of pod/default/p is decided, allowed when it is submitted",
+        "explain: the cycle of pod/default/p is decided; submit that cycle first",
     ),
 }
 
@@ -236,7 +236,9 @@ def test_what_breaks_off_a_cycle_of_a_host_ends_the_core(monkeypatch: pytest.Mon
     cycle = _popped(core)
     with pytest.raises(RuntimeError):
         cycle.decide()
-    with pytest.raises(GangschedError, match="submit: the cycle of pod/default/p is broken off, allowed decided"):
+    with pytest.raises(
+        GangschedError, match=r"submit: the cycle of pod/default/p is broken off; call submit.. only when it is decided"
+    ):
         cycle.submit()
     with pytest.raises(GangschedError, match="the engine was broken off half-way by RuntimeError: a bug; make a new"):
         core.pop()

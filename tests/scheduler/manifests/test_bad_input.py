@@ -111,11 +111,11 @@ TEXTS = [
     Case("a text at the top", "hello\n", 'in.yaml:1: found text "hello", allowed an object with apiVersion and kind'),
     Case("broken gzip", b"\x1f\x8b\x07\x00garbage", "in.yaml.gz: found broken gzip", "in.yaml.gz"),
     Case("no gzip at all", POD.encode(), "in.yaml.gz: found broken gzip", "in.yaml.gz"),
-    Case("cut gzip", gzip.compress(POD.encode())[:-12], "in.yaml.gz: found a cut gzip file", "in.yaml.gz"),
-    Case("an empty file", "", "in.yaml: found no object, allowed manifests"),
-    Case("an empty JSON file", "", "in.json: found no object, allowed manifests", "in.json"),
-    Case("only comments and separators", "# a\n---\n---\n", "in.yaml: found no object, allowed manifests"),
-    Case("an empty gzip file", b"", "in.yaml.gz: found a cut gzip file", "in.yaml.gz"),
+    Case("cut gzip", gzip.compress(POD.encode())[:-12], "in.yaml.gz: the gzip file is truncated", "in.yaml.gz"),
+    Case("an empty file", "", "in.yaml: found no object; give YAML or JSON"),
+    Case("an empty JSON file", "", "in.json: found no object; give YAML or JSON", "in.json"),
+    Case("only comments and separators", "# a\n---\n---\n", "in.yaml: found no object; give YAML or JSON"),
+    Case("an empty gzip file", b"", "in.yaml.gz: the gzip file is truncated", "in.yaml.gz"),
     Case("cut UTF-16", "a: b".encode("utf-16")[:-1], "in.yaml:1: found byte 0x62, allowed UTF-16-LE text"),
     Case("Latin-1", b"a: 1\nb: caf\xe9\n", "in.yaml:2: found byte 0xe9, allowed UTF-8 text"),
     Case("a null character", b"a: \x00\n", "in.yaml:1: "),
@@ -322,7 +322,7 @@ OBJECTS = [
     Case("an unknown priority class", pod_with("priorityClassName: urgnt"), 'in.yaml:12: Pod/web-0: spec.priorityClassName: found text "urgnt", allowed system-node-critical, system-cluster-critical'),
     Case("a priority its class does not have", pod_with("priorityClassName: system-node-critical\npriority: 5"), "in.yaml:13: Pod/web-0: spec.priority: found number 5, allowed 2000001000, the value of class system-node-critical"),
     Case("a priority beyond 32 bits", pod_with("priority: 99999999999"), "in.yaml:12: Pod/web-0: spec.priority: found number 99999999999, allowed a whole number of 32 bits"),
-    Case("a node and a scheduling gate", pod_with("nodeName: n\nschedulingGates: [{name: a}]"), 'in.yaml:12: Pod/web-0: spec.nodeName: found text "n", allowed nothing as long as there are schedulingGates'),
+    Case("a node and a scheduling gate", pod_with("nodeName: n\nschedulingGates: [{name: a}]"), 'in.yaml:12: Pod/web-0: spec.nodeName: cannot be set on a pod with schedulingGates; remove it or the gates'),
     Case("a scheduling group without a name", pod_with("schedulingGroup: {}"), "in.yaml:12: Pod/web-0: spec.schedulingGroup.podGroupName: found nothing"),
     Case("a bad phase", POD + "status: {phase: Runing}\n", 'in.yaml:12: Pod/web-0: status.phase: found text "Runing", allowed Pending, Running'),
     Case("a bad taint effect", changed(NODE, "effect: NoSchedule", "effect: Never"), 'in.yaml:8: Node/node-1: spec.taints[0].effect: found text "Never"'),
@@ -371,7 +371,7 @@ OBJECTS = [
     Case("a List in a List", "apiVersion: v1\nkind: List\nitems:\n- {apiVersion: v1, kind: List, items: []}\n", "in.yaml:4: List: items[0]: found a list of objects"),
     Case("a budget with both bounds", "apiVersion: policy/v1\nkind: PodDisruptionBudget\nmetadata: {name: b}\nspec: {minAvailable: 1, maxUnavailable: 1}\n", "in.yaml:4: PodDisruptionBudget/b: spec: found minAvailable and maxUnavailable"),
     Case("a class without a value", "apiVersion: scheduling.k8s.io/v1\nkind: PriorityClass\nmetadata: {name: c}\n", "in.yaml:1: PriorityClass/c: value: found nothing"),
-    Case("a class of the system", "apiVersion: scheduling.k8s.io/v1\nkind: PriorityClass\nmetadata: {name: system-x}\nvalue: 1\n", 'in.yaml:3: PriorityClass/system-x: metadata.name: found text "system-x"'),
+    Case("a class of the system", "apiVersion: scheduling.k8s.io/v1\nkind: PriorityClass\nmetadata: {name: system-x}\nvalue: 1\n", 'in.yaml:3: PriorityClass/system-x: metadata.name: the prefix system- is reserved'),
 ]  # fmt: skip
 
 
@@ -409,7 +409,7 @@ def test_a_file_that_is_not_there_is_named() -> None:
 def test_an_empty_name_and_standard_input_are_named_too() -> None:
     with pytest.raises(InputError, match=r'^"": cannot be read: no such file'):
         read_files([""])
-    with pytest.raises(InputError, match=r"^<stdin>: found no object, allowed manifests"):
+    with pytest.raises(InputError, match=r"^<stdin>: found no object; give YAML or JSON"):
         read_files(["-"], stdin=io.BytesIO())
 
 
@@ -429,7 +429,7 @@ def test_a_small_archive_of_a_huge_text_is_refused(tmp_path: Path, monkeypatch: 
     monkeypatch.setattr("gangsched.manifests.sources.MAX_BYTES", 2**20)
     path = tmp_path / "bomb.yaml.gz"
     path.write_bytes(gzip.compress(b"#" * 2**22))
-    with pytest.raises(InputError, match="found more, allowed 1 MiB of text"):
+    with pytest.raises(InputError, match="found too much text, allowed 1 MiB of text"):
         read_files([str(path)])
 
 

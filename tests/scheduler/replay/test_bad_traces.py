@@ -175,20 +175,32 @@ BEFORE = [
 CHANGES: dict[str, tuple[dict[str, Any], str]] = {
     "a pod that changes its group": (
         pod("a", in_group="h"),
-        'Pod/a: spec.schedulingGroup.podGroupName: found text "h", allowed text "g" as before, '
-        "or a deletion and an addition",
+        'Pod/a: spec.schedulingGroup.podGroupName: cannot change from text "g" to text "h"; '
+        "delete the object and add it again",
     ),
-    "a pod that leaves its group": (pod("a"), "spec.schedulingGroup.podGroupName: found empty text"),
-    "a pod that changes its node": (pod("b", nodeName="n2"), 'spec.nodeName: found text "n2", allowed text "n1"'),
-    "a gate that was not there": (pod("b", schedulingGates=[{"name": "x"}]), "spec.schedulingGates: found a new gate"),
+    "a pod that leaves its group": (
+        pod("a"),
+        'spec.schedulingGroup.podGroupName: cannot change from text "g" to empty text',
+    ),
+    "a pod that changes its node": (
+        pod("b", nodeName="n2"),
+        'spec.nodeName: cannot change from text "n1" to text "n2"',
+    ),
+    "a gate that was not there": (
+        pod("b", schedulingGates=[{"name": "x"}]),
+        "spec.schedulingGates: an update cannot add a gate",
+    ),
     "a group that changes its parent": (
         group("g", 1, "other"),
-        'PodGroup/g: spec.parentCompositePodGroupName: found text "other", allowed text "root"',
+        'PodGroup/g: spec.parentCompositePodGroupName: cannot change from text "root" to text "other"',
     ),
-    "a gang that becomes basic": (group("g", None, "root"), 'spec.schedulingPolicy: found text "basic"'),
+    "a gang that becomes basic": (
+        group("g", None, "root"),
+        'spec.schedulingPolicy: cannot change from text "gang" to text "basic"',
+    ),
     "a tree that gets a constraint": (
         composite("root", 1, schedulingConstraints={"topology": [{"key": "rack"}]}),
-        'spec.schedulingConstraints.topology: found text "rack", allowed empty text as before',
+        'spec.schedulingConstraints.topology: cannot change from empty text to text "rack"',
     ),
 }
 

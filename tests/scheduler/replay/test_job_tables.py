@@ -140,10 +140,10 @@ def test_notations_of_a_duration(text):
 @pytest.mark.parametrize(
     "module, limit, line, message",
     [
-        (reading, "MOST_BLANK", "\n", "more blank lines"),
-        (reading, "LARGEST_TABLE", "1,1,1,a\n", "a larger table"),
-        (rows, "MOST_EMPTY_ROWS", ",,,\n", "more empty rows"),
-        (reader, "MOST_ROWS", "1,1,1,a\n", "more rows"),
+        (reading, "MOST_BLANK", "\n", "too many blank lines"),
+        (reading, "LARGEST_TABLE", "1,1,1,a\n", "a table may have at most"),
+        (rows, "MOST_EMPTY_ROWS", ",,,\n", "too many empty rows"),
+        (reader, "MOST_ROWS", "1,1,1,a\n", "too many rows"),
     ],
 )
 def test_input_past_a_limit_is_refused_with_leniency_too(replay, monkeypatch, module, limit, line, message):

@@ -48,7 +48,7 @@ BAD = {
     "a negative amount": ("2xcpu=-1", "must not be negative"),
     "half a GPU": ("2xnvidia.com/gpu=500m", "a whole amount"),
     "an amount beyond 64 bits": ("2xcpu=1e400", 'cpu: found text "1e400"'),
-    "a resource twice": ("2xcpu=1,cpu=2", "found cpu twice, allowed each resource once"),
+    "a resource twice": ("2xcpu=1,cpu=2", "found cpu twice; give each resource once"),
     "GPUs twice": ("2x8gpu,nvidia.com/gpu=4", "found nvidia.com/gpu twice"),
     "a name of three parts": ("2xa/b/c=1", 'found text "a/b/c", allowed a name'),
     "a name that is no ASCII": ("2xé/x=1", 'found text "é/x", allowed a name'),

@@ -62,7 +62,7 @@ class Cycle:
 
     def _walk(self, call: str, at: Stage, then: Stage, step: Callable[[], T]) -> T:
         if self._stage != at:
-            raise GangschedError(f"{call}: {self}, allowed {at}")
+            raise GangschedError(f"{call}: {self}; call {call}() only when it is {at}")
         self._stage = "broken off"
         try:
             done = step()

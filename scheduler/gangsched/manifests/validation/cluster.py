@@ -45,7 +45,7 @@ def validate_priority_class(manifest: Raw) -> None:
         raise missing("value", "a whole number")
     name, value = (manifest.get("metadata") or {}).get("name") or "", manifest["value"]
     if name.startswith(_SYSTEM) and name not in _BUILT_IN:
-        raise found(describe(name), f"no name with the reserved prefix {_SYSTEM}", "metadata", "name")
+        raise InputError(f"the prefix {_SYSTEM} is reserved; choose another name", "metadata", "name")
     if value > MAX_USER_PRIORITY and name not in _BUILT_IN:
         raise found(describe(value), f"at most {MAX_USER_PRIORITY}", "value")
     one_of(manifest, "preemptionPolicy", PREEMPTION_POLICIES)

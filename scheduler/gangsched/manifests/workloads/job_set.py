@@ -79,7 +79,11 @@ def expand_job_set_spec(workload: Workload, spec: Raw, annotations: Mapping[str,
     if scheduling.get("replicatedJobs"):
         return _groups_by_role(workload, jobs, scheduling, [job.get("name") or "" for job in replicated])
     if in_order or depends:
-        raise found("one group for jobs that start in sequence", "groups under replicatedJobs", "spec", "scheduling")
+        raise InputError(
+            "jobs that start in sequence cannot form one gang; list their groups under replicatedJobs",
+            "spec",
+            "scheduling",
+        )
     return _group(workload, jobs, workload.meta.name, scheduling, ("spec", "scheduling"))
 
 

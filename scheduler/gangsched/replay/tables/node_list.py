@@ -70,7 +70,7 @@ def read_node_list(path: str, most: int) -> Iterator[ListedNode]:
                 why = "ambiguous: write it without thousands separators" if isinstance(problem, Ambiguous) else problem
                 raise complaints.at(line, found(describe(text), f"an amount ({why})", column)) from None
         if len(seen) + (1 if node.count is None else node.count) > most:
-            raise complaints.at(line, found("more nodes", f"at most {most:,}"))
+            raise complaints.at(line, found("too many nodes", f"at most {most:,}"))
         for name in [node.name] if node.count is None else (f"{node.name}-{number}" for number in range(node.count)):
             if name in seen or not DNS_SUBDOMAIN.accepts(name):
                 raise complaints.at(line, found(describe(name), f"a unique node name of {DNS_SUBDOMAIN.allowed}"))

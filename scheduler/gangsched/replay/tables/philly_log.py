@@ -29,7 +29,7 @@ def table(lines: Iterator[Line], complaints: Complaints) -> Table:
             except KeyError as problem:
                 complaints.add(line, found(f"no key {problem}", _ALLOWED))
             except ValueError as problem:
-                complaints.add(line, found(f"a bad time ({problem})", "2017-10-07 01:12:09", "attempts"))
+                complaints.add(line, found(f"a bad time ({problem})", "a time such as 2017-10-07 01:12:09", "attempts"))
             except (TypeError, AttributeError):
                 complaints.add(line, found("JSON of another shape", _ALLOWED))
 
@@ -57,7 +57,7 @@ def _joined(lines: Iterator[Line], complaints: Complaints) -> str:
         text.write("\n" * (number - last) + line.strip())
         last = number
         if text.tell() > MOST_TEXT:
-            raise complaints.at(number, found("more", f"{MOST_TEXT // 2**20} MiB of JSON"))
+            raise complaints.at(number, found("too large a log", f"{MOST_TEXT // 2**20} MiB of JSON; split it"))
     return text.getvalue()
 
 

@@ -126,7 +126,7 @@ class JobReader:
         held: list[Row] = []
         for count, row in enumerate(self._table.rows, start=1):
             if count > MOST_ROWS:
-                raise self._complaints.at(row[0], found("more rows", f"at most {MOST_ROWS:,}"))
+                raise self._complaints.at(row[0], found("too many rows", f"at most {MOST_ROWS:,}; split the table"))
             if count % _TELL_EVERY == 0:
                 self._complaints.tell(f"{self._complaints.name}: {count:,} rows so far")
             if held:
@@ -257,7 +257,10 @@ class JobReader:
         first, last, column = jobs[0], jobs[-1], self._columns["submit"]
         absolute = first.submit >= UNIX_FROM * SECOND
         if len(self._dated) > 1 and not absolute:
-            raise self._complaints.at(self._dated[False], found("a number among dates", "one of the two", column.name))
+            raise self._complaints.at(
+                self._dated[False],
+                found("a number among dates", "only dates or only numbers in this column", column.name),
+            )
         if True in self._dated or absolute:
             return first.submit
         if column.unit is None and first.submit in _SERIAL_DATES and last.submit in _SERIAL_DATES:

@@ -11,7 +11,7 @@ from typing import Any
 
 from attrs import frozen
 
-from gangsched.manifests.errors import describe, found
+from gangsched.manifests.errors import InputError, describe, found
 from gangsched.replay.complaints import Complaints
 
 HEADER_WITHIN = 100
@@ -146,7 +146,7 @@ def _records(lines: Iterator[Line], separator: str, complaints: Complaints) -> I
             if len(text) > csv.field_size_limit():
                 break
         if cells is None:
-            complaints.add(number, found("no row of a table (a quote is left open)", "quotes in pairs"))
+            complaints.add(number, InputError("a quote is left open; close it or remove it"))
             ahead.extendleft(reversed(taken))
         else:
             yield number, cells
@@ -181,7 +181,7 @@ def _checked(records: Iterator[Row], header: list[str], complaints: Complaints) 
         ):
             empty += 1
             if empty > MOST_EMPTY_ROWS:
-                raise complaints.at(number, found("more empty rows", f"at most {MOST_EMPTY_ROWS:,}"))
+                raise complaints.at(number, found("too many empty rows", f"at most {MOST_EMPTY_ROWS:,}"))
         elif len(cells) < width or any(cells[width:]):
             complaints.add(number, found(f"{len(cells)} columns", f"{width}: {','.join(header)}"))
         else:

@@ -54,7 +54,7 @@ def table(head: list[Line], lines: Iterator[Line], complaints: Complaints) -> Ta
             elif cells:
                 complaints.add(number, found(f"{len(cells)} fields", f"the {len(_FIELDS)} of SWF"))
             elif (comments := comments + 1) > MOST_COMMENTS:
-                raise complaints.at(number, found("more comment lines", f"at most {MOST_COMMENTS:,}"))
+                raise complaints.at(number, found("too many comment lines", f"at most {MOST_COMMENTS:,}"))
 
     return Table(1, _FIELDS, rows())
 

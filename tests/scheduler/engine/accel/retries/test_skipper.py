@@ -95,5 +95,5 @@ def test_run_until_returns_the_skipped_retries():
     (skipped,) = engine.run_until(40 * SECOND, lambda: engine.delete(pod))
 
     assert (skipped.count, skipped.last) == (5, 30 * SECOND)  # at 2, 5, 10, 19 and 30 s
-    with pytest.raises(GangschedError, match="allowed a time from 40000000000 on"):
+    with pytest.raises(GangschedError, match="is in the past; give 40000000000 "):
         engine.run_until(0)
