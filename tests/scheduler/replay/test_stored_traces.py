@@ -133,6 +133,12 @@ def test_deleting_an_operators_job_deletes_only_the_pods_it_created(tmp_path):
     assert list(replay_trace(written(tmp_path / "t.jsonl", events), "1x8gpu").bindings) == ["default/a-worker-1"]
 
 
+def test_a_philly_table_keeps_the_names_of_its_queues(tmp_path):
+    path = tmp_path / "t.csv"
+    path.write_text("submit_s,duration_s,num_gpus,vc\n40000,1.234,1,1.0\n41000,5,1,1\n")
+    assert [row["queue"] for row in replay_trace(path, "1x8gpu").jobs] == ["1.0", "1"]
+
+
 @pytest.mark.parametrize("policy", [None, "fifo", "easy", "volcano"])
 def test_a_recording_schedules_the_pods_of_every_scheduler(policy, tmp_path):
     names = ("default-scheduler", "other", "volcano")

@@ -223,8 +223,9 @@ class JobReader:
         text = cells.get(field, "")
         if len(text) > LONGEST_NAME:
             raise self._bad(cells, field, f"at most {LONGEST_NAME} characters")
-        # pandas saves a column of ids with a gap in it as floats
-        return text[:-2] if text.endswith(".0") and text[:-2].isdigit() else unicodedata.normalize("NFC", text)
+        # pandas saves a column of ids with a gap in it as floats. In a Philly table, "1.0" has always named a queue.
+        is_float = text.endswith(".0") and text[:-2].isdigit() and self._layout.name != "philly"
+        return text[:-2] if is_float else unicodedata.normalize("NFC", text)
 
     def _moment(self, cells: dict[str, str], field: str) -> int | None:
         return self._value(cells, field, self._notation.moment, "seconds or a date")
