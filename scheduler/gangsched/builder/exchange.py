@@ -13,7 +13,7 @@ from gangsched.builder.scenario import TIMING, Entry, fold, last_stage
 from gangsched.builder.simulation import Simulation
 from gangsched.manifests.errors import InputError
 from gangsched.manifests.kinds import kind_of
-from gangsched.manifests.lists import is_list, list_item, list_items
+from gangsched.manifests.lists import flattened, is_list, list_item
 from gangsched.manifests.sources import Source
 from gangsched_framework.errors import GangschedError
 
@@ -99,9 +99,10 @@ def _manifests(source: Source, notes: list[str]) -> Iterator[tuple[Manifest, int
     for piece in source.pieces(repeated):
         content, document = piece.content, piece.document
         if piece.item is not None:
-            yield dict(list_item(piece.header, piece.item, content)), document, ("items", piece.item)
+            items = flattened(list_item(piece.header, piece.item, content), ("items", piece.item))
+            yield from ((dict(item), document, steps) for steps, item in items)
         elif isinstance(content, dict) and is_list(content):
-            yield from ((dict(item), document, ("items", at)) for at, item in enumerate(list_items(content)))
+            yield from ((dict(item), document, steps) for steps, item in flattened(content))
         elif isinstance(content, dict) and "object" not in content:  # a watch event wraps its object
             yield content, document, ()
         elif content is not None:

@@ -26,6 +26,8 @@ from gangsched.cli.progress import Progress
 from gangsched.cli.report import Reporting, replay_and_report, report_option
 from gangsched.collector import calm_collector
 from gangsched.config import parse_choices
+from gangsched.engine.model.settings import SECOND
+from gangsched.experiments.metrics import late_start_warnings
 from gangsched.manifests import InputError
 from gangsched.replay.check import CheckFailed
 from gangsched.replay.evictions import Fate
@@ -161,6 +163,7 @@ def replay(
         context.exit(1)
     finally:
         progress.end()
+    warn(late_start_warnings([pod.created / SECOND for pod in played.figures.result.ledger.all_pods()]))
     moments = explained[0].moments if explained else None
     if explained and not moments:
         warn([f"--explain: pod {explain} was never tried"])

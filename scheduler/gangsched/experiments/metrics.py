@@ -86,8 +86,13 @@ def idle_warnings(jobs: Sequence[Row]) -> list[str]:
     """A slice from the middle of a trace keeps its times, so its replay starts with an empty cluster."""
     if not jobs:
         return ["no job arrived before the replay ended; --until counts from time 0 of the trace"]
-    first = min(job["created"] for job in jobs)
-    if first < 3600 or first < 0.1 * max(job["created"] for job in jobs):
+    return late_start_warnings([job["created"] for job in jobs])
+
+
+def late_start_warnings(arrivals: Sequence[float]) -> list[str]:
+    """Warn if the idle time before the first arrival, in seconds, is long enough to distort utilisation."""
+    first = min(arrivals, default=0)
+    if first < 3600 or first < 0.1 * max(arrivals):
         return []
     return [
         f"the first job arrives after {shown(first, 'seconds')}, and utilisation counts that idle time; "

@@ -24,6 +24,8 @@ from gangsched.experiments.metrics import METRICS, idle_warnings, measure, shown
 from gangsched.experiments.policies import Policies, listed, named_policies
 from gangsched.experiments.workers import in_processes, on_dask
 from gangsched.manifests.errors import InputError, found
+from gangsched.replay.complaints import Complaints
+from gangsched.replay.formats import open_trace
 from gangsched.replay.tables.variation import Variation
 from gangsched.report.columns import columns
 from gangsched.runs.replay import File
@@ -112,6 +114,7 @@ def sweep(
     packer = Packer()
     with rereadable([{**run, "policy": None, **named[run["policy"]]} for run in grid]) as every:
         packed = [packer.pack(each) for each in every]
+        _check_columns(every)
     store = _Cache(cache)
     results = {each.key: result for each in packed if (result := store.read(each.key)) is not None}
     reused = sum(each.key in results for each in packed)
@@ -156,6 +159,14 @@ def _grid(traces: Any, policies: list[str], nodes: Any, loads: Any, seeds: Any) 
     if not 1 <= count <= MOST_RUNS:
         raise found("too many runs" if count else "no run", f"1 to {MOST_RUNS:,}", "sweep")
     return [dict(zip((*AXES, "seed"), values, strict=True)) for values in product(*distinct)]
+
+
+def _check_columns(runs: Iterable[Row]) -> None:
+    """Read each trace's header once, so that wrong ``columns`` stop the sweep before every run fails on them."""
+    readings = [(run["trace"], run.get("format"), run["columns"]) for run in runs if run.get("columns")]
+    for trace, known, names in {repr(each): each for each in readings}.values():
+        complaints = Complaints(trace, lenient=True, tell=lambda _: None)
+        open_trace(complaints, None if known == "auto" else known, columns=names)
 
 
 def _run(packed: Packed, *blobs: bytes) -> Row:

@@ -9,7 +9,7 @@ from gangsched.manifests.context import BUILT_IN_CLASSES, Context, Defaults, Run
 from gangsched.manifests.errors import InputError, describe, found, printable
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.kinds import CLASS_KINDS, Kind, kind_of
-from gangsched.manifests.lists import is_list, list_items, warn_of_partial_page
+from gangsched.manifests.lists import flattened, is_list
 from gangsched.manifests.marks import warn_of_marks
 from gangsched.manifests.metadata import Metadata, read_metadata
 from gangsched.manifests.own_annotations import warn_of_unread
@@ -183,13 +183,12 @@ class Decoder:
         return self._context.strict or kind.read is None or "template" in (manifest.get("spec") or {})
 
     def _items(self, manifest: Raw, now: int) -> list[ClusterObject]:
-        warn_of_partial_page(self._context, manifest)
         objects: list[ClusterObject] = []
-        for index, item in enumerate(list_items(manifest)):
+        for steps, item in flattened(manifest, (), self._context):
             try:
                 objects += self._decode(item, now, None)
             except InputError as error:
-                raise error.under("items", index) from None
+                raise error.under(*steps) from None
         return objects
 
 
@@ -207,10 +206,7 @@ def _with_classes(manifest: object) -> list[tuple[tuple[str | int, ...], Raw]]:
     """The class manifests in ``manifest``, itself or its items, with their paths. Whatever is wrong is found later."""
     if not isinstance(manifest, Mapping):
         return []
-    kind, items = manifest.get("kind"), manifest.get("items")
-    if isinstance(kind, str) and kind in CLASS_KINDS:
-        return [((), manifest)]
-    if not isinstance(items, list | tuple):
+    try:
+        return [(steps, item) for steps, item in flattened(manifest) if str(item.get("kind")) in CLASS_KINDS]
+    except InputError:
         return []
-    classes = [(index, item) for index, item in enumerate(items) if isinstance(item, Mapping)]
-    return [(("items", index), item) for index, item in classes if str(item.get("kind")) in CLASS_KINDS]

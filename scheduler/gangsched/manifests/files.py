@@ -17,7 +17,7 @@ from gangsched.manifests.errors import InputError, Step, describe, found, printa
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.kinds import CLASS_KINDS
 from gangsched.manifests.links import Links
-from gangsched.manifests.lists import is_list, list_item, list_items, warn_of_partial_page
+from gangsched.manifests.lists import flattened, is_list, list_item
 from gangsched.manifests.server import is_from_server
 from gangsched.manifests.sources import Source, open_sources, shown, unread_folders
 from gangsched_framework.objects import ClusterObject, Pod
@@ -125,7 +125,8 @@ class _Reading:
                 if piece.item is None:
                     members = self._members(source, piece.content)
                 else:
-                    members = [(("items", piece.item), list_item(piece.header, piece.item, piece.content), "")]
+                    item = list_item(piece.header, piece.item, piece.content)
+                    members = self._listed(source, item, ("items", piece.item), "")
             except InputError as error:
                 raise _Place(source, piece.document).of(error, piece.header or piece.content) from None
             for steps, manifest, event in members:
@@ -147,11 +148,15 @@ class _Reading:
             if content["type"] in ("BOOKMARK", "ERROR"):
                 return []
             return self._members(source, content.get("object"), ("object",), content["type"])
+        return self._listed(source, content, steps, event)
+
+    def _listed(
+        self, source: Source, content: Raw, steps: tuple[Step, ...], event: str
+    ) -> list[tuple[tuple[Step, ...], Raw, str]]:
         if not is_list(content):
             return [(steps, content, event)]
         self._context.where, self._context.label = source.name, ""
-        warn_of_partial_page(self._context, content)
-        return [((*steps, "items", index), item, event) for index, item in enumerate(list_items(content))]
+        return [(path, item, event) for path, item in flattened(content, steps, self._context)]
 
     def _add(self, place: _Place, manifest: Raw, event: str) -> None:
         meta, kind, from_server = manifest.get("metadata"), manifest.get("kind"), is_from_server(manifest)

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 
 from gangsched.manifests.context import Context
-from gangsched.manifests.errors import InputError, describe, found, missing, printable
+from gangsched.manifests.errors import InputError, Step, describe, found, missing, printable
 from gangsched.manifests.fields import Raw
 
 _LIST_FIELDS = ("apiVersion", "kind", "metadata", "items")
+MAX_NESTING = 10
 
 
 def is_list(manifest: Raw) -> bool:
@@ -39,11 +40,31 @@ def list_item(header: Raw, index: int, item: object) -> Raw:
     """One item of the list whose apiVersion and kind stand in ``header``."""
     if not isinstance(item, (dict, Mapping)):
         raise found(describe(item), "an object with apiVersion and kind", "items", index)
-    if "items" in item and is_list(item):
-        raise found("a list of objects", "an object", "items", index)
     if "kind" not in item and (kind := str(header.get("kind")).removesuffix("List")):
         return {"apiVersion": header.get("apiVersion"), "kind": kind, **item}
     return item
+
+
+def flattened(
+    manifest: Raw, steps: tuple[Step, ...] = (), context: Context | None = None
+) -> Iterator[tuple[tuple[Step, ...], Raw]]:
+    """The manifest at ``steps``, or the objects in its lists and their inner lists, each with its path.
+
+    ``context`` gets the warnings about partial pages.
+    """
+    if not is_list(manifest):
+        yield steps, manifest
+        return
+    if steps.count("items") >= MAX_NESTING:
+        raise InputError(f"Lists are nested more than {MAX_NESTING} deep; put the objects in one List", *steps)
+    if context is not None:
+        warn_of_partial_page(context, manifest)
+    try:
+        items = list_items(manifest)
+    except InputError as error:
+        raise error.under(*steps) from None
+    for index, item in enumerate(items):
+        yield from flattened(item, (*steps, "items", index), context)
 
 
 def warn_of_partial_page(context: Context, manifest: Raw) -> None:

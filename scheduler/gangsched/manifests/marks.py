@@ -24,6 +24,7 @@ _PROJECTS = {
         "gang.scheduling.koordinator.sh/",
         "quota.scheduling.koordinator.sh/",
     ),
+    "Armada's gangs are not modelled": ("armadaproject.io/gang",),
     "gangs without a PodGroup object are not modelled": ("pod-group.scheduling.sigs.k8s.io/",),
     "some of Volcano's marks are not modelled": (
         *("volcano.sh/network-topology", "volcano.sh/task-topology", "volcano.sh/numa-", "volcano.sh/jdb-"),

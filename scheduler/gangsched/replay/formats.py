@@ -15,7 +15,7 @@ from gangsched.replay.complaints import Complaints
 from gangsched.replay.events import EventSource
 from gangsched.replay.native import NativeTrace
 from gangsched.replay.reading import TraceText
-from gangsched.replay.tables import philly_log, swf
+from gangsched.replay.tables import json_lines, philly_log, swf
 from gangsched.replay.tables.columns import count_known, normal, parse_columns
 from gangsched.replay.tables.layouts import LAYOUTS, Layout, detect_layout
 from gangsched.replay.tables.node_list import is_node_list
@@ -48,6 +48,10 @@ def open_trace(
     if rows is not None:
         return _open_rows(from_objects(rows, complaints), known, complaints, given, pod_per_gpu)
     text = TraceText(complaints)
+    if known not in ("native", "swf", "philly-log") and json_lines.is_job(text.beginning, given):
+        table = json_lines.table(text.table_lines(), complaints)
+        layout = LAYOUTS[known] if known else detect_layout(table.header)
+        return TableTrace(table, layout, complaints, text.sha256, columns=given, pod_per_gpu=pod_per_gpu)
     if known == "native" or (known is None and text.beginning.startswith("{")):
         if pod_per_gpu or given:
             raise InputError(

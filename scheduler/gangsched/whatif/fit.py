@@ -12,7 +12,7 @@ from attrs import frozen
 
 from gangsched.api import Engine
 from gangsched.manifests import read_files
-from gangsched.manifests.lists import is_list, list_item, list_items
+from gangsched.manifests.lists import flattened, list_item
 from gangsched.manifests.sources import STDIN, open_sources
 from gangsched.why.cluster import Cluster
 from gangsched.why.diagnosis import diagnose
@@ -94,9 +94,9 @@ def _manifests(path: str) -> Iterator[Mapping[str, Any]]:
     for source in open_sources([path]):
         for piece in source.pieces(lambda _key, _line: None):
             if piece.item is not None:
-                yield list_item(piece.header, piece.item, piece.content)
+                yield from (item for _, item in flattened(list_item(piece.header, piece.item, piece.content)))
             elif piece.content is not None:
-                yield from list_items(piece.content) if is_list(piece.content) else [piece.content]
+                yield from (item for _, item in flattened(piece.content))
 
 
 def _renamed(manifests: list[Mapping[str, Any]], number: int) -> list[Mapping[str, Any]]:

@@ -159,3 +159,13 @@ def test_dask_survives_a_killed_worker_and_needs_no_shared_disk(dask, tmp_path):
 
     assert running.result(timeout=120).runs == local.runs
     assert all(run["decisions_hash"] for run in local.runs)
+
+
+@pytest.mark.parametrize("columns", ["submit", "nothing=submit", "submit=absent"])
+def test_wrong_columns_stop_a_sweep_before_it_starts(columns):
+    result = gangsched("sweep", "jobs.csv", "--columns", columns)
+    assert (result.exit_code, result.stdout, result.stderr.count("--columns")) == (2, "", 1)
+
+
+def test_right_columns_reach_the_runs():
+    assert sweep("jobs.csv", "2x8gpu", columns="gpus=gpus", processes=1).runs[0]["jobs"] == 4

@@ -368,7 +368,7 @@ OBJECTS = [
     Case("a List without version", "kind: List\nitems: []\n", "in.yaml:1: List: apiVersion: found nothing, allowed v1"),
     Case("a List without items", "apiVersion: v1\nkind: List\n", "in.yaml:1: List: items: found nothing, allowed a list"),
     Case("a List with a misspelt field", "apiVersion: v1\nkind: List\nitem: []\n", "in.yaml:3: List: item: found an unknown field, allowed apiVersion, kind, metadata, items"),
-    Case("a List in a List", "apiVersion: v1\nkind: List\nitems:\n- {apiVersion: v1, kind: List, items: []}\n", "in.yaml:4: List: items[0]: found a list of objects"),
+    Case("a number in an inner List", "apiVersion: v1\nkind: List\nitems:\n- {apiVersion: v1, kind: List, items: [1]}\n", "in.yaml:4: List: items[0].items[0]: found number 1"),
     Case("a budget with both bounds", "apiVersion: policy/v1\nkind: PodDisruptionBudget\nmetadata: {name: b}\nspec: {minAvailable: 1, maxUnavailable: 1}\n", "in.yaml:4: PodDisruptionBudget/b: spec: found minAvailable and maxUnavailable"),
     Case("a class without a value", "apiVersion: scheduling.k8s.io/v1\nkind: PriorityClass\nmetadata: {name: c}\n", "in.yaml:1: PriorityClass/c: value: found nothing"),
     Case("a class of the system", "apiVersion: scheduling.k8s.io/v1\nkind: PriorityClass\nmetadata: {name: system-x}\nvalue: 1\n", 'in.yaml:3: PriorityClass/system-x: metadata.name: the prefix system- is reserved'),

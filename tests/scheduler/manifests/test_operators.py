@@ -199,6 +199,7 @@ def test_exclusive_topology_gives_each_part_a_rack(workload, annotation, label):
             "not heeded: kueue.x-k8s.io/queue-name, kueue.x-k8s.io/priority-class",
         ),
         (job(template=template({"kai.scheduler/queue": "q"}, restartPolicy="Never")), 1, "KAI's"),
+        (marked(job(), annotations={"armadaproject.io/gangId": "g"}), 1, "Armada's"),
         (marked(job(), annotations={"yunikorn.apache.org/task-groups": "[]"}), 1, "YuniKorn's"),
         (marked(job(), annotations={MIN_MEMBER: "2"}), 1, "creates no gang"),
         (job_set(WORKER, restartBudget=3), 4, "restartBudget: is no field of JobSetSpec"),

@@ -28,6 +28,9 @@ def submitted(*times):
 
 
 SAVED = {
+    "JSON Lines": '{"submit": 0, "duration": 1200.500, "gpus": 8, "queue": "caf\\u00e9", "note": null}\n'
+    '{"queue": "b", "gpus": "12", "duration": 3e1, "submit": 60}\n'
+    '{"submit": 120, "duration": 90, "gpus": 0, "queue": "b", "tags": ["x"]}\n',
     "pandas": ",submit,duration,gpus,queue\n0,0.0,1200.5,8.0,café\n1,60.0,30.0,12.0,b\n2,120.0,90.0,0.0,b\n",
     "pandas with tabs": "\tsubmit\tduration\tgpus\tqueue\n0\t0\t1200.5\t8\tcafé\n1\t60\t30\t12\tb\n2\t120\t90\t0\tb\n",
     "German Excel": "sep=;\nTeam;GPUs;Arrival;Run Time\ncafé;8;0;1.200,5\n;;;\nb;12;60;30\nb;0;120;90\n;;;\n",
@@ -196,3 +199,18 @@ def test_numpy_records_are_rows():
     records = np.array([(5, 1_500_000, 2)], dtype=[("submit", "i8"), ("duration", "m8[us]"), ("gpus", "i4")])
     (job,) = replay_trace(records, "1x8gpu").jobs
     assert (job["created"], job["duration"], job["gpus"]) == (5, 1.5, 2)
+
+
+def test_json_lines_may_add_a_key_later_and_name_a_bad_line(replay):
+    text = '{"t": 0, "took": 1.234, "gpus": 1}\n{"t": 1, "took": 2, "gpus": 1, "queue": "b"}\n'
+    jobs = replay(text, columns="submit=t,duration=took").jobs
+    assert [(job["duration"], job["queue"]) for job in jobs] == [(1.234, "default"), (2, "b")]
+    with pytest.raises(GangschedError, match=":3: found no JSON"):
+        replay(text + '{"t": 2,', columns="submit=t,duration=took")
+
+
+def test_fields_appended_to_swf_are_ignored_but_joined_lines_are_not(replay):
+    line = "1 0 0 60 2" + " -1" * 13
+    assert replay(f"; Version: 2.2\n{line} 7 gold\n").pods == replay(line).pods
+    with pytest.raises(GangschedError, match="found 36 fields"):
+        replay(f"; Version: 2.2\n{line} {line}\n")

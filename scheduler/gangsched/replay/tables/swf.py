@@ -19,7 +19,7 @@ COLUMNS = "submit=submit_time:s,duration=run_time,cpu=processors,name=job,queue=
 
 MOST_COMMENTS = 10_000
 
-_JOB = re.compile(r"\s*-?[0-9.]+(\s+-?[0-9.]+){17}\s*")
+_JOB = re.compile(r"\s*-?[0-9.]+(\s+-?[0-9.]+){17}(?=\s|$)\s*")
 _SIZE = re.compile(r"\s*;\s*(MaxProcs|MaxNodes):\s*([1-9][0-9]{0,8})\b")
 
 
@@ -34,7 +34,9 @@ def read_head(lines: Iterator[Line]) -> list[Line]:
 
 
 def is_swf(head: list[Line]) -> bool:
-    return _JOB.fullmatch(head[-1][1]) is not None or machine(head) is not None
+    """A row with more than the standard's fields counts as SWF only below SWF comments."""
+    matches = _JOB.match if len(head) > 1 else _JOB.fullmatch
+    return matches(head[-1][1]) is not None or machine(head) is not None
 
 
 def machine(head: list[Line]) -> str | None:
@@ -45,18 +47,24 @@ def machine(head: list[Line]) -> str | None:
 
 
 def table(head: list[Line], lines: Iterator[Line], complaints: Complaints) -> Table:
+    """Some tools append their own fields. The first job sets their number, so two joined lines are still an error."""
+    width = len(head[-1][1].partition(";")[0].split())
+    extra = range(len(_FIELDS), width) if width < 2 * len(_FIELDS) - 1 else ()
+    header = (*_FIELDS, *(f"field_{at + 1}" for at in extra))
+    expected = f"the {len(header)} of {'the first job' if extra else 'SWF'}"
+
     def rows() -> Iterator[Row]:
         comments = 0
         for number, text in chain(head, lines):
             cells = text.partition(";")[0].split()
-            if len(cells) == len(_FIELDS):
+            if len(cells) == len(header):
                 yield number, ["" if cell.rstrip("0") == "-1." or cell == "-1" else cell for cell in cells]
             elif cells:
-                complaints.add(number, found(f"{len(cells)} fields", f"the {len(_FIELDS)} of SWF"))
+                complaints.add(number, found(f"{len(cells)} fields", expected))
             elif (comments := comments + 1) > MOST_COMMENTS:
                 raise complaints.at(number, found("too many comment lines", f"at most {MOST_COMMENTS:,}"))
 
-    return Table(1, _FIELDS, rows())
+    return Table(1, header, rows())
 
 
 def adapt(row: Mapping[str, str], cells: dict[str, str]) -> str | None:
