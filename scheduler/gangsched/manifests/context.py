@@ -9,7 +9,16 @@ from typing import Literal
 
 from attrs import Factory, define, frozen
 
-from gangsched.manifests.errors import closest, describe, found, is_near_miss, not_one_of, printable, unknown_field
+from gangsched.manifests.errors import (
+    InputError,
+    closest,
+    describe,
+    found,
+    is_near_miss,
+    not_one_of,
+    printable,
+    unknown_field,
+)
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.shapes import Shape, shape
 from gangsched.manifests.times import epoch_nanoseconds
@@ -240,7 +249,7 @@ class Context:
         group = api.rpartition("/")[0]
         known = self._group_apis.setdefault(key, group) if group else group
         if known != group:
-            raise found(f"PodGroup {key} of {group}", f"one PodGroup of that name, and there is one of {known}")
+            raise InputError(f"PodGroup {key} exists in both {known} and {group}; rename one of them")
 
     def forget_pod_group(self, key: str) -> None:
         self._group_apis.pop(key, None)
@@ -253,9 +262,13 @@ class Context:
         default, before = self.global_default, self.priority_classes.get(known.name)
         if self.strict:
             if before is not None and before.value != known.value:
-                raise found(describe(known.value), f"{before.value} as before, or a deletion and an addition", "value")
+                raise InputError(
+                    f"cannot change from {before.value} to {known.value}; delete the class and add it again", "value"
+                )
             if known.global_default and default is not None and default.name != known.name:
-                raise found("true", f"false, as {default.name} is the default", "globalDefault")
+                raise InputError(
+                    f"{default.name} is already the default class; set this on only one class", "globalDefault"
+                )
         self.forget_priority_class(known.name)
         self.priority_classes[known.name] = known
         if known.global_default:

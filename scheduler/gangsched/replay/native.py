@@ -68,7 +68,7 @@ class NativeTrace:
             try:
                 time, verb, body = _event(parse_line(text))
                 if time < last:
-                    raise found("a time before that of the line above", "times that never decrease", "t")
+                    raise InputError("found a time before that of the line above; sort the events by t", "t")
                 events = list(self._events_of(time, line, verb, body))
             except GangschedError as problem:
                 self._complaints.add(line, problem)
@@ -113,7 +113,7 @@ def parse_line(text: str) -> Any:
     except RecursionError:
         raise _too_deep() from None
     except ValueError:  # an integer of thousands of digits
-        raise found("a number of thousands of digits", "numbers of reasonable size") from None
+        raise found("a number of thousands of digits", "a number that fits in 64 bits") from None
     if not isinstance(value, Mapping):
         raise found(describe(value), "one JSON object")
     if text.count("{") + text.count("[") > _DEEPEST:
@@ -133,7 +133,7 @@ def _without_twins(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
         seen: dict[str, None] = {}
         for key, _ in pairs:
             if key in seen:
-                raise found(f'the key "{printable(key)}" twice', "each key once")
+                raise InputError(f'found the key "{printable(key)}" twice; remove one')
             seen[key] = None
     return result
 
@@ -161,7 +161,7 @@ def _check_unicode(value: Any) -> None:
 
 
 def _too_deep() -> InputError:
-    return found("deeper nesting", f"at most {_DEEPEST} levels")
+    return found("JSON nested too deeply", f"at most {_DEEPEST} levels")
 
 
 # --- the header -----------------------------------------------------------------------------------------------------

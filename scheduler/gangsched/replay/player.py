@@ -9,7 +9,7 @@ from attrs import define, field, frozen
 from gangsched.api import Engine
 from gangsched.engine.model.decisions import Bind, Evict
 from gangsched.engine.model.report import CycleReport, GroupVerdict, PodVerdict, SkippedRetries
-from gangsched.manifests.errors import found
+from gangsched.manifests.errors import InputError
 from gangsched.replay.annotations import at, check_group, duration_of, tidied
 from gangsched.replay.check import check_bindings
 from gangsched.replay.complaints import Complaints
@@ -217,7 +217,7 @@ class Player:
 
     def _add(self, identity: Identity, obj: ClusterObject) -> None:
         if identity in self._known:
-            raise at(identity, found("an object that exists", "the addition of a new one"))
+            raise at(identity, InputError("already exists; update it, or delete it before adding it again"))
         if isinstance(obj, Pod):
             duration = duration_of(identity, obj)
             if not obj.terminal:
@@ -244,7 +244,7 @@ class Player:
         known = self._known.get(identity)
         if known is None:
             verb = "deletion" if new is None else "update"
-            raise at(identity, found("an unknown object", f"the {verb} of one that exists"))
+            raise at(identity, InputError(f"does not exist; check its name, or add it before this {verb}"))
         if new is None:
             self._delete(known)
             del self._known[identity]

@@ -161,7 +161,7 @@ TEXTS = [
             f"apiVersion: scheduling.k8s.io/v1\nkind: PriorityClass\nmetadata: {{name: {name}}}\nvalue: 1\nglobalDefault: true\n"
             for name in "ab"
         ),
-        "in.yaml:11: PriorityClass/b: globalDefault: found true, allowed false, as a is the default",
+        "in.yaml:11: PriorityClass/b: globalDefault: a is already the default class; set this on only one class",
     ),
     Case(
         "a quantity of no number",

@@ -138,6 +138,6 @@ def test_two_apis_may_not_have_a_podgroup_of_one_name() -> None:
     decode("PodGroup", {"minMember": 1}, decoder=decoder)
     decode("PodGroup", {"minMember": 2}, decoder=decoder)
     kube: dict[str, Any] = {"schedulingPolicy": {"basic": {}}}
-    with pytest.raises(InputError, match=r"found PodGroup default/team-a of scheduling\.k8s\.io, allowed one"):
+    with pytest.raises(InputError, match=r"PodGroup default/team-a exists in both \S+ and scheduling\.k8s\.io; rename"):
         decode("PodGroup", kube, "scheduling.k8s.io/v1beta1", decoder=decoder)
     decode("PodGroup", kube, "scheduling.k8s.io/v1beta1", decoder=decoder, metadata={"namespace": "other"})

@@ -79,8 +79,8 @@ EVENTS: dict[str, tuple[dict[str, Any] | str, str]] = {
     "two objects": ("{} {}", "found no JSON at column"),
     "YAML": ("t: 2", "found no JSON at column 1"),
     "half a character": ('{"t": 2, "add": {"kind": "\\ud800"}}', "found half a surrogate pair, allowed Unicode text"),
-    "nesting 5,000 deep": ('{"t": 2, "add": ' + "[" * 5000 + "]" * 5000 + "}", "found deeper nesting"),
-    "nesting 200 deep": ('{"t": 2, "add": ' + "[" * 200 + "]" * 200 + "}", "found deeper nesting"),
+    "nesting 5,000 deep": ('{"t": 2, "add": ' + "[" * 5000 + "]" * 5000 + "}", "found JSON nested too deeply"),
+    "nesting 200 deep": ('{"t": 2, "add": ' + "[" * 200 + "]" * 200 + "}", "found JSON nested too deeply"),
     "an addition that is text": (line(t=2, add="pod"), 'add: found text "pod"'),
     "an addition of nothing": (line(t=2, add=None), "add: found null"),
     "an object without kind": (line(t=2, add={"metadata": {"name": "b"}}), "add.kind: found nothing"),
@@ -90,9 +90,9 @@ EVENTS: dict[str, tuple[dict[str, Any] | str, str]] = {
         "Pod/b: add.spce: found an unknown field",
     ),
     "a bad quantity": (add(2, pod("b", cpu="many")), "resources.requests.cpu: found"),
-    "an addition of what exists": (add(2, pod("a")), "Pod/default/a: found an object that exists"),
-    "an update of what does not exist": (update(2, pod("b")), "Pod/default/b: found an unknown object"),
-    "a deletion of what does not exist": (delete(2, "Pod", "b"), "Pod/default/b: found an unknown object"),
+    "an addition of what exists": (add(2, pod("a")), "Pod/default/a: already exists; update it"),
+    "an update of what does not exist": (update(2, pod("b")), "Pod/default/b: does not exist; check its name"),
+    "a deletion of what does not exist": (delete(2, "Pod", "b"), "Pod/default/b: does not exist; check its name"),
     "a deletion of an unknown kind": (delete(2, "Pdo", "a"), 'delete.kind: found text "Pdo", allowed Pod, Node, '),
     "a deletion that is text": (line(t=2, delete="a"), 'delete: found text "a"'),
     "a deletion without a kind": (line(t=2, delete={"name": "a"}), "delete.kind: found nothing"),
@@ -228,7 +228,7 @@ def test_a_priority_class_ends_with_its_deletion(tmp_path: Path) -> None:
         play(write(tmp_path / "t.jsonl", events))
     result = play(write(tmp_path / "t.jsonl", [*events[:3], add(3, golden | {"value": 8})]))
     assert result.ledger.pods["default/a"].pod.priority == 0
-    with pytest.raises(InputError, match=r"PriorityClass/golden: update\.value: found number 8, allowed 7 as before"):
+    with pytest.raises(InputError, match=r"PriorityClass/golden: update\.value: cannot change from 7 to 8"):
         play(write(tmp_path / "t.jsonl", [add(0, golden), update(1, golden | {"value": 8})]))
 
 
