@@ -380,11 +380,9 @@ class Engine:
     def volcano_note(self) -> str:
         """A line for the user if Volcano's pods or a session plugin started it and nobody configured it; else ''."""
         config, has_plugin = self.config.volcano, any(map(self.registry.opens_sessions, self.registry.supplied))
-        if self.core.volcano is None or not (config is None or (has_plugin and config.source == "default")):
-            return ""
-        return (
-            "schedulerName volcano: using Volcano's default configuration (no preempt, no reclaim); give yours with -c"
-        )
+        unconfigured = config is None or (has_plugin and config.source == "default")
+        note = "using Volcano's default configuration (no preempt, no reclaim); give yours with -c"
+        return f"schedulerName volcano: {note}" if self.core.volcano is not None and unconfigured else ""
 
     @property
     def bindings(self) -> dict[str, str]:
