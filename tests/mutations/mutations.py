@@ -1,4 +1,4 @@
-"""Small wrong changes of queue and engine, each of which the tests must notice.
+"""Small wrong changes of queue, framework and engine, each of which the tests must notice.
 
 ``old`` stands exactly once in ``file``; a mutation whose text is gone fails loudly and must be rewritten or dropped
 with the rule it broke.
@@ -9,6 +9,7 @@ from __future__ import annotations
 from attrs import frozen
 
 QUEUE = "queue/gangsched_queue"
+FRAMEWORK = "framework/gangsched_framework"
 ENGINE = "scheduler/gangsched/engine"
 
 
@@ -24,6 +25,10 @@ class Mutation:
 
 def _queue(file: str, what: str, old: str, new: str) -> Mutation:
     return Mutation(what, f"{QUEUE}/{file}.py", old, new)
+
+
+def _framework(file: str, what: str, old: str, new: str) -> Mutation:
+    return Mutation(what, f"{FRAMEWORK}/{file}.py", old, new)
 
 
 def _engine(file: str, what: str, old: str, new: str) -> Mutation:
@@ -850,4 +855,29 @@ MUTATIONS: tuple[Mutation, ...] = (
         "if may_fail and not all(",
         "if False and not all(",
     ),
+    # --- Volcano sessions, retry on release, claims, fork -------------------------------------------------------------
+    _engine(
+        "volcano/actions/allocate",
+        "a job below its minimum keeps its allocations",
+        "statement.discard()",
+        "statement.keep()",
+    ),
+    _framework(
+        "volcano/infos",
+        "a job is ready one task below its minimum",
+        "best_effort >= self.min_available",
+        "best_effort >= self.min_available - 1",
+    ),
+    _queue("wakeup/wake", "a release retries no job", "backlog.release()", "pass"),
+    _queue(
+        "on_release/backlog", "a release during the cycle is lost", "if not self._popped_since_release:", "if False:"
+    ),
+    _framework(
+        "state/snapshot",
+        "a rollback keeps the assumed claims",
+        "self.store.forget(self._claim_steps.pop()[1])",
+        "self._claim_steps.pop()",
+    ),
+    _engine("cluster/world", "a fork forgets which pods are assumed", 'self._assumed.update(state["assumed"])', "pass"),
+    _engine("scheduler", "a fork restarts the search at the first node", 'state["next_start"]', "0"),
 )

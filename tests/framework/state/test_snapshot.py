@@ -11,6 +11,8 @@ from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
 
+from gangsched_framework.claims.volumes import PersistentVolumeClaim
+from gangsched_framework.claims.writes import ProvisionVolume
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.objects import Pod
 from gangsched_framework.placement import Placement
@@ -369,3 +371,22 @@ class SnapshotMachine(RuleBasedStateMachine):
 
 SnapshotMachine.TestCase.settings = settings(max_examples=examples(150), stateful_step_count=25)
 TestSnapshotMachine = SnapshotMachine.TestCase
+
+
+def test_a_rollback_reverts_only_the_claim_writes_after_its_mark():
+    snapshot = make_snapshot(NODES)
+
+    def assume(name):
+        pod, claim = make_pod(name).obj(), PersistentVolumeClaim(name=name, namespace="default")
+        write = ProvisionVolume(claim.key, claim.uid, "n1")
+        snapshot.store.set(write.target, claim)
+        snapshot.assume(pod, "n1")
+        snapshot.assume_claims(pod, [write])
+        return pod, write
+
+    kept, write = assume("kept")
+    mark = snapshot.mark()
+    reverted, _ = assume("reverted")
+    snapshot.rollback(mark)
+    assert snapshot.store.assumed(kept.uid) == (write,)
+    assert snapshot.store.assumed(reverted.uid) == ()

@@ -5,10 +5,11 @@ from __future__ import annotations
 import pytest
 from attrs import evolve
 
+from gangsched import Engine
 from gangsched.config import default_config
 from gangsched.engine.model.settings import Settings
 from gangsched.engine.scheduler import Scheduler
-from gangsched_framework.testing import make_node, make_pod
+from gangsched_framework.testing import make_node, make_pod, make_pod_group
 from gangsched_plugins import names
 from gangsched_plugins.default_registry import default_registry
 
@@ -42,3 +43,19 @@ def test_a_node_of_the_wrong_zone_is_not_called_full_when_the_promise_there_ende
     assert why() == (
         "0/2 nodes are available: 1 Insufficient cpu, 1 node(s) didn't match Pod's node affinity/selector."
     )
+
+
+def test_a_node_nominated_for_a_group_stays_closed_to_others_after_a_member_went_elsewhere():
+    core = Engine().core
+    for name in "ab":
+        core.add(make_node(name).capacity(cpu=1, pods=9).obj())
+    for at in range(100):  # a column of few nodes is rebuilt after each change, which would hide a stale row
+        core.add(make_node(f"small-{at}").capacity(cpu="100m", pods=9).obj())
+    core.add(make_pod_group("g").min_count(1).obj())
+    core.add(make_pod("member").requests(cpu=1).in_group("g").obj())
+    cycle = core.pop()
+    core.add(make_pod("late").requests(cpu=1).in_group("g").gate("x").nominated("b").obj())
+    cycle.decide()
+    assert cycle.submit().pods["default/member"].node == "a"
+    core.add(make_pod("other").requests(cpu=1).obj())
+    assert core.step().pods["default/other"].node is None

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 
 import pytest
+from attrs import evolve
 
 from gangsched.engine.kube.cycle import Cycle
 from gangsched.engine.model.decisions import Bind, Decision, RecordEvent, SetCondition, SetGroupCondition
@@ -62,3 +63,22 @@ def test_an_answer_between_cycles_returns_the_same(
     _cycle(cluster.core).submit()
     assert _said(answer(cluster.core)) == want
     assert cluster.core.settle() == ()
+
+
+def test_a_nomination_ends_before_the_binding_is_answered():
+    nominated = pod("p")
+    nominated = evolve(nominated, status=evolve(nominated.status, nominated_node_name="n"))
+    core = Cluster(node("n"), nominated).core
+    assert core.nominator.nominated_node(nominated) == "n"
+    assert _said(_cycle(core).submit().decisions) == ["bind p"]
+    assert core.nominator.nominated_node(nominated) == ""
+
+
+def test_an_update_that_shows_the_node_and_a_new_label_confirms_an_assumed_pod():
+    assumed = pod("p")
+    core = Cluster(node("n"), assumed).core
+    _cycle(core).submit()
+    assert core.world.is_assumed(assumed)
+    core.update(evolve(assumed, node_name="n", labels={"app": "web"}))
+    assert not core.world.is_assumed(assumed)
+    core._check()
