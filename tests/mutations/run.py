@@ -23,7 +23,7 @@ from tests.locate import ROOT, locate
 from tests.mutations.mutations import MUTATIONS, QUEUE
 
 SOURCES = ("scheduler", "framework", "plugins", "queue")
-FOLDERS = ("cycles", "queue*", "scheduler/engine", "properties")
+FOLDERS = ("cycles", "queue*", "framework", "scheduler/engine", "scheduler/policies", "properties")
 LAST = ("machine", "costs", "properties", "idle")
 """Test files with one of these words in their path are expensive and run last."""
 SELECTION = "not reach_what_they_are_about and not columns_are_used"
