@@ -33,12 +33,13 @@ def claim_fields(spec: Raw, from_server: bool) -> dict[str, Any]:
         for volume, template in zip(volumes, own, strict=True)
     )
     templates = [(entry, entry.get("resourceClaimTemplateName")) for entry in entries]
+    named = tuple(e.get("resourceClaimName") or e.get("name") or "" for e, t in templates if not t)
     return {
         "claims": tuple(filter(None, names)),
         "claim_templates": tuple(filter(None, own)),
         "disks": tuple(disk for volume in volumes for disk in _disks(volume)),
         "resource_claims": tuple(entry.get("name") or "" for entry in entries),
-        "resource_claim_names": tuple(e.get("resourceClaimName") or e.get("name") or "" for e, t in templates if not t),
+        "resource_claim_names": named if entries else None,
         "resource_claim_templates": tuple((e.get("name") or "", t) for e, t in templates if t),
     }
 
