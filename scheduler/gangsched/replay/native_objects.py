@@ -101,8 +101,13 @@ class NativeObjects:
         if not is_list(body):
             return [(body, self._decode(time, line, body, self._newest.get(_named(body)) if update else None))]
         warn_of_partial_page(context, body)
+        try:
+            items = list_items(body)
+        except InputError as problem:
+            problem.label = body["kind"]
+            raise
         decoded = []
-        for index, item in enumerate(list_items(body)):
+        for index, item in enumerate(items):
             try:
                 decoded.append((item, self._decode(time, line, item, None)))
             except InputError as problem:
