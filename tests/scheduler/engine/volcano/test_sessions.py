@@ -17,7 +17,7 @@ from gangsched.report.input_notes import unheeded_by_volcano
 from gangsched.report.share_metrics import metrics_text
 from gangsched_framework.objects import PodStatus, Queue
 from gangsched_framework.testing import make_node, make_pod
-from gangsched_framework.volcano import Limit, Veto
+from gangsched_framework.volcano import ABSTAIN, Limit, Refusal, Veto
 from tests.scheduler.engine.volcano.cluster import amounts, bound, cluster, conf, job
 
 EXAMPLE = Path(__file__).parents[4] / "examples" / "volcano"
@@ -84,6 +84,27 @@ def test_whether_a_job_is_admitted(others, minimum, admitted):
     engine = cluster(conf("enqueue", "proportion"), *others, *job("j", min_resources=minimum), cpu=10)
     engine.step()
     assert engine.core.volcano.phase_of(J) == ("Inqueue" if admitted else "Pending")
+
+
+class RefusesFirst:
+    name = "refuses"
+
+    def __init__(self, args, handle):
+        pass
+
+    def on_session_open(self, session):
+        session.add_job_enqueueable(lambda job: Refusal("No", "not this job") if job.key.endswith("first") else ABSTAIN)
+
+    def on_session_close(self, session):
+        pass
+
+
+def test_pf8_a_job_that_another_plugin_refuses_reserves_no_quota():
+    jobs = [obj for name in ("first", "j", "last") for obj in job(name, min_resources=amounts(cpu=4))]
+    engine = cluster(conf("enqueue", "proportion refuses"), *jobs, plugins=[RefusesFirst])
+    engine.step()
+    phases = [engine.core.volcano.phase_of(f"podgroup/default/{name}") for name in ("first", "j", "last")]
+    assert phases == ["Pending", "Inqueue", "Pending"]
 
 
 def test_a_diagnosis_names_the_limit_and_what_was_discarded():
