@@ -16,6 +16,7 @@ from numpy.typing import NDArray
 from gangsched_framework.resources import CPU, MEMORY, PODS
 from gangsched_plugins.fairshare.amounts import EPSILON, NO_AMOUNTS, UNLIMITED, Amounts
 from gangsched_plugins.fairshare.deserved import Claim
+from gangsched_plugins.fairshare.deserved_lists import divide_lists
 
 Matrix = NDArray[np.float64]
 Mask = NDArray[np.bool_]
@@ -63,6 +64,8 @@ class DeservedTable:
     _cells: NDArray[np.intp] = field(init=False)
     """Flat positions of each row's amounts with the resources in name order, which is the same for all tables."""
     _setting: Hashable = field(init=False)
+    _ordinary: bool = field(init=False)
+    """No guarantee, no negative limit, and positive weights and totals: ``divide_lists`` handles nothing else."""
     _stale: bool = field(init=False, default=True)
 
     def __attrs_post_init__(self) -> None:
@@ -85,6 +88,8 @@ class DeservedTable:
         self._cells = np.arange(self.request.size).reshape(shape)[:, order]
         total = self._total[order].tobytes(), self._named_at_first[0][order].tobytes()
         self._setting = (*sorted(self.names), *total, self._any_guarantee)
+        positive = all(each > 0 for each in (*self.total.others.values(), *self._weights.tolist()))
+        self._ordinary = positive and not self._any_guarantee and self._real.min(initial=self._total.min()) >= 0
 
     def set_request(self, tenant: str, request: Sequence[float] | None) -> bool:
         """What a tenant asks for changes; None = it takes no part, and deserves nothing. True = its row alone changed.
@@ -136,9 +141,23 @@ class DeservedTable:
             self._deserved, self._most = np.zeros(self.request.shape), np.zeros(self.request.shape) - UNLIMITED
             self._deserved.put(cells, deserved)
             self._most.put(cells, most)
+            return
+        if self._ordinary and len(rows):
+            self._divide_few(rows)
         else:
             self._divide()
-            known.append((self._deserved.take(cells), self._most.take(cells), self._at_once))
+        known.append((self._deserved.take(cells), self._most.take(cells), self._at_once))
+
+    def _divide_few(self, rows: NDArray[np.intp]) -> None:
+        self._deserved, self._most = np.zeros(self.request.shape), np.full(self.request.shape, -UNLIMITED)
+        self._deserved[rows], self._most[rows], self._at_once = divide_lists(
+            self._total.tolist(),
+            self._counted.tolist(),
+            self._weights.take(rows).tolist(),
+            self.request.take(rows, 0).tolist(),
+            self._real.take(rows, 0).tolist(),
+            names_scalars=bool(self.total.others),
+        )
 
     def _divide(self) -> None:
         fixed, shape = self._fixed, self.request.shape

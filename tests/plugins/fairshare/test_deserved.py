@@ -568,3 +568,17 @@ def test_a_cached_division_serves_a_table_with_another_order_of_resources():
     claims = [Claim("p", 1, total, total), Claim("q", 2, total, total)]
     for names, first in ((("a/x", "a/y"), [2000, 10000]), (("a/y", "a/x"), [10000, 2000])):
         assert DeservedTable(("cpu", "memory", *names), total, claims).deserved()[0].tolist() == [3000, 300, *first]
+
+
+@pytest.mark.parametrize("tenants, divisions", [(2, 200), (15, 30), (70, 3)], ids=["two", "lists", "numpy"])
+def test_tenants_without_guarantees_get_the_same_bits_in_every_form(tenants, divisions):
+    dice = Random(tenants)
+
+    def some(most):
+        return Amounts.named({name: dice.randrange(1, most) for name in NAMES if dice.random() < 0.7})
+
+    for _ in range(divisions):
+        total = some(10_000 * tenants)
+        limits = [dice.choice((total, some(9000))) for _ in range(tenants)]
+        claims = [Claim(f"q{i:02}", dice.randint(1, 7), some(20_000), limit) for i, limit in enumerate(limits)]
+        assert DeservedTable(NAMES, total, claims).deserved().tolist() == as_rows(divide(total, claims))
