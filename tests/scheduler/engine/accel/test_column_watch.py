@@ -49,11 +49,13 @@ def test_a_node_counts_as_changed_when(change: Change, noticed: bool) -> None:
     column = core.columns.of(core.frameworks["default-scheduler"], WATCHED)
     assert isinstance(column, SignatureColumn)
     watch = ColumnWatch(column, core.world.table)
-    before = watch.changes()
+    before = watch.state()
 
     change(core)
 
-    assert (watch.changes() > before) == noticed
+    assert (watch.state() != before) == noticed
+    core.delete(core.world.pods["default/a"])
+    assert watch.state() == before
 
 
 def test_room_that_is_promised_is_another_world() -> None:

@@ -15,6 +15,8 @@ from gangsched_framework.state.node_table import NodeTable
 
 Verdict = int | tuple[int, ...]
 """Below zero, which filter refuses a row and why; where the pod fits, its node-local total and what the node counts."""
+Verdicts = tuple[int, tuple[Verdict, ...]]
+"""How often the table's change log has restarted, and the verdict of each row."""
 
 
 class ColumnWatch:
@@ -28,7 +30,7 @@ class ColumnWatch:
         self.column = column
         self.looked = 0
         self._table = table
-        self._changes = 0
+        self._restarts = 0
         self._filters = len(column.filters)
         self._reasons = [(at, _reason(f)) for at, f in enumerate(column.filters) if f.test is not None]
         closed = np.full(len(table.names), self._filters, np.intp)
@@ -41,22 +43,28 @@ class ColumnWatch:
         self._verdicts: list[Verdict] = []
         self._start()
 
-    def changes(self) -> int:
-        """How often some row has come to fare otherwise so far; a row that changed and changed back may count."""
+    def state(self) -> Verdicts:
+        """Equal for two looks only if every row has the same verdict in both, whatever happened between them.
+
+        In a full cluster, a job ends and the next takes its place. The failures from before that hold again.
+        """
         rows = self._cursor.read()
         if rows is None:
-            self._changes += 1
+            self._restarts += 1
             self._start()
         elif rows:
+            changed = False
             for row in dict.fromkeys(rows):
                 verdict = self._verdict(row)
                 if verdict != self._verdicts[row]:
-                    self._verdicts[row] = verdict
-                    self._changes += 1
-        return self._changes
+                    self._verdicts[row], changed = verdict, True
+            if changed:
+                self._state = self._restarts, tuple(self._verdicts)
+        return self._state
 
     def _start(self) -> None:
         self._verdicts = [self._verdict(row) for row in range(len(self._closed))]
+        self._state = self._restarts, tuple(self._verdicts)
 
     def _verdict(self, row: int) -> Verdict:
         self.looked += 1

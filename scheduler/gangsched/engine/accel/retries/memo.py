@@ -2,7 +2,7 @@
 
 The key describes a tree by what its evaluation may read: the shape, the minimums, the scheduled counts, the signature
 of each queued pod in order. Equal trees share an outcome, for its texts name no object. It holds for one version of the
-world, and on from there while no node has come to fare otherwise with a pod of the tree; trees whose pods need the
+world, and later whenever every node gives the pods of the tree the same answer again; trees whose pods need the
 per-node form, carry nominations, or are pinned to a topology domain are left out, and all trees where a plugin that is
 asked about groups does not declare what it reads of them.
 """
@@ -15,7 +15,7 @@ from collections.abc import Hashable, Mapping, Sequence
 from attrs import define, field, frozen
 
 from gangsched.engine.accel.columns.columns import MAX_COLUMNS, ColumnCache
-from gangsched.engine.accel.retries.column_watch import ColumnWatch
+from gangsched.engine.accel.retries.column_watch import ColumnWatch, Verdicts
 from gangsched.engine.cluster.world import World
 from gangsched.engine.model.results import Refusal
 from gangsched_framework.framework import Framework
@@ -52,7 +52,7 @@ class _Grounds:
     framework: Framework
     classes: NodeClasses
     listed: int
-    watches: tuple[tuple[ColumnWatch, int], ...]
+    watches: tuple[tuple[ColumnWatch, Verdicts], ...]
 
 
 @define(eq=False)
@@ -156,7 +156,7 @@ class Memo:
         known = [watch for watch in watches if watch is not None]
         if key.bound or len(known) < len(watches) or not framework.refusal_lasts(key.priority):
             return None
-        marks = tuple((watch, watch.changes()) for watch in known)
+        marks = tuple((watch, watch.state()) for watch in known)
         return _Grounds(framework, self.world.table.classes, self.world.listed, marks)
 
     def _watch(self, number: int) -> ColumnWatch | None:
@@ -176,7 +176,7 @@ class Memo:
         versions = self._versions_now(grounds.framework, key.priority)
         if grounds.classes is not world.table.classes or grounds.listed != world.listed or key.versions != versions:
             return False
-        return all(watch.column.usable() and watch.changes() == mark for watch, mark in grounds.watches)
+        return all(watch.column.usable() and watch.state() == mark for watch, mark in grounds.watches)
 
     def _versions_now(self, framework: Framework, priority: int) -> tuple[Hashable, ...] | None:
         """The versions of keys made now; None when no refusal of this priority lasts. Found once a version."""
