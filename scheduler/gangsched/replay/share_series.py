@@ -60,6 +60,7 @@ class ShareSeries:
         self._watch = engine.share_watch()
         self._core = engine.core
         self._now = 0
+        self._version = -1
         self._standing: dict[str, _Standing] = {}
         self._samples: list[tuple[int, list[Row]]] = []
         self._distance = 0
@@ -72,11 +73,15 @@ class ShareSeries:
         player.before_instant = self._sample_skipped_retries
         self._integrate(now)
         self._now = now
-        for name, tenant in self._watch.accounts.tenants.items():
-            if tenant.pods or name in self._standing:
-                self._stand(tenant)
-        for name in [name for name in self._standing if name not in self._watch.accounts.tenants]:
-            del self._standing[name]
+        accounts = self._watch.accounts
+        tenants = accounts.tenants  # applies batched changes, which may raise the version
+        if accounts.version != self._version:
+            self._version = accounts.version
+            for name, tenant in tenants.items():
+                if tenant.pods or name in self._standing:
+                    self._stand(tenant)
+            for name in self._standing.keys() - tenants.keys():
+                del self._standing[name]
         self._note_waits(player)
         if not self._samples or now - self._samples[-1][0] >= self._distance:
             self._sample(now)

@@ -50,8 +50,15 @@ class Search:
     # --- jobs -------------------------------------------------------------------------------------------------------
 
     def jobs(self, queue: QueueInfo) -> Iterable[JobInfo]:
-        """The queue's jobs that the running action may be able to serve, in any order."""
+        """The queue's jobs that the running action may be able to serve, in any order.
+
+        For allocate, a subclass may hold jobs back and hand them out through ``next_job``.
+        """
         return queue.waiting.values()
+
+    def next_job(self, job: JobInfo) -> JobInfo | None:
+        """allocate has popped and handled ``job``. Returns a valid job that was held back behind it, if any."""
+        return None
 
     def will_fail(self, job: JobInfo) -> bool:
         """True only if trying the job now would certainly leave everything as it is."""

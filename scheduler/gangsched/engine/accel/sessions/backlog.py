@@ -6,12 +6,13 @@ does not fit now will not fit later in the same action.
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterable
+from collections.abc import Hashable, Iterable, Iterator
 
 from attrs import define, evolve, field
 
 from gangsched.engine.accel.sessions.node_amounts import Floats, Needs, NodeAmounts, slots
 from gangsched.engine.accel.sessions.reclaim_bound import reachable
+from gangsched.engine.accel.sessions.sorted_jobs import SortedJobs
 from gangsched_framework.accounting.vectors import times
 from gangsched_framework.volcano import JobInfo, QueueInfo, Session, TaskInfo
 from gangsched_framework.volcano.infos import PENDING
@@ -33,6 +34,7 @@ class _Group:
     least: TaskInfo | None
     best_effort: bool
     jobs: dict[JobInfo, None] = field(factory=dict)
+    order: SortedJobs = field(factory=SortedJobs)
 
 
 class Backlog:
@@ -44,6 +46,7 @@ class Backlog:
         self._whole_gangs = gang is not None and not {"enableJobReady", "enableJobPipelined"} & set(gang.disabled)
         self._amounts = amounts
         self._groups: dict[QueueInfo, dict[Hashable, _Group]] = {}
+        self._equal: dict[Hashable, dict[_Group, None]] = {}  # the groups of all queues, by key
         self._group_of: dict[JobInfo, _Group] = {}
 
     def add(self, job: JobInfo) -> None:
@@ -61,17 +64,25 @@ class Backlog:
             counted = [(tasks[0], len(tasks)) for tasks in shapes.values() if not tasks[0].best_effort]
             least = _least(counted, needed)
             group = groups[key] = _Group(key, admitted, needed, counted, least, len(counted) < len(shapes))
+            self._equal.setdefault(key, {})[group] = None
         group.jobs[job] = None
+        group.order.add(job)
         self._group_of[job] = group
 
     def remove(self, job: JobInfo) -> None:
         group = self._group_of.pop(job)
         del group.jobs[job]
+        group.order.remove(job)
         if not group.jobs:
-            del self._groups[job.queue][group.key]
+            del self._groups[job.queue][group.key], self._equal[group.key][group]
+            if not self._equal[group.key]:
+                del self._equal[group.key]
 
-    def begin_action(self, session: Session) -> None:
+    def begin_action(self, session: Session, *, stable_order: bool) -> None:
+        """``stable_order``: only in-tree plugins order the jobs."""
         self._session = session
+        self._one_by_one = stable_order and session.action == "allocate"
+        self._behind: dict[JobInfo, Iterator[JobInfo]] = {}
         self._slots: dict[Needs, int] = {}
         self._counted_at = session.version
         self._ruled_out: set[_Group] = set()
@@ -81,6 +92,16 @@ class Backlog:
                 self._changed.setdefault(job.queue, {})[job] = None
         self._may_reclaim: bool | None = None
         self._reachable: dict[int, Floats | None] = {}
+        self._may_serve = {key for key, groups in self._equal.items() if self._may_fit(next(iter(groups)))}
+
+    def _may_fit(self, group: _Group) -> bool:
+        """The checks whose result is the same in every queue. In a full cluster they rule out all groups."""
+        action = self._session.action
+        if group.admitted == (action == "enqueue"):
+            return False
+        if action == "allocate":
+            return sum([min(count, self._free_slots(task)) for task, count in group.shapes]) >= group.needed
+        return action != "backfill" or group.best_effort
 
     def failed(self) -> None:
         """A job was tried in vain, so it pays to count the free slots again."""
@@ -91,11 +112,28 @@ class Backlog:
         """The queue's waiting jobs, without those that the running action cannot serve from start to end."""
         if self._session.action == "reclaim" and self._anybody_may_reclaim():
             return queue.waiting.values()  # this queue may lose tasks and become entitled to reclaim itself
-        found = self._changed.get(queue, {})
+        found = dict(self._changed.get(queue, ()))
+        if not self._may_serve or self._session.action == "reclaim":
+            return found
         for group in self._groups[queue].values():
-            if self._session.action != "reclaim" and not self._blocked(queue, group):
-                found = found | group.jobs
+            if group.key not in self._may_serve or self._blocked(queue, group):
+                continue
+            if not self._one_by_one:
+                found.update(group.jobs)
+            elif (first := self._take(group.order.unchanged(self._session))) is not None:
+                found[first] = None
         return found
+
+    def next_job(self, job: JobInfo) -> JobInfo | None:
+        """allocate sees one job of a group at a time, so it never visits the rest of a group that is ruled out."""
+        rest = self._behind.pop(job, None)
+        return None if rest is None or self._group_of[job] in self._ruled_out else self._take(rest)
+
+    def _take(self, jobs: Iterator[JobInfo]) -> JobInfo | None:
+        job = next(jobs, None)
+        if job is not None:
+            self._behind[job] = jobs
+        return job
 
     def will_fail(self, job: JobInfo) -> bool:
         group = self._group_of[job]
@@ -121,18 +159,14 @@ class Backlog:
 
     def _blocked(self, queue: QueueInfo, group: _Group) -> bool:
         session, action = self._session, self._session.action
-        if group.admitted == (action == "enqueue"):
+        if not self._may_fit(group):
             return True
         if action == "enqueue":
             job = next(iter(group.jobs))
             return not self._by_age and bool(job.min_resources and session.rejection("job_enqueueable", job))
         if action == "allocate":
-            if group.least is None or session.refusal("allocatable", queue, group.least) is not None:
-                return True
-            return sum([min(count, self._free_slots(task)) for task, count in group.shapes]) < group.needed
-        if action == "reclaim":
-            return not group.best_effort and self._cannot_reclaim(queue, group)
-        return action == "backfill" and not group.best_effort
+            return session.refusal("allocatable", queue, group.least) is not None
+        return action == "reclaim" and not group.best_effort and self._cannot_reclaim(queue, group)
 
     def _cannot_reclaim(self, queue: QueueInfo, group: _Group) -> bool:
         session = self._session
@@ -156,8 +190,7 @@ class Backlog:
     def _free_slots(self, task: TaskInfo) -> int:
         count = self._slots.get(task.needs)
         if count is None:
-            self._amounts.refresh(self._session)
-            count = self._slots[task.needs] = slots(self._amounts.future_idle, task.needs)
+            count = self._slots[task.needs] = self._amounts.free_slots(self._session, task.needs)
         return count
 
 

@@ -42,10 +42,11 @@ class FastSearch(Search):
     def begin_action(self, session: Session) -> None:
         self.session = session
         self._ranks, self._skips = True, not session.explaining
+        foreign: set[str] = set()
         if self._third_party:
             foreign = {name for name, calls in session.callbacks.items() for c in calls if c[0] in self._third_party}
             self._ranks, self._skips = not foreign & _ABOUT_NODES, self._skips and foreign <= _ORDERS
-        self._backlog.begin_action(session)
+        self._backlog.begin_action(session, stable_order="job_order" not in foreign)
         self._errors: dict[Ranking, tuple[int, FitErrors]] = {}
         self._failures: set[Hashable] = set()
         self._exhausted: set[Hashable] = set()
@@ -57,6 +58,9 @@ class FastSearch(Search):
     def jobs(self, queue: QueueInfo) -> Iterable[JobInfo]:
         # A hierarchical order is not transitive, so even a queue whose jobs all fail has a say in who comes next.
         return self._backlog.jobs(queue) if self._skips and not self._hierarchical else queue.waiting.values()
+
+    def next_job(self, job: JobInfo) -> JobInfo | None:
+        return self._backlog.next_job(job)
 
     def will_fail(self, job: JobInfo) -> bool:
         if not self._skips or job in self.session.changed:

@@ -14,6 +14,10 @@ from gangsched_framework.volcano import Session
 Floats = NDArray[np.float64]
 Needs = Sequence[tuple[int, int]]
 
+# With more changed rows or more distinct requests, counting again on demand is cheaper than updating every count.
+_FEW_ROWS = 8
+_MAX_COUNTS = 16
+
 
 class NodeAmounts:
     """One line per resource, one column per node. Doubles, as in Volcano."""
@@ -23,16 +27,30 @@ class NodeAmounts:
 
     def __init__(self, table: NodeTable) -> None:
         self._rows = table.row_cursor()
+        self._slots: dict[Needs, int] = {}
 
     def refresh(self, session: Session) -> None:
         nodes = session.nodes
         rows = self._rows.read()
+        if rows is None or len(rows) > _FEW_ROWS or len(self._slots) > _MAX_COUNTS:
+            self._slots = {}
         if rows is None:
             shape = len(nodes), len(session.resources)
             self.idle = np.array([node.idle for node in nodes], np.float64).reshape(shape).T.copy()
             self.future_idle = np.array([node.future_idle for node in nodes], np.float64).reshape(shape).T.copy()
         for row in dict.fromkeys(rows or ()):
+            if self._slots:
+                before, after = self.future_idle[:, row].tolist(), list(map(float, nodes[row].future_idle))
+                for needs in self._slots:
+                    self._slots[needs] += _node_slots(after, needs) - _node_slots(before, needs)
             self.idle[:, row], self.future_idle[:, row] = nodes[row].idle, nodes[row].future_idle
+
+    def free_slots(self, session: Session, needs: Needs) -> int:
+        """``slots`` of ``future_idle``, kept up to date node by node."""
+        self.refresh(session)
+        if needs not in self._slots:
+            self._slots[needs] = slots(self.future_idle, needs)
+        return self._slots[needs]
 
 
 def covers(available: Floats, needs: Needs) -> Mask:
@@ -47,3 +65,7 @@ def slots(available: Floats, needs: Needs) -> int:
     """At most this many tasks with these needs fit on all nodes together."""
     per_node = np.minimum.reduce([available[at] / amount for at, amount in needs if amount])
     return int(np.floor(per_node[per_node >= 1]).sum())
+
+
+def _node_slots(available: Sequence[float], needs: Needs) -> int:
+    return max(0, int(min([available[at] / amount for at, amount in needs if amount])))

@@ -52,6 +52,8 @@ def allocate(session: Session, search: Search) -> None:
                 sheets[job] = sheet
                 heappush(jobs, (session.job_key(job), job))
             key = queue_key(queue)
+        if (behind := search.next_job(job)) is not None:
+            heappush(jobs, (session.job_key(behind), behind))
         queues.push((key, queue))
 
 

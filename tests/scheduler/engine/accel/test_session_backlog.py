@@ -1,0 +1,79 @@
+"""allocate takes equal waiting jobs one at a time, from an order that it keeps between sessions."""
+
+from random import Random
+
+import pytest
+
+from gangsched import Engine
+from gangsched.engine.model.settings import SECOND, Settings
+from gangsched_framework.objects import QUEUE_NAME, Queue
+from gangsched_framework.testing import make_node, make_pod, make_pod_group
+from gangsched_framework.volcano import Session
+
+
+def node(name, cpu, memory="64Gi"):
+    return make_node(name).capacity(cpu=cpu, memory=memory, pods=110).obj()
+
+
+def task(name, job):
+    return make_pod(name).scheduler("volcano").in_group(job)
+
+
+def job(name, cpu=1, pods=1, minimum=1, priority=0, queue="default"):
+    group = make_pod_group(name).min_count(minimum).priority(priority).annotation(QUEUE_NAME, queue).obj()
+    return [group, *(task(f"{name}-{i}", name).requests(cpu=cpu).obj() for i in range(pods))]
+
+
+def settle(engine):
+    engine.run_until(engine.now + 3 * SECOND)
+
+
+def finish(engine):
+    engine.delete(engine.core.pod(min(engine.bindings)))
+    settle(engine)
+
+
+def test_a_release_does_not_visit_the_whole_backlog(monkeypatch):
+    engine, keyed, job_key = Engine(policy="volcano"), [], Session.job_key
+    engine.apply(node("n", 1), *(each for i in range(200) for each in job(f"j{i:03}")))
+    settle(engine)
+    finish(engine)
+    monkeypatch.setattr(Session, "job_key", lambda session, job: keyed.append(job) or job_key(session, job))
+
+    finish(engine)
+
+    assert engine.bindings == {"default/j002-0": "n"}
+    assert len(keyed) < 10
+
+
+def test_a_new_node_reorders_jobs_by_their_new_dominant_shares():
+    engine = Engine(policy="volcano")
+    engine.apply(node("n", 4, "4Gi"), *job("a"), *job("b"), *job("first", priority=9))
+    engine.apply(task("a-big", "a").requests(cpu=1, memory="3Gi").obj().bound_to("n"))
+    engine.apply(task("b-big", "b").requests(cpu=2).obj().bound_to("n"), *job("second", priority=5))
+    settle(engine)
+    finish(engine)  # a holds 3/4 of the memory and b half of the CPUs, so b is ahead
+
+    engine.apply(node("m", 1, "60Gi"))  # now a holds 1/5 of the CPUs and b 2/5
+    settle(engine)
+
+    assert engine.bindings == {"default/second-0": "n", "default/a-0": "m"}
+
+
+@pytest.mark.parametrize("seed", [0, 1, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(2, 30))])
+def test_a_long_backlog_is_served_as_by_the_oracle(seed):
+    fast, plain, pick = Engine(policy="volcano"), Engine(), Random(seed).choice
+    plain._build(fast.config, Settings(oracle=True), fast.registry)
+    objects = [node("n0", 5), node("n1", 4), Queue("other", weight=2)]
+    for step in range(25):
+        for name in (f"j{pick('abc')}{step}-{i}" for i in range(2)):
+            sizes = pick((1, 1, 2)), pick((1, 1, 3)), pick((1, 1, 2))
+            objects += job(name, *sizes, pick((0, 0, 5)), pick(("default", "other")))
+        for engine in (fast, plain):
+            engine.apply(*objects)
+            settle(engine)
+            if engine.bindings:
+                finish(engine)
+        objects = pick(([], [], [node("n2", pick((2, 6)))]))
+        assert list(fast.bindings.items()) == list(plain.bindings.items())
+    assert len(fast.core.world.pods) > 2 * len(fast.bindings) > 0
