@@ -95,7 +95,7 @@ class Framework:
         self.reserves, self.binds_plainly = can.reserves, can.binds_plainly
         self.hears_of_bindings, self.post_filters_prepare = can.hears_of_bindings, can.post_filters_prepare
         self.goes_on_when_placed, self.keeps_to_placements = can.goes_on_when_placed, can.keeps_to_placements
-        self.refuses_by_kind = can.refuses_by_kind
+        self.refuses_by_kind = can.refuses_by_kind and can.all_nodes
 
     def _at(self, point: str) -> tuple[Any, ...]:
         """The plugins to call at a point; one that declares itself inert there is listed in the profile, not called."""

@@ -45,6 +45,7 @@ class SchedulingQueue:
     ) -> None:
         self.forest = forest
         self.clock = clock
+        self.settings = settings
         self.nominator = nominator
         self.registrations = Registrations(frameworks)
         self.waiting = WaitingEntities(forest, frameworks, clock, settings)

@@ -18,3 +18,11 @@ class QueueSettings:
     leftover_period: int = 30 * SECOND
     on_release: bool = False
     """A rejected entity waits for resources to be released, not for a timer. Errors still back off."""
+
+    def next_flush(self, parked_at: int, now: int) -> int:
+        """When the flush takes an entity that has been unschedulable since ``parked_at``.
+
+        Never in the past: an entity may have been parked with an old timestamp after it was due.
+        """
+        overdue = max(parked_at + self.unschedulable_timeout, now)
+        return overdue - overdue % self.leftover_period + self.leftover_period

@@ -175,16 +175,17 @@ class Engine:
 
     def step(self) -> CycleReport | None:
         """One cycle, its decisions carried out; None when nothing is ready now."""
+        # The conditions of skipped retries are written first, or they would replace those of this cycle.
+        late = self._settle() if self._settings.idle else ()
         report = self.core.step()
         if report is None:
             return None
         self._carrying_out = True
         try:
-            report = report.with_decisions(self.host.carry_out(report.decisions))
+            report = report.with_decisions(late + self.host.carry_out(report.decisions))
         finally:
             self._carrying_out = False
-        if self.on_skipped:
-            self._report_skipped()
+        self._report_skipped()
         for listener in self.on_report:
             listener(report)
         return report
@@ -195,8 +196,8 @@ class Engine:
         """Move the clock to ``time`` (nanoseconds) and run what is ready now, on the way, and then.
 
         ``events`` is called at ``time``, before timers fire and cycles run, to add and delete objects. With ``idle``,
-        retries that are known to fail are skipped. A job's skipped retries are returned by the call in which it is next
-        tried or changed; ``on_skipped`` hears of them at that moment, before the job's next report.
+        retries that are known to fail are skipped. A job's skipped retries are returned at the latest by the call in
+        which it is next tried or changed; ``on_skipped`` hears of them before the job's next report.
 
         ``jump`` runs nothing before ``time``. It is for a caller that stops at each ``core.next_due()`` itself.
         """
@@ -217,19 +218,20 @@ class Engine:
 
     def _instant(self, time: int, events: Callable[[], object] | None) -> None:
         self.core.jump(time)
+        self._report_skipped()
         if events is not None:
             events()
         self.core.flush()
         self.run_ready()
 
-    def _settle(self) -> None:
+    def _settle(self) -> tuple[Decision, ...]:
         if decisions := self.core.settle():
             self.host.carry_out(decisions)
-        if self.on_skipped:
-            self._report_skipped()
+        self._report_skipped()
+        return decisions
 
     def _report_skipped(self) -> None:
-        for retries in self.core.take_skipped():
+        for retries in self.core.take_skipped() if self.on_skipped else ():
             for listener in self.on_skipped:
                 listener(retries)
 

@@ -251,10 +251,10 @@ MUTATIONS: tuple[Mutation, ...] = (
         "",
     ),
     _queue(
-        "wakeup/wake",
+        "settings",
         "the next flush may lie in the past",
-        "overdue = max(oldest + settings.unschedulable_timeout, self.clock.time)",
-        "overdue = oldest + settings.unschedulable_timeout",
+        "overdue = max(parked_at + self.unschedulable_timeout, now)",
+        "overdue = parked_at + self.unschedulable_timeout",
     ),
     _queue(
         "wakeup/wake",

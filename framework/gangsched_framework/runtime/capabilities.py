@@ -78,7 +78,7 @@ class Capabilities:
     reserves_always: bool
     """No Reserve plugin ever fails, so Reserve need not run in the placements that lose."""
     refuses_by_kind: bool
-    """Given columns and equal answers from ``pod_judges``, equal trees fail in the same way on an equal cluster."""
+    """Given columns, equal answers from ``pod_judges`` and one search start, equal trees fail alike on equal nodes."""
 
     for_spec: Mapping[PodSpec, Capabilities] = field(repr=False)
     """The capabilities for pods of one spec: plugins whose ``applies_to`` is False for it switch nothing off."""
@@ -195,7 +195,7 @@ def _blockers(
         "goes_on_when_placed": _undeclared(at("placementFeasible"), "keeps_to_placement"),
         "keeps_to_placements": placements,
         "reserves_always": refusing,
-        "refuses_by_kind": placements + sampling + refusing + _undeclared(at("podGroupPostFilter"), "powerless"),
+        "refuses_by_kind": placements + refusing + _undeclared(at("podGroupPostFilter"), "powerless"),
     }
 
 

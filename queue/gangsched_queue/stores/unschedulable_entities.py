@@ -96,6 +96,9 @@ class UnschedulableEntities:
                     found[tree] = self._by_plugin[plugin][tree]
         return found.values()
 
+    def any_waits_for(self, plugin: str) -> bool:
+        return plugin in self._by_plugin
+
     def pop_overdue(self, before: int) -> Entity | None:
         """Take out some entity whose stay began earlier than ``before``."""
         head = self._stays.head()

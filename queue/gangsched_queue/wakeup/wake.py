@@ -141,14 +141,11 @@ class Waker:
 
     def next_due(self) -> int | None:
         """First engine time at which a flush would move somebody; None when nobody waits for time."""
-        settings = self.settings
         times: list[int] = []
         release = self.waiting.backoff.next_release()
         if release is not None:
             times.append(release)
         oldest = self.waiting.parked.oldest_stay()
         if oldest is not None:
-            # not in the past: an entity may have been parked with an old timestamp after it was due (spec §2.2.1)
-            overdue = max(oldest + settings.unschedulable_timeout, self.clock.time)
-            times.append(overdue - overdue % settings.leftover_period + settings.leftover_period)
+            times.append(self.settings.next_flush(oldest, self.clock.time))
         return min(times, default=None)

@@ -74,7 +74,7 @@ def _slow_paths(effective: SchedulerConfig, registry: Registry) -> list[SlowPath
     """Builds the plugins to read their declarations. The configuration is still shown if that fails."""
     try:
         core = Scheduler(effective.profiles, registry, feature_gates=effective.gates)
-        return [each for framework in core.frameworks.values() for each in slow_paths(framework)]
+        return [each for framework in core.frameworks.values() for each in slow_paths(framework, registry)]
     except GangschedError as problem:
         warn([f"cannot tell which fast paths are off: {problem}"])
         return []

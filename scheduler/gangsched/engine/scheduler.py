@@ -77,6 +77,7 @@ class Scheduler:
         self._outbox = tools.outbox
         self._submitter = tools.submitter
         self._skipper = None if accelerators is None else accelerators.skipper
+        self._repeats = None if accelerators is None else accelerators.repeats
         self._hears_of_bindings = any(each.capabilities.hears_of_bindings for each in self.frameworks.values())
         self._registry = registry
         self._popped = 0
@@ -101,6 +102,8 @@ class Scheduler:
 
     def add(self, obj: ClusterObject) -> None:
         """An object appears; one that is known already is updated."""
+        if self._repeats is not None:
+            self._repeats.changed()
         if self.volcano is not None or (isinstance(obj, Pod) and obj.scheduler_name == VOLCANO):
             if (volcano := self._start_volcano()) is not None:
                 volcano.observe(obj)
@@ -135,6 +138,8 @@ class Scheduler:
 
     def delete(self, obj: ClusterObject) -> None:
         """An object vanishes; an unknown one is ignored. Only its identity is looked at."""
+        if self._repeats is not None:
+            self._repeats.changed()
         if self.volcano is not None:
             self.volcano.observe(obj, deleted=True)
         self._events.delete(obj)
@@ -203,6 +208,8 @@ class Scheduler:
 
     def activate(self, pods: Sequence[Pod]) -> None:
         """Force waiting pods to the active queue (spec §2.11 Activate)."""
+        if self._repeats is not None:
+            self._repeats.changed()
         self.queue.activate(pods)
 
     # --- time ---------------------------------------------------------------------------------------------------------
@@ -223,6 +230,8 @@ class Scheduler:
         """
         if self._skipper is not None:
             self._skipper.pass_time(time)
+        if self._repeats is not None:
+            self._repeats.pass_time(time)
         self.clock.time = time
 
     def flush(self) -> None:
@@ -233,15 +242,21 @@ class Scheduler:
 
     def next_due(self) -> int | None:
         """Engine time at which waiting alone would move something, None when nothing waits for time."""
-        due = self.queue.next_due()
+        due = (self._repeats or self.queue).next_due()
         if self.volcano is not None and (session := self.volcano.next_due()) is not None:
             due = session if due is None else min(due, session)
         idle = self._skipper.next_due() if self._skipper is not None else None
         return due if idle is None else idle if due is None else min(due, idle)
 
     def next_skipped(self, earliest: int) -> int | None:
-        """The first time from ``earliest`` on when the backoff of a suspended tree expires, if nothing changes."""
-        return None if self._skipper is None else self._skipper.next_expiry(earliest)
+        """The first time from ``earliest`` on when the timer of a skipped retry expires, if nothing changes."""
+        times = (each.next_expiry(earliest) for each in (self._skipper, self._repeats) if each is not None)
+        return min((time for time in times if time is not None), default=None)
+
+    @property
+    def has_retry_to_run(self) -> bool:
+        """Whether the next retry of some suspended tree is not known to fail."""
+        return self._skipper is not None and self._skipper.next_due() is not None
 
     @property
     def idle_retries(self) -> int:
@@ -249,7 +264,7 @@ class Scheduler:
         return 0 if self._skipper is None else self._skipper.skipped
 
     def take_skipped(self) -> list[SkippedRetries]:
-        """The skipped retries of the trees that resumed since the last call, for the host's records."""
+        """The skipped retries that were written to the queue since the last call, for the host's records."""
         return [] if self._skipper is None else self._skipper.take_skipped()
 
     take_made_up = take_skipped  # its name in 0.1.0
@@ -272,6 +287,8 @@ class Scheduler:
 
     def pop(self) -> Cycle | None:
         """The next entity's cycle; None when nothing is ready. Raises GangschedError while another is open."""
+        if self._repeats is not None:
+            self._repeats.changed()
         cycle = self._next()
         self._open = None if cycle is None else Cycle(cycle, self.world, self._handle.give_up)
         return self._open
@@ -305,12 +322,16 @@ class Scheduler:
         cycle = self._next()
         if cycle is None:
             return None
+        start = self.algorithm.next_start
         try:
             cycle.decide()
-            return cycle.submit()
+            report = cycle.submit()
         except BaseException as problem:
             give_up(self, problem)
             raise
+        if self._repeats is not None:
+            self._repeats.attempted(report, self.algorithm.next_start != start)
+        return report
 
     def _session(self, volcano: VolcanoScheduler) -> CycleReport:
         self.require_closed("step")
@@ -344,6 +365,8 @@ class Scheduler:
 
     def queue_state(self) -> QueueState:
         """Every waiting entity and where it stands."""
+        if self._repeats is not None:
+            self._repeats.run_next()
         return self.queue.state()
 
     # --- fork and checkpoint ------------------------------------------------------------------------------------------

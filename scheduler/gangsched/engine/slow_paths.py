@@ -8,12 +8,21 @@ from attrs import frozen
 
 from gangsched_framework.framework import Framework
 from gangsched_framework.pod_spec import PodSpec
+from gangsched_framework.registry import Registry
 
 _EFFECTS = {
     "keeps_to_placements": "every placement is simulated for every group",
     "reserves_always": "Reserve runs in every placement",
     "goes_on_when_placed": "a gang is placed one pod at a time",
     "refuses_by_kind": "failures are not cached",
+}
+
+# By extension point: the declaration that makes a plugin's answer there depend on the cluster alone.
+_REPEATABLE_IF = {
+    "reserve": "reserves_always",
+    "bind": "binds_always",
+    "podGroupPostFilter": "powerless",
+    **dict.fromkeys(("placementGenerate", "placementFeasible", "placementScore"), "keeps_to_placement"),
 }
 
 
@@ -27,7 +36,7 @@ class SlowPath:
     effect: str
 
 
-def slow_paths(framework: Framework) -> Iterator[SlowPath]:
+def slow_paths(framework: Framework, registry: Registry) -> Iterator[SlowPath]:
     """What slows an ordinary pod of this profile. A plugin whose ``applies_to`` rejects an empty spec is left out."""
     profile, capabilities = framework.profile.scheduler_name, framework.capabilities.for_spec[PodSpec()]
     for each in capabilities.node_plugins:
@@ -36,7 +45,28 @@ def slow_paths(framework: Framework) -> Iterator[SlowPath]:
             if each.sign_pod is None:
                 cause = 'lacks sign_pod or locality = "node"'
                 yield SlowPath(profile, name, cause, "it is called per node for every pod")
-            yield SlowPath(profile, name, "has no columns", "no bulk placement; failures are not cached")
+            effect = "no bulk placement; failures are not cached"
+            if each.sign_pod is not None and not any(hasattr(each.plugin, m) for m in ("pre_filter", "pre_score")):
+                effect = f"if it reads a node's pods: {effect}"
+            yield SlowPath(profile, name, "has no columns", effect)
     for flag, effect in _EFFECTS.items():
         for blocker in capabilities.blockers.get(flag, ()):
             yield SlowPath(profile, blocker.plugin, blocker.reason, effect)
+    for name in unrepeatable(framework, registry):
+        if getattr(framework.plugins[name], "applies_to", lambda _: True)(PodSpec()):
+            yield SlowPath(profile, name, "may depend on the time", "a replay skips fewer retries, or none")
+
+
+def unrepeatable(framework: Framework, registry: Registry) -> list[str]:
+    """The third-party plugins that may end a retry differently on an unchanged cluster, as by reading the clock."""
+    declared = [each.plugin.name for each in framework.capabilities.node_plugins if each.columnar or each.sign_pod]
+
+    def repeats(name: str, point: str) -> bool:
+        if point in ("preFilter", "filter", "preScore", "score"):
+            return name in declared
+        if point in _REPEATABLE_IF:
+            return bool(getattr(framework.plugins[name], _REPEATABLE_IF[point], False))
+        return point in ("queueSort", "postBind")
+
+    enabled = ((ref.name, point) for point, refs in framework.profile.points.items() for ref in refs)
+    return sorted({name for name, point in enabled if registry.is_third_party(name) and not repeats(name, point)})

@@ -14,6 +14,7 @@ from gangsched.engine.accel.placements.placement_board import PlacementBoards
 from gangsched.engine.accel.retries.memo import Memo
 from gangsched.engine.accel.retries.no_space import NoSpace
 from gangsched.engine.accel.retries.order import RetryOrder
+from gangsched.engine.accel.retries.repeats import RepeatedFailures
 from gangsched.engine.accel.retries.skipper import RetrySkipper
 from gangsched.engine.cluster.handle import EngineClock, EngineHandle
 from gangsched.engine.cluster.world import World
@@ -27,6 +28,7 @@ from gangsched.engine.model.trace import Tracer
 from gangsched.engine.placing.commit import Committer
 from gangsched.engine.placing.pod_algorithm import PodAlgorithm
 from gangsched.engine.placing.seam import ORACLE
+from gangsched.engine.slow_paths import unrepeatable
 from gangsched_framework.backfill import BackfillPlugin
 from gangsched_framework.errors import ConfigurationError
 from gangsched_framework.framework import Framework
@@ -78,7 +80,7 @@ def wire(
         handle.frameworks[profile.scheduler_name] = Framework(profile, registry, handle)
     queue = _queue(handle, settings)
     algorithm = PodAlgorithm(snapshot, world.nominator, upstream)
-    accelerators = None if settings.oracle else _accelerators(handle, algorithm, settings, queue, outbox)
+    accelerators = None if settings.oracle else _accelerators(handle, registry, algorithm, settings, queue, outbox)
     committer = Committer(world, clock, outbox)
     tools = Tools(
         world,
@@ -142,16 +144,25 @@ def _queue(handle: EngineHandle, settings: Settings) -> SchedulingQueue:
 
 
 def _accelerators(
-    handle: EngineHandle, algorithm: PodAlgorithm, settings: Settings, queue: SchedulingQueue, outbox: Outbox
+    handle: EngineHandle,
+    registry: Registry,
+    algorithm: PodAlgorithm,
+    settings: Settings,
+    queue: SchedulingQueue,
+    outbox: Outbox,
 ) -> Accelerators:
     world, snapshot = handle.world, handle.snapshot
     rotates = not all(framework.capabilities.all_nodes for framework in handle.frameworks.values())
     search = ColumnSearch(world, algorithm, rotates=rotates, scan=settings.scan, plans=settings.plans)
     boards = PlacementBoards(snapshot, search) if settings.boards else None
-    # With sampling, every attempt moves the start of the next search, so none may be skipped.
-    memo = Memo(world, world.nominator, search.cache) if settings.memo and not rotates else None
+    answers = None if search.scanner is None else search.scanner.answers
+    memo = Memo(world, world.nominator, search.cache, algorithm, answers) if settings.memo else None
     skipper = _retry_skipper(handle, settings, queue, memo, outbox) if settings.idle and not settings.tracing else None
-    return Accelerators(handle.tracer, search, boards, memo, skipper)
+    repeats = None
+    if skipper is not None and queue.settings.pop_from_backoff:
+        if not any(unrepeatable(framework, registry) for framework in handle.frameworks.values()):
+            repeats = RepeatedFailures(queue, skipper)
+    return Accelerators(handle.tracer, search, boards, memo, skipper, repeats)
 
 
 def _retry_skipper(

@@ -124,10 +124,16 @@ class Player:
             coming.append(self._departures.next_time)
         # With nothing ahead but retries, the end has come when each waiting entity was tried and nothing changed.
         # That question resumes suspended trees, so what is due is asked after it.
-        if (coming or self.engine.has_untried(self._tried)) and (due := self.engine.core.next_due()) is not None:
+        if (coming or self._has_untried()) and (due := self.engine.core.next_due()) is not None:
             coming.append(due)
         time = min(coming, default=None)
         return None if time is None or (self.until is not None and time > self.until) else time
+
+    def _has_untried(self) -> bool:
+        """Right after a change, one suspended tree answers this, and the backlog can stay suspended."""
+        core = self.engine.core
+        just_changed = not self._tried and core.idle_retries == self._retries_before
+        return (just_changed and core.has_retry_to_run) or self.engine.has_untried(self._tried)
 
     def _instant(self, time: int) -> None:
         if self.before_instant is not None:

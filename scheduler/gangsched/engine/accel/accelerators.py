@@ -6,6 +6,7 @@ from gangsched.engine.accel.columns.column_search import ColumnSearch
 from gangsched.engine.accel.placements.board_search import BoardSearch
 from gangsched.engine.accel.placements.placement_board import PlacementBoards
 from gangsched.engine.accel.retries.memo import Memo, MemoKey
+from gangsched.engine.accel.retries.repeats import RepeatedFailures
 from gangsched.engine.accel.retries.skipper import RetrySkipper
 from gangsched.engine.model.results import Leaves, Refusal
 from gangsched.engine.model.trace import Tracer
@@ -28,15 +29,17 @@ class Accelerators:
         boards: PlacementBoards | None,
         memo: Memo | None,
         skipper: RetrySkipper | None,
+        repeats: RepeatedFailures | None,
     ) -> None:
         self.search = search
         self.boards = boards
         self.memo = memo
         self.skipper = skipper
+        self.repeats = repeats
         self.nodes_for = search.nodes_for
         self._trace = trace
-        # Of the current group cycle: the version of the world at its start, its key and its cached failure.
-        self._version = -1
+        # Of the current group cycle: the world's version and next_start as it began, its key and its cached failure.
+        self._version = self._start = -1
         self._key: MemoKey | None = None
         self._refusal: Refusal | None = None
 
@@ -48,7 +51,7 @@ class Accelerators:
         memo = self.memo
         if memo is None:
             return None
-        self._version = memo.world.version
+        self._version, self._start = memo.world.version, memo.algorithm.next_start
         self._key = None if self._trace.on or memo.empty() else memo.key(framework, tree, leaves)
         self._refusal = None if self._key is None else memo.get(self._key)
         return self._refusal
@@ -57,7 +60,10 @@ class Accelerators:
         memo = self.memo
         if memo is None or self._version != memo.world.version:  # events arrived during the cycle
             return
-        self._key = self._key or memo.key(framework, tree, leaves)
+        if self._start != memo.algorithm.next_start:  # under sampling, the next attempt must move the start as well
+            return
+        if self._key is None or self._key.signed:  # this attempt may have shown that a plugin reads a node's pods
+            self._key = memo.key(framework, tree, leaves)
         if self._key is not None:
             memo.put(framework, self._key, refusal)
             self._refusal = refusal

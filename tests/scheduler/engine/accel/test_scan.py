@@ -107,8 +107,9 @@ def test_heap_ranks_pick_the_root_of_the_heap():
 
 
 def test_only_plugins_that_slow_ordinary_pods_are_named():
-    framework = core_with(Ledger, Licences, PortsOnly, Counting).frameworks["default-scheduler"]
-    assert {each.plugin for each in slow_paths(framework)} == {"Licences", "Counting"}
+    core = core_with(Ledger, Licences, PortsOnly, Counting)
+    found = slow_paths(core.frameworks["default-scheduler"], core._registry)
+    assert {each.plugin for each in found} == {"Licences", "Counting"}
 
 
 def test_config_view_names_the_plugin(tmp_path):

@@ -2,9 +2,9 @@
 
 The key describes a tree by what its evaluation may read: the shape, the minimums, the scheduled counts, the signature
 of each queued pod in order. Equal trees share an outcome, for its texts name no object. It holds for one version of the
-world, and later whenever every node gives the pods of the tree the same answer again; trees whose pods need the
-per-node form, carry nominations, or are pinned to a topology domain are left out, and all trees where a plugin that is
-asked about groups does not declare what it reads of them.
+world, and later whenever every node gives the pods of the tree the same answer again. Trees whose pods carry
+nominations or are pinned to a topology domain are left out. So are all trees if a plugin does not declare what it reads
+of pods or groups.
 """
 
 from __future__ import annotations
@@ -16,13 +16,15 @@ from attrs import define, field, frozen
 
 from gangsched.engine.accel.columns.columns import MAX_COLUMNS, ColumnCache
 from gangsched.engine.accel.retries.column_watch import ColumnWatch, Verdicts
+from gangsched.engine.accel.scan.answers import AnswerCache
 from gangsched.engine.cluster.world import World
 from gangsched.engine.model.results import Refusal
+from gangsched.engine.placing.pod_algorithm import PodAlgorithm
 from gangsched_framework.framework import Framework
 from gangsched_framework.handle import Nominations
 from gangsched_framework.infos import PodGroupInfo, QueuedPodInfo
 from gangsched_framework.objects import EntityKey, Pod
-from gangsched_framework.runtime.capabilities import alike
+from gangsched_framework.runtime.capabilities import NodePlugin, alike
 from gangsched_framework.state.node_classes import NodeClasses
 from gangsched_framework.task_minimums import task_of
 
@@ -33,6 +35,7 @@ class MemoKey:
 
     ``versions`` tells whether pods that had a column in common may have come to differ; ``bound``: some group of the
     tree must stay in a topology domain; ``judged``: what PreFilters that judge a pod by itself answer by.
+    ``signed``: what the plugins without columns read of each pod.
     """
 
     profile: str
@@ -43,6 +46,7 @@ class MemoKey:
     columns: tuple[int, ...]
     bound: bool
     judged: tuple[Hashable, ...]
+    signed: tuple[Hashable, ...]
 
 
 @frozen(eq=False)
@@ -60,6 +64,8 @@ class _Kept:
     refusal: Refusal
     version: int
     grounds: _Grounds | None
+    start: int
+    """Where the node search began. Under sampling, another start may give a gang's first pods other nodes."""
 
 
 @define(eq=False)
@@ -69,6 +75,8 @@ class Memo:
     world: World
     nominations: Nominations
     columns: ColumnCache
+    algorithm: PodAlgorithm
+    answers: AnswerCache | None
     lasting: bool = False
     hits: int = 0
     _version: int = -1
@@ -86,6 +94,8 @@ class Memo:
         numbers: list[int] = []
         policies: dict[str | None, None] = {tree.group.preemption_policy: None}
         pods: list[Pod] = []
+        per_node: Sequence[NodePlugin] = ()
+        signed: list[Hashable] = []
         bound = False
         for info in tree.walk():
             group, queue = info.group, leaves.get(info.key, ())
@@ -104,11 +114,15 @@ class Memo:
                     if not framework.capabilities.for_spec[pod.spec].refuses_by_kind:
                         return None
                     column = self.columns.of(framework, pod)
-                    if column is None or column.particular or column.per_node:
+                    if column is None or column.particular:
                         return None
-                    number = column.number
+                    number, per_node = column.number, column.per_node
                 if pod.status.nominated_node_name or pod.status.allocated:
                     return None
+                if per_node:
+                    signed.append(None if self.answers is None else self.answers.signature(per_node, pod))
+                    if signed[-1] is None:
+                        return None
                 numbers.append(number)
                 pods.append(pod)
                 policies[pod.preemption_policy] = None
@@ -121,12 +135,13 @@ class Memo:
             tuple(numbers),
             bound,
             tuple(judge.rests_on(pods) for judge in framework.capabilities.pod_judges),
+            tuple(signed),
         )
 
     def get(self, key: MemoKey) -> Refusal | None:
         """The refusal such a tree would meet now, if it is known."""
         kept = self._kept.get(key)
-        if kept is None or self.nominations.any():
+        if kept is None or kept.start != self.algorithm.next_start or self.nominations.any():
             return None
         if kept.version != self.world.version:
             if kept.grounds is None or not self._hold(kept.grounds, key):
@@ -143,7 +158,7 @@ class Memo:
         """Keep a refusal that was found in the world as it is now."""
         self._version = self.world.version
         grounds = self._grounds(framework, key) if self.lasting else None
-        self._kept[key] = _Kept(refusal, self._version, grounds)
+        self._kept[key] = _Kept(refusal, self._version, grounds, self.algorithm.next_start)
         self._kept.move_to_end(key)
         if len(self._kept) > MAX_COLUMNS:
             self._kept.popitem(last=False)

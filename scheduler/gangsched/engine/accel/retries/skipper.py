@@ -21,10 +21,11 @@ from gangsched.engine.model.decisions import SetCondition, SetGroupCondition
 from gangsched.engine.model.outbox import Outbox
 from gangsched.engine.model.report import GroupVerdict, Refused, SkippedRetries
 from gangsched.engine.model.results import Refusal
+from gangsched_framework.events import Action, ClusterEvent, Resource
 from gangsched_framework.fair_order import Key
 from gangsched_framework.framework import Framework
-from gangsched_framework.objects import EntityKey, Pod
-from gangsched_queue.entities import QueuedPodGroupInfo
+from gangsched_framework.objects import POD, EntityKey, Pod
+from gangsched_queue.entities import Entity, QueuedPodGroupInfo
 from gangsched_queue.scheduling_queue import SchedulingQueue
 from gangsched_queue.settings import SECOND
 
@@ -70,10 +71,19 @@ class RetrySkipper:
         self._trees: dict[EntityKey, _Tree] = {}
         self._unsettled: list[SkippedRetries] = []
         self._settled: list[SkippedRetries] = []
+        # A group's new condition is an event. It wakes the plain pods that these plugins rejected, so it must not come
+        # late while such a pod waits. A plugin that registers no events hears all of them.
+        self._listeners = [
+            plugin
+            for kind in (Resource.POD_GROUP, Resource.COMPOSITE_POD_GROUP)
+            for plugin in queue.registrations.of_any(ClusterEvent(kind, Action.UPDATE_OTHER)).everywhere
+        ]
         queue.waiting.before_resume = self._catch_up
 
     def failed(self, framework: Framework, root: EntityKey, key: MemoKey, failure: Refusal) -> None:
         """A tree has failed and is back in the queue. Suspend it, if only its timer can bring it back."""
+        if any(map(self._queue.waiting.parked.any_waits_for, self._listeners)):
+            return
         entity = self._queue.suspend(root)
         if entity is None:
             return
@@ -116,6 +126,13 @@ class RetrySkipper:
 
     def before_pop(self) -> None:
         """Skip the retries that are due and precede the next attempt that has to run; resume its tree if need be."""
+        if not self._trees:
+            return
+        self._skip_to_head()
+        if self._listeners and (head := self._queue.peek()) is not None and head.kind == POD:
+            self._queue.resume_all()
+
+    def _skip_to_head(self) -> None:
         now, order = self._queue.clock.time, self._order
         due = self._due_before(now + 1)
         if not due:
@@ -152,14 +169,19 @@ class RetrySkipper:
 
     # --- what a retry would find --------------------------------------------------------------------------------------
 
+    def version(self) -> Hashable:
+        """Changes with the nodes and their pods, the tenants' amounts, and the start of the next node search."""
+        accounts = self._world.accounts
+        # Reading the tenants makes the accounts apply their batched changes, which may raise their version.
+        shares = accounts.version if accounts is not None and accounts.tenants else 0
+        return self._world.version, shares, self._memo.algorithm.next_start
+
     def _due_before(self, time: int) -> list[_Class]:
         """The classes with a retry before ``time``. A tree that is passed over stays due, and is not retried."""
         due = [cls for cls in self._classes.values() if cls.timers.due < time]
         if not due:
             return due
-        accounts = self._world.accounts
-        # Reading the tenants makes the accounts apply their batched changes, which may raise their version.
-        version = self._world.version, accounts.version if accounts is not None and accounts.tenants else 0
+        version = self.version()
         for cls in due:
             if cls.version != version:
                 self._refresh(cls, version)
@@ -195,11 +217,7 @@ class RetrySkipper:
             del self._classes[tree.cls.identity]
         if not count:
             return
-        entity.unschedulable_count += count
-        entity.backoff_expiration = batch.due - SECOND
-        for record in (entity, *entity.members()):
-            record.attempts += count
-            record.timestamp = batch.last
+        record_retries(entity, count, batch.last, batch.due)
         statuses = zip(self._world.forest.tree(entity.key).walk(), batch.failure.groups, strict=True)
         groups = {info.key: GroupVerdict(status) for info, status in statuses}
         pods = {}
@@ -222,7 +240,24 @@ class RetrySkipper:
         self._settled += self._unsettled
         self._unsettled.clear()
 
+    def count(self, retries: SkippedRetries) -> None:
+        """Add skipped retries of an entity that is not suspended. They leave its conditions as they are."""
+        self.skipped += retries.count
+        self._settled.append(retries)
+
     def take_skipped(self) -> list[SkippedRetries]:
         """The retries that were settled since the last call."""
         taken, self._settled = self._settled, []
         return taken
+
+
+def record_retries(entity: Entity, count: int, last: int, due: int) -> None:
+    """Leave in the queue's records what ``count`` rejections would have, the latest at ``last``."""
+    entity.unschedulable_count += count
+    entity.attempts += count
+    entity.timestamp = last
+    if isinstance(entity, QueuedPodGroupInfo):
+        entity.backoff_expiration = due - SECOND
+        for member in entity.members():
+            member.attempts += count
+            member.timestamp = last

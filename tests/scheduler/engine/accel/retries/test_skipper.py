@@ -97,3 +97,20 @@ def test_run_until_returns_the_skipped_retries():
     assert (skipped.count, skipped.last) == (5, 30 * SECOND)  # at 2, 5, 10, 19 and 30 s
     with pytest.raises(GangschedError, match="is in the past; give 40000000000 "):
         engine.run_until(0)
+
+
+@pytest.mark.parametrize("fits", [False, True], ids=["fails as at first", "is bound"])
+def test_the_condition_of_a_skipped_retry_does_not_replace_a_newer_one(fits):
+    engine, extra = Engine(idle=True), make_node("extra").capacity(cpu=1, pods=9).obj()
+    engine.apply(make_node("n").capacity(cpu=1, pods=9).obj())
+    for name in "ab":
+        engine.apply(make_pod_group(name).min_count(1).obj(), make_pod(name).requests(cpu=2).in_group(name).obj())
+        engine.run_until(engine.now + 3 * SECOND)
+    engine.run_until(100 * SECOND, lambda: engine.apply(extra))  # a is tried, and b's retries are skipped
+    engine.run_until(152 * SECOND, lambda: engine.delete(extra))
+    engine.apply(make_node("n").capacity(cpu=4 if fits else 1, pods=9).obj())
+
+    engine.run_until(162 * SECOND)
+
+    condition = engine.core.pod("default/b").condition("PodScheduled")
+    assert (condition.status, condition.message[:9]) == (("True", "") if fits else ("False", "0/1 nodes"))
