@@ -5,7 +5,7 @@ from random import Random
 
 import pytest
 
-from gangsched import Engine
+from gangsched import Engine, replay_trace
 from gangsched.engine.model.settings import SECOND
 from gangsched.replay.complaints import Complaints
 from gangsched.replay.decision_log import OutcomeLog
@@ -185,3 +185,12 @@ def test_a_fork_and_run_go_on_from_the_skipped_retries():
     assert (skipped.count, skipped.last) == (9, 3300 * SECOND)
     after = [[(each.cycle, each.time) for each in engine.run()] for engine in (fast.fork(), fast, plain)]
     assert after == [[(12, 3630 * SECOND)]] * 3
+
+
+@pytest.mark.parametrize(
+    "plugin, retry, told", [(OpensLater, "backoff", True), (OpensLater, "on-release", False), (OneOfAnApp, None, False)]
+)
+def test_a_replay_names_the_plugin_that_makes_retries_run(capsys, plugin, retry, told):
+    replay_trace([{"submit": 0, "duration": 1, "gpus": 1}], "1x8gpu", plugins=[plugin], retry=retry)
+
+    assert (f"one by one because of {plugin.__name__}\n" in capsys.readouterr().err) == told

@@ -93,17 +93,17 @@ class TenantGate:
 
     def rests_on(self, pods: Sequence[Pod]) -> Hashable:
         """Nothing when the tenant may take all of them together, and so any that find a node; else all its figures."""
-        together: dict[str, tuple[TenantAccount, Vector]] = {}
+        together: dict[str, tuple[TenantAccount, Vector, Vector]] = {}
         for pod in pods:
             job = self.accounts.job_of(pod.key)
             if job is not None:
                 name = job.tenant.name
-                _, request = together.get(name, (job.tenant, ()))
-                together[name] = job.tenant, plus(request, self.accounts.vector(pod))
+                tenant, request, reserved = together.get(name) or (job.tenant, (), self._reserved(job))
+                together[name] = tenant, plus(request, self.accounts.vector(pod)), reserved
         return tuple(
-            (name, self._shut(tenant), self.limits.room(name))
-            for name, (tenant, request) in together.items()
-            if self._shut(tenant) or self.limits.beyond(tenant, request)
+            (name, self._shut(tenant), self.limits.room(name), reserved)
+            for name, (tenant, request, reserved) in together.items()
+            if self._shut(tenant) or self.limits.beyond(tenant, plus(request, reserved))
         )
 
     def events(self) -> Iterable[ClusterEventWithHint]:

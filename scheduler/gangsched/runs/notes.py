@@ -1,10 +1,11 @@
-"""What a replay tells its user about input that had no effect."""
+"""What a replay tells its user about input that had no effect, and about plugins that make it slow."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
 from gangsched.api import Engine
+from gangsched.engine.slow_paths import unrepeatable
 from gangsched.manifests import Decoder
 from gangsched.replay.events import TraceEvent
 from gangsched.report.input_notes import unheeded_by_volcano, unheeded_queues
@@ -22,6 +23,14 @@ class Notes:
         self._queues = {obj.name: obj for obj in present if isinstance(obj, Queue)}
         self._work: list[Pod | PodGroup] = []
         self._schedulers: dict[str, Pod] = {}
+
+    def first_lines(self) -> Iterator[str]:
+        """What the user should know before a replay that may take hours."""
+        engine = self._engine
+        names = {name for each in engine.core.frameworks.values() for name in unrepeatable(each, engine.registry)}
+        if names and engine.config.retry == "backoff":
+            yield f"note: backoff retries may have to run one by one because of {', '.join(sorted(names))}"
+            yield '  (if that is slow, use --retry on-release or see "Make it fast" in docs/plugins.md)'
 
     def watching(self, events: Iterator[TraceEvent]) -> Iterator[TraceEvent]:
         for event in events:

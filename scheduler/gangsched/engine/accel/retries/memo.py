@@ -88,8 +88,9 @@ class Memo:
         self, framework: Framework, tree: PodGroupInfo, leaves: Mapping[EntityKey, Sequence[QueuedPodInfo]]
     ) -> MemoKey | None:
         """The key of a tree about to be tried; None when its outcome must not be kept."""
-        if self.nominations.any():
-            return None
+        nominated = self.nominations.any()
+        if nominated and any(self.nominations.members(leaf.key) for leaf in tree.leaves()):
+            return None  # a tree ignores its own nominations, so it does not fail as its equals do
         shape: list[object] = []
         numbers: list[int] = []
         policies: dict[str | None, None] = {tree.group.preemption_policy: None}
@@ -103,6 +104,7 @@ class Memo:
             if scheduled and (group.topology_key or group.min_task_member or info is not tree):
                 return None
             shape.append((info.is_leaf, group.minimum, len(info.children), group.topology_key, scheduled, len(queue)))
+            shape += [queued.priority for queued in queue[:1]]  # decides which nominations count for the leaf
             if group.min_task_member:
                 shape.append((*group.min_task_member.items(), *(task_of(queued.pod) for queued in queue)))
             bound = bound or bool(group.topology_key)
@@ -121,7 +123,7 @@ class Memo:
                     return None
                 if per_node:
                     signed.append(None if self.answers is None else self.answers.signature(per_node, pod))
-                    if signed[-1] is None:
+                    if signed[-1] is None or nominated:  # a plugin may read nominated pods unnoticed
                         return None
                 numbers.append(number)
                 pods.append(pod)
@@ -141,7 +143,7 @@ class Memo:
     def get(self, key: MemoKey) -> Refusal | None:
         """The refusal such a tree would meet now, if it is known."""
         kept = self._kept.get(key)
-        if kept is None or kept.start != self.algorithm.next_start or self.nominations.any():
+        if kept is None or kept.start != self.algorithm.next_start:
             return None
         if kept.version != self.world.version:
             if kept.grounds is None or not self._hold(kept.grounds, key):
@@ -157,7 +159,7 @@ class Memo:
     def put(self, framework: Framework, key: MemoKey, refusal: Refusal) -> None:
         """Keep a refusal that was found in the world as it is now."""
         self._version = self.world.version
-        grounds = self._grounds(framework, key) if self.lasting else None
+        grounds = self._grounds(framework, key) if self.lasting and not self.nominations.any() else None
         self._kept[key] = _Kept(refusal, self._version, grounds, self.algorithm.next_start)
         self._kept.move_to_end(key)
         if len(self._kept) > MAX_COLUMNS:
@@ -187,6 +189,8 @@ class Memo:
 
     def _hold(self, grounds: _Grounds, key: MemoKey) -> bool:
         """Whether a refusal stands though the world has changed."""
+        if self.nominations.any():
+            return False
         world = self.world
         versions = self._versions_now(grounds.framework, key.priority)
         if grounds.classes is not world.table.classes or grounds.listed != world.listed or key.versions != versions:
