@@ -130,3 +130,45 @@ def test_a_pod_gets_the_gpu_model_it_asks_for_from_a_node_list(tmp_path, nodes):
     assert run.bindings == {"default/job-000001-0": "1"}
     assert (ledger.capacity["cpu"], ledger.capacity["nvidia.com/gpu"]) == (72_000, 10)
     assert ledger.pods["default/job-000001-0"].pod.annotations["gangsched.dev/gpu-milli"] == "460"
+
+
+# [(pods, gpus)] of the jobs
+SACCT = {
+    "steps without JobID": ("User|AllocTRES", "u|gres/gpu=2,node=1", "|gres/gpu=2,node=1", [(1, 2)]),
+    "steps without JobID and TRES": ("Partition|NCPUS", "p|2", "|2", [(1, 0)]),
+    "steps by name": ("JobName|AllocCPUS", "a|2", "batch|2", [(1, 0)]),
+    "an added GPU column": ("JobID|AllocCPUS|num_gpus", "1|2|4", "1.0|2|4", [(1, 4)]),
+    "an added GPU column and NCPUS": ("JobID|NCPUS|NGPUs", "1|2|4", "1.batch|2|4", [(1, 4)]),
+    "GRES per node": ("JobID|NNodes|ReqGRES", "1|4|gpu:2", "2|2.0|PER_NODE:gpu:v100:3", [(4, 8), (2, 6)]),
+    "GRES per job": ("NNodes|AllocGRES|ReqGRES", "2|7696487:6|", "2||PER_JOB:gpu:4", [(2, 6), (2, 4)]),
+    "a bar before an empty last cell": ("JobName|ReqGRES|NTasks", "a|b|gpu:2|", "c|gpu:1|", [(1, 2), (1, 1)]),
+}
+
+
+def sacct(folder, header, *rows):
+    return saved(folder, f"Submit|Elapsed|{header}\n" + "".join(f"{DAY}T10:00:00|00:01:00|{row}\n" for row in rows))
+
+
+@pytest.mark.parametrize("case", SACCT)
+def test_sacct_with_other_fields_gives_each_job_once_with_all_its_gpus(tmp_path, case):
+    *lines, sizes = SACCT[case]
+    assert [(job["pods"], job["gpus"]) for job in replay_trace(sacct(tmp_path, *lines), "4x8gpu").jobs] == sizes
+
+
+@pytest.mark.parametrize(
+    "row, cause", [("a|x|y|gpu:1", "in one of JobName, Constraints"), ("a|x|PER_TASK:gpu:1", "ReqGRES: .*PER_TASK")]
+)
+def test_a_sacct_row_with_several_readings_names_the_cause(tmp_path, row, cause):
+    with pytest.raises(GangschedError, match=f":2: .*{cause}"):
+        replay_trace(sacct(tmp_path, "JobName|Constraints|ReqGRES", row))
+
+
+def test_memory_per_cpu_counts_when_pandas_made_the_cpus_a_float():
+    cells = {"cpu": "4.0", "memory": "1Gc"}
+    slurm.adapt({}, cells)
+    assert cells["memory"] == f"{4 * 2**30}B"
+
+
+def test_a_named_format_lists_the_fields_that_it_leaves_unread(tmp_path, capsys):
+    replay_trace(sacct(tmp_path, "JobID|AllocCPUS|gpus_per_node|State", "1|2|8|COMPLETED"), "1x8gpu")
+    assert "not read in this format: gpus_per_node (" in capsys.readouterr().err

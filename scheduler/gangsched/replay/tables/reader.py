@@ -22,7 +22,7 @@ from gangsched.replay.tables.cells import (
     is_time_of_day,
     may_be_packed_date,
 )
-from gangsched.replay.tables.columns import RESOURCES, date_columns, find_columns, normal
+from gangsched.replay.tables.columns import RESOURCES, date_columns, find_columns, meaning_of, normal
 from gangsched.replay.tables.layouts import Layout
 from gangsched.replay.tables.rows import Row, Table, is_totals
 from gangsched.replay.times import SECOND
@@ -288,6 +288,11 @@ class JobReader:
                 tell(f"  not read: {', '.join(unread)}")
             if "pods" in columns and (totals := [name for name in RESOURCES if name in columns]):
                 tell(f"  {', '.join(totals)}: of the whole job, divided among its pods")
+        else:
+            covered = {"", "duration", "start", "end", *(field.removesuffix("_per_pod") for field in columns)}
+            others = [name for name in self._table.header if name not in read]
+            if unread := [name for name in others if meaning_of(name)[0].removesuffix("_per_pod") not in covered]:
+                tell(f"  not read in this format: {', '.join(unread)} (--columns adds a field)")
         if gaps := sorted(field for field in self._with_gaps if field.removesuffix("_per_pod") in RESOURCES):
             tell(f"  cells without a value count as 0: {', '.join(gaps)}")
         if origin:

@@ -61,7 +61,7 @@ def from_lines(lines: Iterator[Line], score: Callable[[Sequence[str]], int], com
         if known >= least:
             records = _records(chain(head[at + 1 :], lines), separator, complaints)
             if separator == "|":
-                records = _with_bars_in_text(records, tuple(header))
+                records = _with_bars_in_text(records, tuple(header), complaints)
             elif _has_row_names(head[at:], separator, len(header)):
                 header.insert(0, "")
             while not header[-1]:
@@ -160,12 +160,20 @@ def _has_row_names(head: list[Line], separator: str, width: int) -> bool:
     )
 
 
-def _with_bars_in_text(records: Iterator[Row], header: Sequence[str]) -> Iterator[Row]:
+def _with_bars_in_text(records: Iterator[Row], header: Sequence[str], complaints: Complaints) -> Iterator[Row]:
     """Slurm does not escape a bar in users' text. If only one column holds such text, surplus cells are part of it."""
     texts = [at for at, name in enumerate(header) if name in _SACCT_TEXTS]
-    for number, cells in records:
-        if len(texts) == 1 and any(cells[len(header) - (not header[-1]) :]):
-            span = slice(texts[0], texts[0] + len(cells) - len(header) + 1)
+    first = list(islice(records, HEADER_WITHIN if texts else 0))
+    padded = all(len(cells) > len(header) for _, cells in first)  # then empty surplus cells mean nothing
+    for number, cells in chain(first, records):
+        surplus = len(cells) - len(header)
+        if texts and surplus > 0 and (not padded or any(cells[len(header) - (not header[-1]) :])):
+            if len(texts) > 1:
+                names = ", ".join(header[at] for at in texts)
+                fix = "run sacct without these fields, or skip such rows with --lenient"
+                complaints.add(number, InputError(f"found too many columns, as after a | in one of {names}; {fix}"))
+                continue
+            span = slice(texts[0], texts[0] + surplus + 1)
             cells[span] = ["|".join(cells[span])]
         yield number, cells
 

@@ -6,10 +6,11 @@ import re
 from collections.abc import Mapping, Set
 
 from gangsched.replay.tables.cells import is_missing
-from gangsched.replay.tables.columns import normal, parse_columns
+from gangsched.replay.tables.columns import ALIASES, meaning_of, normal, parse_columns
 
 COLUMNS = (
-    "submit=Submit,duration=ElapsedRaw Elapsed,start=Start,end=End,gpus=AllocTRES ReqTRES AllocGRES ReqGRES GPUs,"
+    "submit=Submit,duration=ElapsedRaw Elapsed,start=Start,end=End,"
+    f"gpus=AllocTRES ReqTRES AllocGRES ReqGRES {ALIASES['gpus']},"
     "cpu=AllocCPUS NCPUS AllocTRES ReqCPUS ReqTRES,memory=AllocTRES ReqTRES ReqMem:MiB,"
     "pods=NNodes AllocNodes AllocTRES ReqNodes ReqTRES,name=JobID JobIDRaw JobName,queue=Account Partition,"
     "time_limit=TimelimitRaw:min Timelimit"
@@ -17,11 +18,14 @@ COLUMNS = (
 """Priority is left out: in Slurm it changes while a job waits and evicts nobody."""
 
 _OWN_NAMES = {"alloctres", "reqtres", "allocgres", "reqgres", "alloccpus", "elapsedraw", "jobidraw"}
+_FIELD_NAMES = {"priority", *map(normal, " ".join(parse_columns(COLUMNS).values()).split())}
 _TRES_NAMES = {"gpus": "gres/gpu", "cpu": "cpu", "memory": "mem", "pods": "node"}
 _SOURCES = {
     field: [normal(name.partition(":")[0]) for name in parse_columns(COLUMNS)[field].split()] for field in _TRES_NAMES
 }
-_GRES = re.compile(r"(?:gres[/:])?gpu(:[^=:]+)??(?:[=:]([0-9]{1,9}))?")
+_GRES = re.compile(r"(?:PER_NODE:|PER_JOB:)?(?:gres[/:])?(?:gpu|7696487)(:[^=:]+)??(?:[=:]([0-9]{1,9}))?")
+"""Some old accounting databases hold the numeric id 7696487 in place of the name gpu."""
+_EMPTY_FOR_STEPS = ("user", "uid", "group", "partition", "qos")
 _MEMORY = re.compile(r"([0-9]{1,18}(?:\.[0-9]+)?)([KMGTP]?)([cn?]?)")
 
 
@@ -29,13 +33,19 @@ def is_sacct(names: Set[str]) -> bool:
     """Whether normalised column names are those of sacct."""
     if not names.isdisjoint(_OWN_NAMES):
         return True
-    usual = {"jobid", "submit"} <= names and not names.isdisjoint(("ncpus", "reqcpus", "nnodes"))
-    return usual and not names.isdisjoint(("elapsed", "end")) and not any("gpu" in name for name in names - {"gpus"})
+    usual = (("submit",), ("elapsed", "end"), ("ncpus", "reqcpus", "nnodes"))
+    if any(map(names.isdisjoint, usual)):
+        return False
+    if "jobid" in names and not any("gpu" in name for name in names - {"gpus"}):
+        return True
+    # Other tables have such columns too. They stay plain tables if this format would leave one of their fields unread.
+    fits = all(name in _FIELD_NAMES for name in names if meaning_of(name)[0])
+    return fits and not names.isdisjoint(("jobid", *_EMPTY_FOR_STEPS))
 
 
 def adapt(row: Mapping[str, str], cells: dict[str, str]) -> str | None:
     """Rewrite Slurm's notations as plain cells. Returns why the row cannot run, if so."""
-    if "." in (row.get("jobid") or row.get("jobidraw", "")):
+    if _is_step(row):
         return "job steps"
     state = row.get("state", "")
     unallocated = row.get("alloctres") == "" and not cells.get("duration", "").strip("0:")
@@ -43,29 +53,54 @@ def adapt(row: Mapping[str, str], cells: dict[str, str]) -> str | None:
         return "never started"
     if state in ("RUNNING", "SUSPENDED") or is_missing(row.get("end", "0")):
         return "still running"
-    for field, names in _SOURCES.items():
-        if field in cells:
-            # A site chooses what AllocTRES tracks, and old records leave it empty, so a row may need another column.
-            texts = [row[name] for name in names if name in row]
-            amounts = (_amount(field, text) for text in (cells[field], *(texts if cells[field] in texts else ())))
-            cells[field] = next(filter(None, amounts), "0" if field == "gpus" and cells[field] else "")
+    sources = {field: _source(field, row, cells[field]) for field in _SOURCES if field in cells}
+    for field, (_, amount) in sources.items():
+        cells[field] = amount or ("0" if field == "gpus" and cells[field] else "")
     for field in ("cpu", "pods"):
         if thousands := re.fullmatch(r"([0-9]{1,4}(?:\.[0-9]+)?)K", cells.get(field, "")):
             cells[field] = str(round(float(thousands[1]) * 1024))
+    if "gpus" in sources and sources["gpus"][0] == "reqgres" and "PER_JOB:" not in row["reqgres"]:
+        cells["gpus"] = _times(cells["gpus"], cells.get("pods", ""))  # --gres counts per node
     if memory := _MEMORY.fullmatch(cells.get("memory", "")):
         # Older versions mark ReqMem as per CPU (c) or per node (n). Slurm's units are binary.
         count = {"c": cells.get("cpu", ""), "n": cells.get("pods", "")}.get(memory[3], "")
         size = round(float(memory[1]) * 1024 ** " KMGTP".index(memory[2] or "M"))
-        cells["memory"] = f"{size * (int(count) if re.fullmatch('[0-9]{1,9}', count) else 1)}B"
+        cells["memory"] = f"{_times(str(size), count)}B"
     for field in ("duration", "time_limit"):
         if cells.get(field, "").count(":") == 1:  # MM:SS
             cells[field] = f"0:{cells[field]}"
     return None
 
 
+def _is_step(row: Mapping[str, str]) -> bool:
+    if job := row.get("jobid") or row.get("jobidraw"):
+        return "." in job
+    of_job = [row[name] for name in _EMPTY_FOR_STEPS if name in row]
+    return not any(of_job) if of_job else row.get("jobname") in ("batch", "extern")
+
+
+def _source(field: str, row: Mapping[str, str], cell: str) -> tuple[str, str]:
+    """The column that gives ``field`` in this row, and the amount.
+
+    A site chooses what AllocTRES tracks, and old records leave it empty, so a row may need another column.
+    """
+    texts = [(name, row[name]) for name in _SOURCES[field] if name in row]
+    chosen = [each for each in texts if each[1] == cell]
+    amounts = ((name, _amount(field, text)) for name, text in (chosen + texts if chosen else [("", cell)]))
+    return next((each for each in amounts if each[1]), ("", ""))
+
+
+def _times(amount: str, count: str) -> str:
+    """The product of two cells. Anything but whole numbers is left to the reader, which names the fault."""
+    each, times = (re.fullmatch(r"([0-9]{1,40})(?:[.,]0)?", text) for text in (amount, count))
+    return str(int(each[1]) * int(times[1])) if each and times else amount
+
+
 def _amount(field: str, text: str) -> str:
     """What a list of resources or a single value says about ``field``; empty if nothing."""
     if field == "gpus":
+        if re.search("PER_(TASK|SOCKET):gpu", text):
+            return text  # the total is unknown, so the reader refuses the cell
         return str(_gpus(text) or "") if re.search("[=:]|gpu", text) else text
     if "=" not in text:
         return text
