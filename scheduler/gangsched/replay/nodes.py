@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+from collections.abc import Callable
 from typing import TypeVar
 
 from attrs import evolve
@@ -13,8 +14,10 @@ from gangsched.manifests.amounts import amount_of
 from gangsched.manifests.errors import InputError, closest, describe, found
 from gangsched.manifests.names import require_qualified
 from gangsched.manifests.sources import STDIN
+from gangsched.replay.complaints import Complaints
 from gangsched.replay.events import Identity
-from gangsched.replay.tables.node_list import ListedNode, is_table, read_node_list
+from gangsched.replay.tables.node_list import ListedNode, is_table, open_node_list, read_node_list
+from gangsched.replay.tables.rows import from_objects
 from gangsched_framework.gpus import GPU as GPU
 from gangsched_framework.gpus import GPU_MILLI, WHOLE_GPU
 from gangsched_framework.objects import Node, Queue
@@ -56,21 +59,28 @@ def nodes_of(text: str) -> list[Node] | None:
     return [_node(f"node-{number:0{width}d}", allocatable) for number in range(1, count + 1)]
 
 
-def named_nodes(text: str, decoder: Decoder) -> list[Node]:
+def named_nodes(text: str, decoder: Decoder, tell: Callable[[str], None] = lambda _: None) -> list[Node]:
     """The nodes that ``--nodes`` names: a file or folder that is there, else ``COUNTxSHAPE``. Raises InputError."""
     if os.path.exists(text):
-        return read_nodes(text, decoder)
+        return read_nodes(text, decoder, tell)
     made = nodes_of(text)
     if made is None:
         raise found(describe(text), "a file or folder that exists, or COUNTxSHAPE such as 80x8gpu", "--nodes")
     return made
 
 
-def read_nodes(path: str, decoder: Decoder) -> list[Node]:
+def read_nodes(path: str, decoder: Decoder, tell: Callable[[str], None] = lambda _: None) -> list[Node]:
     """The nodes of a table, or of a file or folder of manifests that holds nothing else. Raises InputError."""
     if is_table(path):
-        return [_listed_node(listed) for listed in read_node_list(path, MOST_NODES)]
+        complaints = Complaints(path, tell=tell)
+        return list(map(_listed_node, read_node_list(open_node_list(complaints), complaints, MOST_NODES)))
     return _read_only(Node, path, decoder, "--nodes")
+
+
+def nodes_from_rows(rows: object, tell: Callable[[str], None]) -> list[Node]:
+    """The nodes of a DataFrame or of rows. Raises InputError."""
+    complaints = Complaints("<nodes>", tell=tell)
+    return list(map(_listed_node, read_node_list(from_objects(rows, complaints, "nodes"), complaints, MOST_NODES)))
 
 
 def read_queues(path: str, decoder: Decoder) -> list[Queue]:

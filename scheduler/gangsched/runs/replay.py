@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import os
 import sys
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing
 from datetime import timedelta
-from functools import cached_property
+from functools import cached_property, partial
 from pathlib import Path
 from typing import Any, get_args
 
@@ -25,7 +25,7 @@ from gangsched.replay.decision_log import OutcomeLog
 from gangsched.replay.events import EventSource, TraceHeader
 from gangsched.replay.evictions import Fate
 from gangsched.replay.formats import open_trace
-from gangsched.replay.nodes import Present, named_nodes, read_queues, with_shared_gpus
+from gangsched.replay.nodes import Present, named_nodes, nodes_from_rows, read_queues, with_shared_gpus
 from gangsched.replay.player import Player
 from gangsched.replay.reading import sha256_of
 from gangsched.replay.recorded import for_engine
@@ -92,7 +92,7 @@ class Replay:
 
 def replay_trace(
     trace: File | Iterable[Any] | None,
-    nodes: File | Iterable[Node | Mapping[str, Any]] | None = None,
+    nodes: File | Iterable[Any] | None = None,
     *,
     policy: str | None = None,
     retry: str | None = None,
@@ -135,7 +135,7 @@ def replay_trace(
     _vary(source, Variation(load, seed))
     engine_options |= {"policy": policy, "retry": retry, "plugins": plugin_sources(plugins)}
     engine = _engine(config, source.header, complaints, engine_options)
-    present = _cluster(source, engine, nodes, queues, policy)
+    present = _cluster(source, engine, nodes, queues, policy, complaints.tell)
     if on_start is not None:
         on_start(engine)
     series = ShareSeries(engine) if queues is not None or engine.shares_fairly else None
@@ -198,11 +198,13 @@ def _engine(config: Config, header: TraceHeader, complaints: Complaints, options
     return Engine(config, **{"idle": True, **options, "feature_gates": gates})
 
 
-def _cluster(source: EventSource, engine: Engine, nodes: Any, queues: Any, policy: str | None) -> list[Node | Queue]:
+def _cluster(
+    source: EventSource, engine: Engine, nodes: Any, queues: Any, policy: str | None, tell: Callable[[str], None]
+) -> list[Node | Queue]:
     """The queues and nodes that are there at time 0."""
     decoder = source.decoder
     decoder.heed_gates(engine.gates)
-    cluster = _objects(Node, nodes, named_nodes, decoder)
+    cluster = _nodes(nodes, decoder, tell)
     if isinstance(source, TableTrace):
         cluster = source.default_nodes() if nodes is None else cluster
         kube = engine.config.volcano is None or policy not in (None, VOLCANO)
@@ -211,6 +213,17 @@ def _cluster(source: EventSource, engine: Engine, nodes: Any, queues: Any, polic
         if framework is not None and any(getattr(each, "shares_gpus", False) for each in framework.filter_plugins):
             source.shares_gpus, cluster = True, list(map(with_shared_gpus, cluster))
     return [*_objects(Queue, queues, read_queues, decoder), *cluster]
+
+
+def _nodes(given: Any, decoder: Decoder, tell: Callable[[str], None]) -> list[Node]:
+    if isinstance(given, Iterator):
+        given = list(given)
+    first = given[0] if isinstance(given, list | tuple) and given else given
+    if isinstance(first, Mapping):
+        is_table = first.keys().isdisjoint(("apiVersion", "metadata", "items"))
+    else:
+        is_table = hasattr(given, "itertuples") or (isinstance(first, list | tuple) and bool(first))
+    return nodes_from_rows(given, tell) if is_table else _objects(Node, given, partial(named_nodes, tell=tell), decoder)
 
 
 def _objects(

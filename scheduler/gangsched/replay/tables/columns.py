@@ -91,6 +91,11 @@ def meaning_of(name: str) -> tuple[str, int | None]:
     return field, unit
 
 
+def rank_of(name: str) -> int:
+    """The place of a known column name among the aliases of its field."""
+    return _KNOWN[normal(name)][1]
+
+
 def count_known(header: Sequence[str], given: Mapping[str, str]) -> int:
     """How many different cells of a line are names of columns that could be read."""
     named = {normal(name) for text in given.values() for name in (text, text.rpartition(":")[0])}

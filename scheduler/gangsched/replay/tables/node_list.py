@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import os
 import re
 from collections.abc import Iterator, Sequence
@@ -13,8 +14,8 @@ from gangsched.manifests.names import DNS_SUBDOMAIN
 from gangsched.replay.complaints import Complaints
 from gangsched.replay.reading import TraceText
 from gangsched.replay.tables.cells import Ambiguous, Notation, is_missing
-from gangsched.replay.tables.columns import meaning_of, normal
-from gangsched.replay.tables.rows import from_lines, is_totals
+from gangsched.replay.tables.columns import meaning_of, normal, rank_of
+from gangsched.replay.tables.rows import Table, from_lines, is_totals
 
 _NODE_ALIASES = {
     **dict.fromkeys(("sn", "nodename", "node", "hostname", "machineid"), "name"),
@@ -52,18 +53,24 @@ def is_node_list(header: Sequence[str]) -> bool:
     return "name" in fields and bool(fields & {"gpus", "cpu"}) and not fields & {"submit", "duration", "gpu_milli"}
 
 
-def read_node_list(path: str, most: int) -> Iterator[ListedNode]:
+def open_node_list(complaints: Complaints) -> Table | None:
+    """The table in the file ``complaints.path``, None if it has no known column."""
+    return from_lines(TraceText(complaints).table_lines(), lambda header: len(_fields(header)), complaints)
+
+
+def read_node_list(table: Table | None, complaints: Complaints, most: int) -> Iterator[ListedNode]:
     """The nodes of a table. Raises InputError."""
-    complaints = Complaints(path)
-    table = from_lines(TraceText(complaints).table_lines(), lambda header: len(_fields(header)), complaints)
     if table is None or not is_node_list(table.header):
-        raise complaints.at(1, found("no node list", "a table with the columns name, gpus, cpu, memory and model"))
+        allowed = "a table with the columns name, gpus, cpu, memory and model"
+        raise complaints.at(1 if table is None else table.line, found("no node list", allowed))
+    columns = _columns(table, complaints)
     notation, seen = Notation(prefer_point=table.separator == ","), set[str]()
     for line, cells in table.rows:
         if is_totals(cells):
             continue
         node = ListedNode()
-        for column, text in zip(table.header, cells, strict=True):
+        for column in columns.values():
+            text = cells[table.header.index(column)]
             try:
                 _fill(node, column, text, notation)
             except ValueError as problem:
@@ -76,6 +83,30 @@ def read_node_list(path: str, most: int) -> Iterator[ListedNode]:
                 raise complaints.at(line, found(describe(name), f"a unique node name of {DNS_SUBDOMAIN.allowed}"))
             seen.add(name)
             yield evolve(node, name=name, count=None)
+    complaints.tell(f"{complaints.name}: {len(seen):,} node{'s' * (len(seen) != 1)}")
+    complaints.tell(f"  columns: {', '.join(f'{meaning}={column}' for meaning, column in columns.items())}")
+    if unread := [column for column in table.header if column and column not in columns.values()]:
+        complaints.tell(f"  not read: {', '.join(unread)}")
+
+
+def _columns(table: Table, complaints: Complaints) -> dict[str, str]:
+    """Field -> the one column that is read for it."""
+    columns = {}
+    for meaning in ("name", "count", "gpus", "cpu", "memory", "gpu_model"):
+        if named := sorted((column for column in table.header if _meaning(column)[0] == meaning), key=_rank):
+            if normal(named[0]) in map(normal, named[1:]):
+                raise complaints.at(table.line, found(f'two columns "{named[0]}"', f"one column for {meaning}"))
+            columns[meaning] = named[0]
+    if "count" in columns and normal(columns.get("gpus", "")).startswith("total"):
+        raise complaints.at(table.line, found("the GPUs of a whole pool", "a column gpus_per_node", columns["gpus"]))
+    return columns
+
+
+def _rank(column: str) -> float:
+    """The most specific name wins: gpus_per_node over gpus, hostname over id, gpu_type over model."""
+    if normal(column) == "model":
+        return math.inf
+    return -1 if normal(column) in _NODE_ALIASES or meaning_of(column)[0].endswith("_per_pod") else rank_of(column)
 
 
 def _meaning(column: str) -> tuple[str, int | None]:
@@ -97,6 +128,6 @@ def _fill(node: ListedNode, column: str, text: str, notation: Notation) -> None:
     elif meaning == "count":
         node.count = notation.whole(text, 0, 2**31)
     elif meaning == "gpus":
-        node.amounts[meaning] = notation.whole(text or "0", 0, 9999)
+        node.amounts[meaning] = notation.whole("0" if is_missing(text) else text, 0, 9999)
     elif meaning in ("cpu", "memory"):
         node.amounts[meaning] = (notation.milli_cpu if meaning == "cpu" else notation.memory)(text, unit)

@@ -70,7 +70,7 @@ def from_lines(lines: Iterator[Line], score: Callable[[Sequence[str]], int], com
     return None
 
 
-def from_objects(source: Any, complaints: Complaints) -> Table:
+def from_objects(source: Any, complaints: Complaints, argument: str = "trace") -> Table:
     """A DataFrame, a mapping of columns, or rows: mappings, named tuples, or sequences below a row of names."""
     rows: Iterable[Any]
     if hasattr(source, "itertuples"):
@@ -81,12 +81,12 @@ def from_objects(source: Any, complaints: Complaints) -> Table:
         names, rows = list(fields), source
     elif isinstance(source, Mapping):
         if not all(map(_is_sequence, source.values())) or len({len(each) for each in source.values()}) != 1:
-            raise found("a mapping that is no table", "column names with lists of one length", "trace")
+            raise found("a mapping that is no table", "column names with lists of one length", argument)
         names, rows = list(source), zip(*source.values(), strict=True)
     elif isinstance(source, Iterable):
-        names, rows = _named_rows([row._asdict() if hasattr(row, "_asdict") else row for row in source])
+        names, rows = _named_rows([row._asdict() if hasattr(row, "_asdict") else row for row in source], argument)
     else:
-        raise found(describe(source), "a path, a DataFrame or rows", "trace")
+        raise found(describe(source), "a path, a DataFrame or rows", argument)
     header = [str(name) for name in names]
     records = ((number, [_text(value) for value in row]) for number, row in enumerate(rows, start=1))
     return Table(0, header, _checked(records, header, complaints))
@@ -97,13 +97,13 @@ def is_totals(cells: Sequence[str]) -> bool:
     return _TOTALS.fullmatch(next(filter(None, cells), "")) is not None
 
 
-def _named_rows(rows: list[Any]) -> tuple[list[Any], Iterable[Any]]:
+def _named_rows(rows: list[Any], argument: str) -> tuple[list[Any], Iterable[Any]]:
     if rows and all(isinstance(row, Mapping) for row in rows):
         names = list(dict.fromkeys(chain.from_iterable(rows)))
         return names, ([row.get(name) for name in names] for row in rows)
     if rows and all(map(_is_sequence, rows)):
         return list(rows[0]), rows[1:]
-    raise found("other objects" if rows else "no rows", "rows as dicts, or as lists below a list of names", "trace")
+    raise found("other objects" if rows else "no rows", "rows as dicts, or as lists below a list of names", argument)
 
 
 def _is_sequence(value: object) -> bool:
