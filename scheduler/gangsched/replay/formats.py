@@ -6,7 +6,7 @@ import hashlib
 import json
 import re
 from collections.abc import Iterator, Mapping
-from itertools import chain
+from itertools import chain, islice
 
 from attrs import evolve
 
@@ -15,7 +15,7 @@ from gangsched.replay.complaints import Complaints
 from gangsched.replay.events import EventSource
 from gangsched.replay.native import NativeTrace
 from gangsched.replay.reading import TraceText
-from gangsched.replay.tables import json_lines, philly_log, swf
+from gangsched.replay.tables import json_records, philly_log, swf
 from gangsched.replay.tables.columns import count_known, normal, parse_columns
 from gangsched.replay.tables.layouts import LAYOUTS, Layout, detect_layout
 from gangsched.replay.tables.node_list import is_node_list
@@ -48,8 +48,8 @@ def open_trace(
     if rows is not None:
         return _open_rows(from_objects(rows, complaints), known, complaints, given, pod_per_gpu)
     text = TraceText(complaints)
-    if known not in ("native", "swf", "philly-log") and json_lines.is_job(text.beginning, given):
-        table = json_lines.table(text.table_lines(), complaints)
+    if known not in ("native", "swf", "philly-log") and json_records.is_job(text.beginning, given):
+        table = json_records.table(json_records.line_items(text.table_lines(), complaints), complaints)
         layout = LAYOUTS[known] if known else detect_layout(table.header)
         return TableTrace(table, layout, complaints, text.sha256, columns=given, pod_per_gpu=pod_per_gpu)
     if known == "native" or (known is None and text.beginning.startswith("{")):
@@ -65,8 +65,8 @@ def open_trace(
 
 def _table(text: TraceText, known: Format | None, given: Mapping[str, str]) -> tuple[Table, Layout]:
     complaints, lines = text.complaints, text.table_lines()
-    if known == "philly-log" or (known in (None, "philly") and _JSON_LIST.match(text.beginning)):
-        return philly_log.table(lines, complaints), LAYOUTS["philly-log"]
+    if known == "philly-log" or (known != "swf" and _JSON_LIST.match(text.beginning)):
+        return _json_list(json_records.list_items(lines, complaints), known, complaints)
     head = swf.read_head(lines)
     if known == "swf" or (known is None and swf.is_swf(head)):
         layout = LAYOUTS["swf"]
@@ -87,6 +87,16 @@ def _table(text: TraceText, known: Format | None, given: Mapping[str, str]) -> t
             table.line, found("sacct's aligned output, which cuts long values", "the output of sacct -P")
         )
     return table, layout
+
+
+def _json_list(items: json_records.Items, known: Format | None, complaints: Complaints) -> tuple[Table, Layout]:
+    first = list(islice(items, 1))
+    if known == "philly-log" or (known in (None, "philly") and any(philly_log.is_job(job) for _, job in first)):
+        return philly_log.table(chain(first, items), complaints), LAYOUTS["philly-log"]
+    if not first:
+        raise complaints.at(1, found("an empty list", "a list of jobs"))
+    table = json_records.table(chain(first, items), complaints)
+    return table, LAYOUTS[known] if known else detect_layout(table.header)
 
 
 def _open_rows(

@@ -107,7 +107,7 @@ class NativeTrace:
 def parse_line(text: str) -> Any:
     """The JSON value of a line. Raises InputError: no JSON, a key twice, NaN, absurd numbers or nesting."""
     try:
-        value = json.loads(text, parse_float=WrittenFloat, parse_constant=_refuse, object_pairs_hook=_without_twins)
+        value = json.loads(text, parse_float=WrittenFloat, parse_constant=_refuse, object_pairs_hook=without_twins)
     except json.JSONDecodeError as problem:
         raise InputError(f"found no JSON at column {problem.colno} ({problem.msg}), allowed one JSON object") from None
     except RecursionError:
@@ -127,7 +127,7 @@ def _refuse(name: str) -> NoReturn:
     raise found(name, "finite numbers")
 
 
-def _without_twins(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
+def without_twins(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
     result = dict(pairs)
     if len(result) < len(pairs):
         seen: dict[str, None] = {}

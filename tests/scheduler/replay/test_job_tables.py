@@ -3,6 +3,7 @@
 import gzip
 
 import numpy as np
+import pandas as pd
 import pytest
 
 from gangsched import GangschedError, replay_trace
@@ -28,6 +29,8 @@ def submitted(*times):
 
 
 SAVED = {
+    "JSON list": '[{"submit":0,"duration":1200.5,"gpus":8,"queue":"café","attempts":2,"name":NaN},\n'
+    '{"submit":60,"duration":30,"gpus":12,"queue":"b"},{"submit":120,"duration":"PT1M30S","gpus":0,"queue":"b"}]',
     "JSON Lines": '{"submit": 0, "duration": 1200.500, "gpus": 8, "queue": "caf\\u00e9", "note": null}\n'
     '{"queue": "b", "gpus": "12", "duration": 3e1, "submit": 60}\n'
     '{"submit": 120, "duration": 90, "gpus": 0, "queue": "b", "tags": ["x"]}\n',
@@ -83,6 +86,10 @@ def test_an_ambiguous_table_is_refused_with_a_fix_that_works(replay, fix):
 
 
 REFUSED = {
+    ':1: found whole columns.*orient="records"': '{"submit":{"0":0},"duration":{"0":1},"gpus":{"0":1}}',
+    ':2: found the key "gpus" twice': '[\n{"submit":0,"duration":1,"gpus":1,"gpus":2}]',
+    ":2: .*one JSON object per job": "[\n5]",
+    ":1: found an empty list": "[]",
     ":1: the table has no durations": "name,time,application,num_replicas\na,1,bert,4\n",
     ":1: the table has no GPU, CPU or memory": "submit,duration\n0,1\n",
     ":1: found two columns": "submit,duration,gpus,GPUs\n0,1,1,2\n",
@@ -214,3 +221,18 @@ def test_fields_appended_to_swf_are_ignored_but_joined_lines_are_not(replay):
     assert replay(f"; Version: 2.2\n{line} 7 gold\n").pods == replay(line).pods
     with pytest.raises(GangschedError, match="found 36 fields"):
         replay(f"; Version: 2.2\n{line} {line}\n")
+
+
+@pytest.mark.filterwarnings("ignore:.*epoch")
+@pytest.mark.parametrize("lines", [False, True])
+def test_timedeltas_that_pandas_wrote_as_json_are_never_taken_for_seconds(replay, lines):
+    frame = pd.DataFrame({"submit": [pd.Timestamp("2024-03-01")], "duration": [pd.Timedelta(seconds=90.5)], "gpus": 1})
+    epoch, iso = (frame.to_json(orient="records", lines=lines, date_format=form) for form in ("epoch", "iso"))
+    with pytest.raises(GangschedError, match="duration=duration:ms or"):
+        replay(epoch, lenient=True)
+    assert replay(epoch, columns="duration=duration:ms").jobs[0]["duration"] == replay(iso).jobs[0]["duration"] == 90.5
+
+
+def test_bare_durations_beside_times_in_milliseconds_draw_a_note(replay, capsys):
+    assert replay("submit,duration,gpus\n1700000000000,60,1\n").jobs[0]["duration"] == 60
+    assert "duration is read as seconds" in capsys.readouterr().err

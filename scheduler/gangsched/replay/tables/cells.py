@@ -46,6 +46,7 @@ _GROUPED = re.compile(r"[-+]?[1-9]\d{0,2}([, '’\xa0\u202f])\d{3}(\1\d{3})*(\.\
 _SWAP_MARKS = str.maketrans(".,", ",.")
 _WITH_UNIT = re.compile(r"(.*[0-9]) ?([A-Za-z]+)")
 _CLOCK = re.compile(r"(?:(\d+)(?:-| days?,? ))?(\d+):([0-5]\d):([0-5]\d(?:[.,]\d+)?)", re.ASCII)
+_ISO_SPAN = re.compile(r"P(?=.)(?:(\d+)D)?(?:T(?=.)(?:(\d+)H)?(?:(\d+)M)?(?:(\d+(?:\.\d+)?)S)?)?", re.ASCII)
 _DATE = re.compile(r"(\d{1,4}|[A-Za-z]{3,9})([-/. ])(\d\d?|[A-Za-z]{3,9}),?\2(\d{1,4})(?:,?[ T]+(.*))?", re.ASCII)
 _TIME = re.compile(r"(\d\d?)(:[\d:.,]+)\s?([AP]M)? ?(Z|UTC|GMT|[-+][\d:]+)?")
 _PACKED_DATE = re.compile(r"(19|20)\d\d(0[1-9]|1[0-2])(0[1-9]|[12]\d|3[01])", re.ASCII)
@@ -123,7 +124,7 @@ class Notation:
         return ceil(value)
 
     def duration(self, text: str, unit: int | None) -> int:
-        """Nanoseconds of a number, ``[D-]H:MM:SS``, ``2 days 01:00:00`` or ``1h30m``."""
+        """Nanoseconds of a number, ``[D-]H:MM:SS``, ``2 days 01:00:00``, ``1h30m`` or ISO 8601's ``PT1H30M``."""
         if ":" in text:
             clock = _CLOCK.fullmatch(text) if len(text) <= _LONGEST else None
             if clock is None:
@@ -131,6 +132,9 @@ class Notation:
             minutes = (int(clock[1] or 0) * 24 + int(clock[2])) * 60 + int(clock[3])
             return round(_within((minutes * 60 + Fraction(clock[4].replace(",", "."))) * SECOND, LATEST))
         if text[-1:].isalpha():
+            if len(text) <= _LONGEST and (span := _ISO_SPAN.fullmatch(text)):
+                parts = zip(span.groups("0"), "dhms", strict=True)
+                return round(_within(sum(Fraction(part) * TIME_UNITS[name] for part, name in parts), LATEST))
             with suppress(ValueError):
                 return parse_span(text)
         return round(self._scaled(text, TIME_UNITS, unit or SECOND, LATEST))

@@ -2,27 +2,25 @@
 
 from __future__ import annotations
 
-import json
-import re
 from collections.abc import Iterator
-from io import StringIO
 from typing import Any
 
-from gangsched.manifests.errors import InputError, found
+from gangsched.manifests.errors import found
 from gangsched.replay.complaints import Complaints
 from gangsched.replay.tables.cells import Notation, is_missing
-from gangsched.replay.tables.rows import Line, Row, Table
-
-MOST_TEXT = 256 * 2**20
+from gangsched.replay.tables.rows import Row, Table
 
 _HEADER = ("jobid", "vc", "user", "submitted_time", "attempts", "gpus", "detail", "cannot_run")
-_GAP = re.compile(r"[\s,]*")
-_ALLOWED = "a job of Philly's cluster_job_log, with submitted_time and attempts; save other job tables as CSV"
+_ALLOWED = "a job of Philly's cluster_job_log, with submitted_time and attempts"
 
 
-def table(lines: Iterator[Line], complaints: Complaints) -> Table:
+def is_job(item: object) -> bool:
+    return isinstance(item, dict) and "submitted_time" in item and isinstance(item.get("attempts"), list)
+
+
+def table(items: Iterator[tuple[int, Any]], complaints: Complaints) -> Table:
     def rows() -> Iterator[Row]:
-        for line, job in _items(_joined(lines, complaints), complaints):
+        for line, job in items:
             try:
                 names = [str(job.get(key) or "") for key in _HEADER[:3]]
                 yield line, [*names, str(job["submitted_time"]), *_run(job["attempts"])]
@@ -49,28 +47,3 @@ def _run(attempts: list[Any]) -> list[str]:
     if not spans or min(spans) < 0 or not servers:
         return ["", "", "", "without a complete attempt"]
     return [str(sum(spans)), str(sum(len(server["gpus"]) for server in servers)), str(len(servers)), ""]
-
-
-def _joined(lines: Iterator[Line], complaints: Complaints) -> str:
-    text, last = StringIO(), 1
-    for number, line in lines:
-        text.write("\n" * (number - last) + line.strip())
-        last = number
-        if text.tell() > MOST_TEXT:
-            raise complaints.at(number, found("too large a log", f"{MOST_TEXT // 2**20} MiB of JSON; split it"))
-    return text.getvalue()
-
-
-def _items(text: str, complaints: Complaints) -> Iterator[tuple[int, Any]]:
-    """(line, value) of each item of a JSON list. One item at a time is decoded, to save memory and to know its line."""
-    decoder, line, start, end = json.JSONDecoder(), 1, 0, text.find("[") + 1
-    while gap := _GAP.match(text, end):
-        line += text.count("\n", start, gap.end())
-        start = gap.end()
-        if start == len(text) - 1 and text[start] == "]":
-            return
-        try:
-            item, end = decoder.raw_decode(text, start)
-        except (ValueError, RecursionError) as problem:
-            raise complaints.at(line, InputError(f"found broken or cut JSON ({problem})")) from None
-        yield line, item

@@ -91,6 +91,7 @@ class JobReader:
         self._sizes: dict[tuple[str, ...], Size] = {}
         self._queues: dict[str, str] = {}
         self._dated: dict[bool, int] = {}  # the first line whose submit time is a date, and the first where it is not
+        self._first_cells: tuple[int, dict[str, str]] = 0, {}
         self._last_pass = False
         self._with_gaps: set[str] = set()
         self.left_out: Counter[str] = Counter()
@@ -119,6 +120,7 @@ class JobReader:
         for number, job in zip(numbers, jobs, strict=True):
             job.number, job.submit = number, job.submit - origin
         self._report(len(jobs), origin)
+        self._check_duration_units()
         return jobs
 
     def _rows(self) -> Iterator[Row]:
@@ -148,6 +150,8 @@ class JobReader:
             if adapt is not None and (why := adapt(dict(zip(self._names, texts, strict=True)), cells)):
                 raise _CannotRun(why)
             jobs.append(self._job(line, row, cells))
+            if len(jobs) == 1:
+                self._first_cells = line, cells
         except _CannotRun as reason:
             self.left_out[str(reason)] += 1
         except InputError as problem:
@@ -275,6 +279,24 @@ class JobReader:
             fix = f"one of the two; --columns submit={column.name}:s reads all as seconds since the start"
             raise self._complaints.at(first.line, found("a small number among Unix times", fix, column.name))
         return 0
+
+    def _check_duration_units(self) -> None:
+        """Beside Unix times in ms or finer, a duration may have their unit too. pandas writes JSON that way."""
+        line, cells = self._first_cells
+        submit = cells.get("submit", "")
+        if not submit.isdigit() or len(submit) not in (13, 16, 19):
+            return
+        unit = {13: "ms", 16: "us", 19: "ns"}[len(submit)]
+        for field in ("duration", "time_limit"):
+            column = self._columns.get(field)
+            if column is not None and column.unit is None and cells[field].isdigit():
+                fix = f"--columns {field}={column.name}:{unit}"
+                if self._table.is_json:
+                    allowed = f"{fix} or {field}={column.name}:s to say which"
+                    raise self._complaints.at(
+                        line, found(f"numbers that may be {unit} or seconds", allowed, column.name)
+                    )
+                self._complaints.tell(f"  {column.name} is read as seconds, although times are in {unit} ({fix})")
 
     def _report(self, count: int, origin: int) -> None:
         tell, columns = self._complaints.tell, self._columns

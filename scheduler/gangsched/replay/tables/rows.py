@@ -40,6 +40,7 @@ class Table:
     header: Sequence[str]
     rows: Iterator[Row]
     separator: str = ","
+    is_json: bool = False
 
 
 def from_lines(lines: Iterator[Line], score: Callable[[Sequence[str]], int], complaints: Complaints) -> Table | None:
