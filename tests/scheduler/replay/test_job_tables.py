@@ -29,6 +29,7 @@ def submitted(*times):
 
 
 SAVED = {
+    "totals and averages": "name," + submitted("a,0", "sum,60", "c,120") + "Total,180,1320,20,\nAverage,60,440,7,\n",
     "JSON list": '[{"submit":0,"duration":1200.5,"gpus":8,"queue":"café","attempts":2,"name":NaN},\n'
     '{"submit":60,"duration":30,"gpus":12,"queue":"b"},{"submit":120,"duration":"PT1M30S","gpus":0,"queue":"b"}]',
     "JSON Lines": '{"submit": 0, "duration": 1200.500, "gpus": 8, "queue": "caf\\u00e9", "note": null}\n'
@@ -236,3 +237,13 @@ def test_timedeltas_that_pandas_wrote_as_json_are_never_taken_for_seconds(replay
 def test_bare_durations_beside_times_in_milliseconds_draw_a_note(replay, capsys):
     assert replay("submit,duration,gpus\n1700000000000,60,1\n").jobs[0]["duration"] == 60
     assert "duration is read as seconds" in capsys.readouterr().err
+
+
+def test_a_utilisation_is_no_request(replay):
+    (job,) = replay("submit,duration,gpu,GPU %,CPU (%)\n0,1,2,85,400\n").jobs
+    assert (job["gpus"], job["wait"]) == (2, 0)
+
+
+def test_gpu_models_may_have_spaces_between_them(replay):
+    run = replay("submit,duration,gpus,gpu_type\n0,1,1,T4 | A10\n", [{"name": "a", "gpus": 1, "model": "A10"}])
+    assert list(run.bindings.values()) == ["a"]

@@ -54,8 +54,11 @@ class Column:
 
 
 def normal(name: str) -> str:
-    """A column name without case, spaces and punctuation: ``Submit Time`` equals ``submit_time``."""
-    return "".join(filter(str.isalnum, unicodedata.normalize("NFKC", name).casefold()))
+    """A column name without case, spaces and punctuation: ``Submit Time`` equals ``submit_time``.
+
+    A percent sign counts, because ``GPU %`` is a utilisation and no request.
+    """
+    return "".join(filter(str.isalnum, unicodedata.normalize("NFKC", name).casefold().replace("%", "percent")))
 
 
 _KNOWN = {

@@ -24,7 +24,7 @@ from gangsched.replay.tables.cells import (
 )
 from gangsched.replay.tables.columns import RESOURCES, date_columns, find_columns, meaning_of, normal
 from gangsched.replay.tables.layouts import Layout
-from gangsched.replay.tables.rows import Row, Table, is_totals
+from gangsched.replay.tables.rows import Row, Table, is_statistic, is_totals
 from gangsched.replay.times import SECOND
 
 MOST_ROWS = 5_000_000
@@ -124,21 +124,24 @@ class JobReader:
         return jobs
 
     def _rows(self) -> Iterator[Row]:
-        """All rows but a last one of totals. A row that begins like one is held back until another follows."""
+        """All rows but the totals and averages at the end. Rows that begin like them wait until a job follows."""
         held: list[Row] = []
         for count, row in enumerate(self._table.rows, start=1):
             if count > MOST_ROWS:
                 raise self._complaints.at(row[0], found("too many rows", f"at most {MOST_ROWS:,}; split the table"))
             if count % _TELL_EVERY == 0:
                 self._complaints.tell(f"{self._complaints.name}: {count:,} rows so far")
-            if held:
-                yield held.pop()
+            if held and is_statistic(row[1]):
+                held.append(row)
+                continue
+            yield from held
+            held.clear()
             if count > 1 and is_totals(row[1]):
                 held.append(row)
             else:
                 yield row
         if held:
-            self.left_out["totals"] += 1
+            self.left_out["totals"] += len(held)
 
     def _add(self, jobs: list[Job], line: int, row: int, texts: list[str]) -> None:
         cells = {field: texts[column.index] for field, column in self._columns.items()}
@@ -211,7 +214,7 @@ class JobReader:
             raise self._bad(cells, "gpus", f"the GPUs of all {pods} pods together; {fix}")
         minimum = self._whole(cells, "minimum", 1, pods or MOST_PODS) or 0
         model = cells.get("gpu_model", "")
-        models = () if is_missing(model) or not gpus else tuple(sorted(set(model.split("|"))))
+        models = () if is_missing(model) or not gpus else tuple(sorted(set(map(str.strip, model.split("|")))))
         return Size(gpus, cpu, memory, pods, minimum, milli if gpus and milli < 1000 else 0, models)
 
     def _queue(self, cells: dict[str, str]) -> str:

@@ -22,6 +22,7 @@ MOST_EMPTY_ROWS = 2**20
 
 _SEPARATORS = (",", ";", "\t", "|", " ")
 _TOTALS = re.compile(r"(grand )?(totals?|sum)\W*", re.IGNORECASE)
+_STATISTIC = re.compile(r"(average|avg|mean|median|min(imum)?|max(imum)?|count)\W*", re.IGNORECASE)
 _REMARK = re.compile(r"#|```|\(\d+ rows?\)")
 _ROW_NAME = re.compile(r'"\d+"')
 _SACCT_TEXTS = ("JobName", "Comment", "AdminComment", "SystemComment", "Constraints", "SubmitLine", "WorkDir", "Extra")
@@ -96,6 +97,11 @@ def from_objects(source: Any, complaints: Complaints, argument: str = "trace") -
 def is_totals(cells: Sequence[str]) -> bool:
     """Whether a row begins like the sums that people put below a table."""
     return _TOTALS.fullmatch(next(filter(None, cells), "")) is not None
+
+
+def is_statistic(cells: Sequence[str]) -> bool:
+    """Whether a row begins like the figures that follow a row of totals."""
+    return _STATISTIC.fullmatch(next(filter(None, cells), "")) is not None
 
 
 def _named_rows(rows: list[Any], argument: str) -> tuple[list[Any], Iterable[Any]]:
