@@ -114,7 +114,7 @@ def sweep(
     packer = Packer()
     with rereadable([{**run, "policy": None, **named[run["policy"]]} for run in grid]) as every:
         packed = [packer.pack(each) for each in every]
-        _check_columns(every)
+        _check_headers(every)
     store = _Cache(cache)
     results = {each.key: result for each in packed if (result := store.read(each.key)) is not None}
     reused = sum(each.key in results for each in packed)
@@ -161,11 +161,11 @@ def _grid(traces: Any, policies: list[str], nodes: Any, loads: Any, seeds: Any) 
     return [dict(zip((*AXES, "seed"), values, strict=True)) for values in product(*distinct)]
 
 
-def _check_columns(runs: Iterable[Row]) -> None:
-    """Read each trace's header once, so that wrong ``columns`` stop the sweep before every run fails on them."""
-    readings = [(run["trace"], run.get("format"), run["columns"]) for run in runs if run.get("columns")]
-    for trace, known, names in {repr(each): each for each in readings}.values():
-        complaints = Complaints(trace, lenient=True, tell=lambda _: None)
+def _check_headers(runs: Iterable[Row]) -> None:
+    """Read each trace's header once, so that a bad one or wrong ``columns`` stop the sweep before any run."""
+    readings = [(run["trace"], run.get("format"), run.get("columns"), run.get("lenient")) for run in runs]
+    for trace, known, names, lenient in {repr(each): each for each in readings}.values():
+        complaints = Complaints(trace, lenient=bool(lenient))
         open_trace(complaints, None if known == "auto" else known, columns=names)
 
 

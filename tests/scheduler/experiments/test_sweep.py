@@ -169,3 +169,10 @@ def test_wrong_columns_stop_a_sweep_before_it_starts(columns):
 
 def test_right_columns_reach_the_runs():
     assert sweep("jobs.csv", "2x8gpu", columns="gpus=gpus", processes=1).runs[0]["jobs"] == 4
+
+
+@pytest.mark.parametrize("text", ["submit,gpus\n0,1\n", "a,b\n", ""])
+def test_a_bad_header_stops_a_sweep_before_it_starts(tmp_path, text):
+    (tmp_path / "bad.csv").write_text(text)
+    result = gangsched("sweep", "jobs.csv", str(tmp_path / "bad.csv"))
+    assert (result.exit_code, result.stdout, result.stderr.count("bad.csv:1: ")) == (2, "", 1)
