@@ -136,6 +136,7 @@ def test_a_pod_gets_the_gpu_model_it_asks_for_from_a_node_list(tmp_path, nodes):
 SACCT = {
     "steps without JobID": ("User|AllocTRES", "u|gres/gpu=2,node=1", "|gres/gpu=2,node=1", [(1, 2)]),
     "steps without JobID and TRES": ("Partition|NCPUS", "p|2", "|2", [(1, 0)]),
+    "ids as floats": ("JobID|Partition|AllocCPUS", "1.0|p|2", "1.0|NA|2", "1.1||2", [(1, 0)]),
     "steps by name": ("JobName|AllocCPUS", "a|2", "batch|2", [(1, 0)]),
     "an added GPU column": ("JobID|AllocCPUS|num_gpus", "1|2|4", "1.0|2|4", [(1, 4)]),
     "an added GPU column and NCPUS": ("JobID|NCPUS|NGPUs", "1|2|4", "1.batch|2|4", [(1, 4)]),

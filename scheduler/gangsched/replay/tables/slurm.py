@@ -73,9 +73,12 @@ def adapt(row: Mapping[str, str], cells: dict[str, str]) -> str | None:
 
 
 def _is_step(row: Mapping[str, str]) -> bool:
-    if job := row.get("jobid") or row.get("jobidraw"):
+    job = row.get("jobid") or row.get("jobidraw", "")
+    if job and not job.endswith(".0"):
         return "." in job
-    of_job = [row[name] for name in _EMPTY_FOR_STEPS if name in row]
+    of_job = [not is_missing(row[name]) for name in _EMPTY_FOR_STEPS if name in row]
+    if job:  # step 0, or a job whose id pandas has made a float
+        return not (of_job and all(of_job))
     return not any(of_job) if of_job else row.get("jobname") in ("batch", "extern")
 
 
