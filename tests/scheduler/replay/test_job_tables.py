@@ -247,3 +247,17 @@ def test_a_utilisation_is_no_request(replay):
 def test_gpu_models_may_have_spaces_between_them(replay):
     run = replay("submit,duration,gpus,gpu_type\n0,1,1,T4 | A10\n", [{"name": "a", "gpus": 1, "model": "A10"}])
     assert list(run.bindings.values()) == ["a"]
+
+
+@pytest.mark.parametrize("orient", ["columns", "split", "table", "index"])
+def test_a_frame_in_another_json_orient_is_told_which_one_to_use(replay, orient):
+    with pytest.raises(GangschedError, match='orient="records"'):
+        replay(pd.DataFrame({"submit": [0], "duration": [1], "gpus": [1]}).to_json(orient=orient))
+
+
+@pytest.mark.parametrize(
+    "queue, columns, warned", [("35.0", None, True), ("35.0", "queue=", False), ("a100", None, False)]
+)
+def test_waiting_times_in_the_column_queue_draw_a_warning(replay, capsys, queue, columns, warned):
+    replay(f"submit_time,duration,gpu_num,queue\n0,60,1,{queue}\n", columns=columns)
+    assert ("if they are waiting times" in capsys.readouterr().err) == warned

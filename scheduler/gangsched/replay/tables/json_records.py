@@ -28,10 +28,13 @@ Items = Iterator[tuple[int, Any]]
 def is_job(line: str, given: Mapping[str, str]) -> bool:
     """Whether a file's first line is a job, rather than the header of a native trace."""
     try:
-        keys = list(parse_line(line))
+        value = parse_line(line)
     except InputError:
         return False
-    return "gangsched_trace" not in keys and count_known(keys, given) >= 2
+    # pandas' orients split, table and index hold jobs too. The error of ``table`` tells how to save them.
+    whole_frame = isinstance(value, dict) and any(isinstance(value.get(key), dict | list) for key in ("data", "0"))
+    keys = list(value)
+    return {"gangsched_trace", "apiVersion"}.isdisjoint(keys) and (whole_frame or count_known(keys, given) >= 2)
 
 
 def table(items: Items, complaints: Complaints) -> Table:

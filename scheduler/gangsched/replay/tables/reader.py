@@ -324,6 +324,10 @@ class JobReader:
             tell("  times count from the first job")
         if self.left_out:
             tell(f"  rows left out: {', '.join(f'{rows:,} {why}' for why, rows in self.left_out.items())}")
+        # In Helios and Acme, the column queue is a waiting time. With some columns dropped they are plain tables.
+        if "gpunum" in self._names and "queue" in columns and columns["queue"].name == "queue":
+            if all(name.replace(".", "", 1).isdigit() for name in self._queues.values() if name):
+                tell("  warning: the queue names are numbers; if they are waiting times, add --columns queue=")
         spellings: dict[str, str] = {}
         for name in self._queues.values():
             if (other := spellings.setdefault(normal(name), name)) != name:
