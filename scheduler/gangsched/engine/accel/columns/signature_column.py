@@ -84,6 +84,11 @@ class SignatureColumn:
         self._since_refused = table.row_cursor()
 
     @cached_property
+    def may_read_pods(self) -> bool:
+        """Only a column that gives ``room`` or ``ahead`` promises to read a node's sums, not its pods."""
+        return not can_plan(self._ground.filters, self._ground.scores)
+
+    @cached_property
     def filters(self) -> list[FilterColumn]:
         """Those of all slots, in profile order."""
         return [slot.filter for slot in self._slots if slot.filter is not None]

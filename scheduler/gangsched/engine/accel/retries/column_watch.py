@@ -13,7 +13,7 @@ from gangsched.engine.accel.columns.signature_column import SignatureColumn
 from gangsched_framework.columns import FilterColumn
 from gangsched_framework.state.node_table import NodeTable
 
-Verdict = int | tuple[int, ...]
+Verdict = int | tuple[object, ...]
 """Below zero, which filter refuses a row and why; where the pod fits, its node-local total and what the node counts."""
 Verdicts = tuple[int, tuple[Verdict, ...]]
 """How often the table's change log has restarted, and the verdict of each row."""
@@ -79,7 +79,8 @@ class ColumnWatch:
             return ~closed
         table = self._table
         counted = [amounts[row] for amounts in (*table.used.values(), table.nonzero_cpu, table.nonzero_memory)]
-        return (self.column.score(row), *counted)
+        pods = table.infos[row].pods.values() if self.column.may_read_pods else ()
+        return (self.column.score(row), *counted, *pods)
 
 
 def _reason(column: FilterColumn) -> Callable[[int], int]:
