@@ -19,6 +19,7 @@ from gangsched.config.policies import with_policy
 from gangsched.config.user_plugins import enable_supplied, require_same_plugins
 from gangsched.engine.explain import Explanation, explain
 from gangsched.engine.model.decisions import Bind, DeallocateClaim, Decision, Evict
+from gangsched.engine.model.group_gate import refuse_group
 from gangsched.engine.model.report import SESSION, CycleReport, SkippedRetries, changes
 from gangsched.engine.model.settings import SECOND, Settings
 from gangsched.engine.scheduler import Scheduler
@@ -29,7 +30,7 @@ from gangsched.manifests.decoder_state import export_context, restore_context
 from gangsched.updates import merged, sharing_equal_parts
 from gangsched_framework.accounting.shares import SharesView
 from gangsched_framework.errors import GangschedError, GangschedWarning, did_you_mean, whole
-from gangsched_framework.objects import ClusterObject, CompositePodGroup, EntityKey, Pod, PodGroup
+from gangsched_framework.objects import ClusterObject, EntityKey, Pod
 from gangsched_framework.plain import plain_document
 from gangsched_framework.queue_state import QueueState
 from gangsched_framework.registry import Registry
@@ -135,6 +136,8 @@ class Engine:
         for source, objects in [(source, self._read("apply", source)) for source in sources]:
             replaces = isinstance(source, _OBJECTS)
             for obj in objects:
+                if self._settings.idle and (late := self.core.before_update(obj)):
+                    self.host.carry_out(late)
                 if isinstance(obj, Pod) and (pod := self.core.pod(obj.key)) is not None:
                     obj = sharing_equal_parts(pod, obj)
                 known = None if replaces else self.core.known(obj)
@@ -157,7 +160,7 @@ class Engine:
             return tuple(self.decoder.decode(plain_document(source), now=self.core.now))
         if isinstance(source, _OBJECTS):
             if not self.config.gates[GROUPS]:
-                _refuse_group(call, source)
+                refuse_group(call, source, GROUPS)
             return (source,)
         allowed = "file names, manifests as dicts, and framework objects (of a builder: its .obj())"
         raise GangschedError(f"{call}: found a {type(source).__name__}, allowed {allowed}")
@@ -253,6 +256,8 @@ class Engine:
         while max_cycles is None or len(reports) < max_cycles:
             head = self.core.peek()
             if head is None or (head in tried and head not in in_front and head != SESSION):
+                if head is not None:  # it is tried again when any timer fires, so no timer may be skipped
+                    self.core.queue.resume_all()
                 if not wait or not self.has_untried(tried):
                     break
                 in_front = set() if head is None else self._in_front_of_untried(tried)
@@ -472,14 +477,3 @@ class Engine:
         state = self.core.queue_state()
         self._settle()
         return state
-
-
-def _refuse_group(call: str, obj: ClusterObject) -> None:
-    """Raise GangschedError for a group and a member of one; manifests are read without them."""
-    if isinstance(obj, Pod) and obj.group_name:
-        what = f"pod {obj.key} of group {obj.group_name}"
-    elif isinstance(obj, PodGroup | CompositePodGroup):
-        what = str(obj.key)
-    else:
-        return
-    raise GangschedError(f"{call}: {what} needs the feature gate {GROUPS}, which is off; turn it on")

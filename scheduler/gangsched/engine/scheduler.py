@@ -20,7 +20,16 @@ from gangsched.engine.model.trace import TraceStep
 from gangsched.engine.wiring import wire
 from gangsched_framework.errors import ConfigurationError, GangschedError, whole
 from gangsched_framework.events import Action, ClusterEvent, Resource
-from gangsched_framework.objects import ClusterObject, Condition, EntityKey, Node, Pod, PodStatus
+from gangsched_framework.objects import (
+    ClusterObject,
+    CompositePodGroup,
+    Condition,
+    EntityKey,
+    Node,
+    Pod,
+    PodGroup,
+    PodStatus,
+)
 from gangsched_framework.profile import Profile
 from gangsched_framework.queue_state import QueueState
 from gangsched_framework.registry import Registry
@@ -275,6 +284,17 @@ class Scheduler:
             self._skipper.settle()
         return self._outbox.take()
 
+    def before_update(self, obj: ClusterObject) -> tuple[Decision, ...]:
+        """Resume the tree of a known pod or group, and ``settle``: its skipped retries came before the update."""
+        if self._skipper is None or not isinstance(known := self.known(obj), Pod | PodGroup | CompositePodGroup):
+            return ()
+        group = known.group_key if isinstance(known, Pod) else known.key
+        if group is not None and (root := self.world.forest.root(group)) is not None:
+            self.queue.resume(root)
+        earlier = self._outbox.waiting()  # an open cycle keeps its own decisions
+        self._skipper.settle()
+        return self._outbox.take_after(earlier)
+
     # --- cycles -------------------------------------------------------------------------------------------------------
 
     def peek(self) -> EntityKey | None:
@@ -303,10 +323,11 @@ class Scheduler:
             self.require_closed("pop")
         if self._skipper is not None:
             self._skipper.before_pop()
-            self._skipper.settle()
         entity = self.queue.pop()
         if entity is None:
             return None
+        if self._skipper is not None:
+            self._skipper.settle(entity.key)
         self._popped += 1
         number = self._popped if self._skipper is None else self._popped + self._skipper.skipped
         if self.tracer.on:

@@ -271,6 +271,7 @@ class Player:
 
     def _update(self, identity: Identity, known: ClusterObject, new: ClusterObject) -> ClusterObject:
         core = self.engine.core
+        self.engine.host.carry_out(core.before_update(known))
         if isinstance(new, Pod):
             duration = duration_of(identity, new)
             current = core.pod(new.key)

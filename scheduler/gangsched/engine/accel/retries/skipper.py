@@ -226,9 +226,14 @@ class RetrySkipper:
             pods[pod.key] = Refused(failure.status, "", tuple(sorted(plugins)))
         self._unsettled.append(SkippedRetries(entity.key, count, batch.last, batch.serial, groups, pods))
 
-    def settle(self) -> None:
-        """Emit the conditions that the last skipped retry of each resumed tree would have written."""
+    def settle(self, popped: EntityKey | None = None) -> None:
+        """Emit the conditions that the last skipped retry of each resumed tree would have written.
+
+        The ``popped`` tree gets its conditions from the cycle that begins. Older ones would overwrite them.
+        """
         for retries in self._unsettled:
+            if retries.entity == popped:
+                continue
             for name, refused in retries.pods.items():
                 pod = self._world.pods.get(name)
                 if pod is not None and (condition := pod_condition(pod, refused.status, retries.last)) is not None:
