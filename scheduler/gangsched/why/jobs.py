@@ -9,7 +9,7 @@ from attrs import define, field
 
 from gangsched.engine.scheduler import Scheduler
 from gangsched.why.names import Name, names_of, select
-from gangsched_framework.objects import POD, POD_GROUP, EntityKey, Group, Pod
+from gangsched_framework.objects import COMPOSITE_POD_GROUP, POD, POD_GROUP, EntityKey, Group, Pod
 from gangsched_framework.task_minimums import missing_by_task, task_of
 from gangsched_framework.volcano.tiers import VOLCANO
 
@@ -63,8 +63,9 @@ class Jobs:
 
     def of_group(self, key: EntityKey) -> Job:
         if key not in self._of_group:
-            flat = key in self.members and self.in_sessions(self.members[key][0])  # Volcano knows no parent groups
-            root = key if flat else self.forest.root(key) or key
+            root = self.forest.root(key) or key
+            if key.kind == POD_GROUP and any(map(self.in_sessions, (self.members.get(key) or self.below(root))[:1])):
+                root = key  # Volcano knows no parent groups
             self._of_group[key] = self._job(str(root), root)
         return self._of_group[key]
 
@@ -78,7 +79,10 @@ class Jobs:
             for name in job.names():
                 index.setdefault(name, []).append(job)
         found = select(text, namespace, index)
-        return found, index[found]
+        jobs = index[found]
+        if found.kind == COMPOSITE_POD_GROUP:  # under Volcano, each of its PodGroups is a job
+            jobs = list(dict.fromkeys(map(self.of_pod, self.below(EntityKey(str(found)))))) or jobs
+        return found, jobs
 
     def in_sessions(self, pod: Pod) -> bool:
         return pod.scheduler_name == VOLCANO and self.core.volcano is not None
@@ -98,7 +102,7 @@ class Jobs:
             or any(each.status == "True" and each.type.endswith("Scheduled") for each in group.conditions)
             for group in job.groups
         )
-        return not ran and not self.started(job.root)
+        return not ran and not self.below(job.root) and not self.started(job.root)
 
     def below(self, key: EntityKey) -> list[Pod]:
         return [pod for leaf in self.forest.leaves_below(key) for pod in self.members.get(leaf, ())]
@@ -166,7 +170,7 @@ class Jobs:
         if part is not None and part.kind == POD:
             pods = [self.core.world.pods[part.full_name]]
             key = pods[0].group_key
-        elif part is not None and part != job.root:
+        elif part is not None and part != job.root and self.of_group(part) is job:
             key, pods = part, self.below(part)
         chain = [] if key is None else [key] if key == job.root else [group.key for group in self.forest.chain(key)]
         short = [each for each in chain if not self.started(each)]
