@@ -180,7 +180,8 @@ class FairStory(Story):
                 for plugin in order.plugins:
                     if entity.unschedulable_plugins == {plugin.name}:
                         gate: TenantGate = plugin._gate  # type: ignore[union-attr]
-                        assert gate._refusal(entity.pod, tentative=False), f"{entity.key} could go on"
+                        gate.nominations = self.core.nominator  # a preemptor keeps the quota that its victims freed
+                        assert gate._refusal(entity.pod, tentative=True), f"{entity.key} could go on"
 
 
 FAIR_RULES = [*RULES, *[FairStory.a_queue_appears_or_changes] * 3, FairStory.a_queue_vanishes]

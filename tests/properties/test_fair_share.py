@@ -62,3 +62,8 @@ def test_stories_reach_what_they_are_about() -> None:
             counts[what] = counts.get(what, 0) + count
     assert counts["cycles"] > 8
     assert counts["bindings"] > 4
+
+
+def test_a_group_that_moves_its_pods_to_another_queue_wakes_a_parked_pod():
+    story = tell_fair_world(3, 12, 133, "proportion")  # in the last step, queue default comes to deserve more GPUs
+    assert "pod/other/p1" not in [entity.key for entity in story.core.queue_state().parked]

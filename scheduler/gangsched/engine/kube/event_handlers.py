@@ -91,7 +91,7 @@ class EventHandlers:
             root = self.world.forest.root(known.key)
             self._resume(root)
             self.world.forest.delete_group(known.key)
-            self.world.regroup(known.key)
+            self._regroup(known.key)
             self.queue.delete_group(known.key, root)
         elif isinstance(known, Queue):
             self.world.set_queue(known.name, None)
@@ -100,6 +100,14 @@ class EventHandlers:
             self._set_stored(known, None)
         else:
             del self._store(known)[_store_key(known)]
+
+    def _regroup(self, key: EntityKey) -> None:
+        """A group came, went or changed. If its pods now count for another queue, parked plain pods may fit theirs."""
+        accounts = self.world.accounts
+        version = None if accounts is None else accounts.version
+        self.world.regroup(key)
+        if accounts is not None and accounts.version != version and self.queue.waiting.parked.waits_for:
+            self.queue.move_all(_QUEUE_UPDATE, None, None, lambda pod: pod.group_key is None)
 
     def _resume(self, key: EntityKey | None) -> None:
         """Resume a suspended tree before its shape changes: its skipped retries belong to the old shape."""
@@ -130,13 +138,13 @@ class EventHandlers:
         if old is None:
             self._resume(new.parent_key)
             forest.add_group(new)
-            self.world.regroup(new.key)
+            self._regroup(new.key)
             self.queue.add_group(new)
             self.queue.move_all(_POD_GROUP_ADD if isinstance(new, PodGroup) else _COMPOSITE_ADD, None, new)
             return
         forest.update_group(new)
         if _what_pods_take_over(old) != _what_pods_take_over(new):
-            self.world.regroup(new.key)
+            self._regroup(new.key)
         self._tell_of_group(old, new)
 
     def update_group_status(self, key: EntityKey, condition: Condition) -> None:
