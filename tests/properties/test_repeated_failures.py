@@ -191,6 +191,7 @@ def test_a_fork_and_run_go_on_from_the_skipped_retries():
     "plugin, retry, told", [(OpensLater, "backoff", True), (OpensLater, "on-release", False), (OneOfAnApp, None, False)]
 )
 def test_a_replay_names_the_plugin_that_makes_retries_run(capsys, plugin, retry, told):
-    replay_trace([{"submit": 0, "duration": 1, "gpus": 1}], "1x8gpu", plugins=[plugin], retry=retry)
+    rows = [{"submit": time, "duration": 1, "gpus": 1} for time in (0, 3000)]
+    replay_trace(rows, "1x8gpu", plugins=[plugin], retry=retry)
 
-    assert (f"one by one because of {plugin.__name__}\n" in capsys.readouterr().err) == told
+    assert capsys.readouterr().err.count(f"one by one because of {plugin.__name__}\n") == told

@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 
 from gangsched.api import Engine
+from gangsched.engine.model.report import CycleReport
 from gangsched.engine.slow_paths import unrepeatable
 from gangsched.manifests import Decoder
 from gangsched.replay.events import TraceEvent
 from gangsched.report.input_notes import unheeded_by_volcano, unheeded_queues
 from gangsched_framework.objects import ClusterObject, Pod, PodGroup, Queue
 
+_MANY_ATTEMPTS = 100
 _MOST_CHECKED = 20_000
 """Pods and groups that are kept for the warnings, so that a long trace costs no more memory."""
 
@@ -24,13 +26,19 @@ class Notes:
         self._work: list[Pod | PodGroup] = []
         self._schedulers: dict[str, Pod] = {}
 
-    def first_lines(self) -> Iterator[str]:
-        """What the user should know before a replay that may take hours."""
+    def watch_retries(self, tell: Callable[[str], None]) -> None:
+        """Name the plugins that make retries run, once, when those begin to add up."""
         engine = self._engine
         names = {name for each in engine.core.frameworks.values() for name in unrepeatable(each, engine.registry)}
+
+        def on_report(report: CycleReport) -> None:
+            if names and report.attempt >= _MANY_ATTEMPTS:
+                tell(f"note: backoff retries may have to run one by one because of {', '.join(sorted(names))}")
+                tell('  (if that is slow, use --retry on-release or see "Make it fast" in docs/plugins.md)')
+                names.clear()
+
         if names and engine.config.retry == "backoff":
-            yield f"note: backoff retries may have to run one by one because of {', '.join(sorted(names))}"
-            yield '  (if that is slow, use --retry on-release or see "Make it fast" in docs/plugins.md)'
+            engine.on_report.append(on_report)
 
     def watching(self, events: Iterator[TraceEvent]) -> Iterator[TraceEvent]:
         for event in events:

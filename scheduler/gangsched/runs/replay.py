@@ -166,8 +166,7 @@ def _play(
     player: Player, source: EventSource, present: list[Node | Queue], policy: str | None, series: ShareSeries | None
 ) -> ReplaySummary:
     notes = Notes(player.engine, source.decoder, present)
-    for line in notes.first_lines():
-        player.complaints.tell(line)
+    notes.watch_retries(player.complaints.tell)
     result = player.play(notes.watching(for_engine(source, player.engine, policy)), present)
     for line in notes.lines():
         player.complaints.tell(line)
