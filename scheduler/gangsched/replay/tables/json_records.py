@@ -32,7 +32,7 @@ def is_job(line: str, given: Mapping[str, str]) -> bool:
     except InputError:
         return False
     # pandas' orients split, table and index hold jobs too. The error of ``table`` tells how to save them.
-    whole_frame = isinstance(value, dict) and any(isinstance(value.get(key), dict | list) for key in ("data", "0"))
+    whole_frame = any(isinstance(value.get(key), dict | list) for key in ("data", "0"))
     keys = list(value)
     return {"gangsched_trace", "apiVersion"}.isdisjoint(keys) and (whole_frame or count_known(keys, given) >= 2)
 

@@ -14,7 +14,7 @@ from gangsched_framework.volcano import Session
 Floats = NDArray[np.float64]
 Needs = Sequence[tuple[int, int]]
 
-# With more changed rows or more distinct requests, counting again on demand is cheaper than updating every count.
+# An update costs changed rows times distinct requests. Past these bounds, the counts are dropped and redone on demand.
 _FEW_ROWS = 8
 _MAX_COUNTS = 16
 
