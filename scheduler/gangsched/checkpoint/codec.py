@@ -1,7 +1,6 @@
 """Converts exported state to JSON values and back.
 
-A file names types, never code: a name is looked up in ``stored_types()``. That table follows the type annotations from
-a few roots, so a new kind of ``ClusterObject`` and a new field with a default need no change here.
+A file names types, never code: a name is looked up in the table of ``schema.stored_types()``.
 """
 
 from __future__ import annotations
@@ -9,23 +8,14 @@ from __future__ import annotations
 import json
 import math
 from collections.abc import Callable, Mapping
-from enum import Enum
-from functools import cache
-from typing import Any, get_args, get_type_hints
+from typing import Any
 
-import attrs
-
-from gangsched.config import FeatureGates, SchedulerConfig
-from gangsched.engine.model.decisions import Decision
-from gangsched.engine.model.settings import Settings
-from gangsched.manifests.context import Context
+from gangsched.checkpoint.schema import stored_types, unknown_name
+from gangsched.config import FeatureGates
 from gangsched_framework.errors import GangschedError
-from gangsched_framework.objects import ClusterObject, EntityKey
+from gangsched_framework.objects import EntityKey
 from gangsched_framework.plain import plain_scalar
 from gangsched_framework.saved_state import Derived
-from gangsched_framework.status import Status
-
-_ROOTS = (ClusterObject, Decision, Status, SchedulerConfig, Settings, Context)
 
 _BUILD: Mapping[str, Callable[[list[Any]], Any]] = {
     "list": list,
@@ -38,34 +28,6 @@ _BUILD: Mapping[str, Callable[[list[Any]], Any]] = {
     "gates": lambda items: FeatureGates(*items),
 }
 """A JSON array is a tag followed by items. Tag -> what makes the value from the decoded items."""
-
-
-@cache
-def stored_types() -> dict[str, type[Any]]:
-    """The attrs classes, named tuples and enums that a checkpoint may hold, by name."""
-    found: dict[str, type[Any]] = {}
-    todo: list[Any] = list(_ROOTS)
-    while todo:
-        hint = todo.pop()
-        if not isinstance(hint, type):
-            todo += get_args(hint)
-        elif found.get(hint.__name__) is not hint and (names := _fields(hint)) is not None:
-            assert hint.__name__ not in found, f"two stored types are named {hint.__name__}"
-            found[hint.__name__] = hint
-            if not issubclass(hint, Enum):
-                hints = get_type_hints(hint)
-                todo += (hints[name] for name in names.values())
-    return found
-
-
-@cache
-def _fields(cls: Any) -> dict[str, str] | None:
-    """Constructor argument -> attribute. Fields that the constructor derives are not stored."""
-    if attrs.has(cls):
-        return {field.alias: field.name for field in attrs.fields(cls) if field.init}
-    if issubclass(cls, Enum):
-        return {"value": "value"}
-    return {name: name for name in cls._fields} if hasattr(cls, "_fields") else None
 
 
 def encode(state: object) -> dict[str, Any]:
@@ -81,6 +43,7 @@ class _Encoder:
     def __init__(self) -> None:
         self.types: dict[str, list[str]] = {}
         self.objects: list[Any] = []
+        self._stored = {each.cls: each for each in stored_types().values()}
         self._refs: dict[int, list[Any]] = {}
 
     def value(self, value: Any) -> Any:
@@ -93,7 +56,7 @@ class _Encoder:
             if all(type(key) is str for key in value):
                 return {key: self.value(item) for key, item in value.items()}
             return ["dict", *(self.value(part) for pair in value.items() for part in pair)]
-        if stored_types().get(kind.__name__) is kind:
+        if kind in self._stored:
             return self._ref(value)
         if kind is EntityKey:
             return ["key", str(value)]
@@ -119,7 +82,7 @@ class _Encoder:
         return self._refs[id(value)]
 
     def _record(self, value: Any) -> list[Any]:
-        name, fields = type(value).__name__, _fields(value.__class__) or {}
+        name, _, fields = self._stored[type(value)]
         self.types.setdefault(name, list(fields))
         items = (getattr(value, field) for field in fields.values())
         return [name, *(self._ref(item) if isinstance(item, dict) else self.value(item) for item in items)]
@@ -144,8 +107,9 @@ def decode(document: Mapping[str, Any]) -> Any:
 
 
 def _constructor(name: str, fields: list[str]) -> Callable[[list[Any]], Any]:
-    cls: Any = stored_types().get(name)
-    unknown = [name] if cls is None else [f"{name}.{field}" for field in fields if field not in (_fields(cls) or ())]
-    if cls is None or unknown:
-        raise GangschedError(f"holds {unknown[0]}, which this release does not know; upgrade gangsched")
-    return lambda items: cls(**dict(zip(fields, items, strict=True)))
+    if (stored := stored_types().get(name)) is None:
+        raise unknown_name(name)
+    if unknown := [field for field in fields if field not in stored.fields]:
+        raise unknown_name(f"{name}.{unknown[0]}")
+    arguments = [stored.fields[field] for field in fields]
+    return lambda items: stored.cls(**dict(zip(arguments, items, strict=True)))

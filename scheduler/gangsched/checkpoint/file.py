@@ -12,12 +12,12 @@ from contextlib import contextmanager
 from typing import Any
 
 from gangsched.checkpoint.codec import decode, encode
+from gangsched.checkpoint.schema import VERSION, check_keys, migrated
 from gangsched.documents.writing import write_whole
 from gangsched_framework.errors import GangschedError, InputError, unreadable
 from gangsched_framework.saved_state import State
 
 FORMAT = "gangsched-checkpoint"
-VERSION = 1
 MAX_BYTES = 2**30
 """Of the JSON text, after decompression."""
 
@@ -27,6 +27,7 @@ _DAMAGED = "the checkpoint is truncated or damaged"
 
 def write_checkpoint(path: str | os.PathLike[str], state: State) -> None:
     """Replace the file atomically: after any failure it holds the old checkpoint or the new one."""
+    check_keys(state)
     name, content = _file_name("save", path), encode(state)
     text = _compact({"format": FORMAT, "version": VERSION, "sha256": _checksum(content), "content": content})
     if len(text) > MAX_BYTES:
@@ -39,7 +40,9 @@ def read_checkpoint(path: str | os.PathLike[str]) -> Iterator[State]:
     """The state in a file. If it cannot be read, or restored inside the block, InputError names the file."""
     name = _file_name("load", path)
     try:
-        yield decode(_content(json.loads(_text(name))))
+        state = decode(_content(json.loads(_text(name))))
+        check_keys(state)
+        yield state
     except GangschedError as problem:
         raise InputError(name, None, str(problem)) from problem.__cause__
     except (EOFError, zlib.error, gzip.BadGzipFile) as problem:
@@ -73,7 +76,7 @@ def _content(document: Any) -> Any:
         )
     if _checksum(document["content"]) != document["sha256"]:
         raise GangschedError("the checkpoint was edited or damaged: its checksum does not match")
-    return document["content"]
+    return migrated(document["content"], document["version"])
 
 
 def _checksum(content: object) -> str:

@@ -1,0 +1,127 @@
+"""The checkpoint format: its version, its types (``types.ini``), the keys of the state, and the migrations.
+
+Saving and loading both check against it. So a name that changes in the source fails at once, and loses no state.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from configparser import ConfigParser
+from enum import Enum
+from functools import cache
+from importlib import import_module, resources
+from typing import Any, NamedTuple
+
+import attrs
+
+from gangsched_framework.errors import GangschedError
+
+VERSION = 1
+
+MIGRATIONS: dict[int, Callable[[dict[str, Any]], dict[str, Any]]] = {}
+"""Version n -> what turns the JSON ``content`` of version n into that of n + 1. An added key or field needs none."""
+
+
+class StoredType(NamedTuple):
+    """A class under its stored name. ``fields``: stored name -> attribute and constructor argument."""
+
+    name: str
+    cls: type[Any]
+    fields: Mapping[str, str]
+
+
+@cache
+def stored_types() -> dict[str, StoredType]:
+    """The table of ``types.ini``, by stored name."""
+    table = ConfigParser(delimiters=":")
+    table.optionxform = str  # type: ignore[assignment,method-assign]
+    table.read_string(resources.files("gangsched.checkpoint").joinpath("types.ini").read_text(encoding="utf-8"))
+    found = {}
+    for module in table.sections():
+        for entry, fields in table[module].items():
+            name, in_source = _both_names(entry)
+            cls = getattr(import_module(module), in_source)
+            found[name] = StoredType(name, cls, dict(map(_both_names, fields.split())))
+            if differing := set(constructor_fields(cls)) ^ set(found[name].fields.values()):
+                raise GangschedError(f"checkpoint/types.ini and class {in_source} differ in {sorted(differing)}")
+    return found
+
+
+def _both_names(entry: str) -> tuple[str, str]:
+    stored, _, in_source = entry.partition("=")
+    return stored, in_source or stored
+
+
+def constructor_fields(cls: Any) -> list[str]:
+    """What must be stored of an attrs class, enum or named tuple. The constructor derives the rest."""
+    if attrs.has(cls):
+        return [field.name for field in attrs.fields(cls) if field.init]
+    return ["value"] if issubclass(cls, Enum) else list(getattr(cls, "_fields", ()))
+
+
+def _keys(values: str = "", /, **nested: object) -> dict[str, object]:
+    return {**dict.fromkeys(values.split()), **nested}
+
+
+_QUEUEING = _keys(
+    "priority timestamp initial_attempt_timestamp attempts unschedulable_count consecutive_errors "
+    "backoff_expiration was_flushed flush_timestamp gating_plugin refusal sequence awaits_release set_aside"
+)
+_QUEUED_POD = _keys("pod unschedulable_plugins pending_plugins", **_QUEUEING)
+_ENTITY = _keys("group", params=_QUEUEING, members=[_QUEUED_POD], **_QUEUED_POD)
+_PLUGINS = [_keys("state attributes")]
+
+STATE = _keys(
+    "config settings",
+    core=_keys(
+        "time cycles skipped_retries next_start outbox",
+        queue=_keys("arrivals", entities=[(_ENTITY, None, None)], incomplete=[(None, _QUEUED_POD)]),
+        world=_keys(
+            "assumed forest nominations",
+            objects=_keys("Node Pod Queue Namespace PriorityClass PodDisruptionBudget SelectorOwner"),
+            store=_keys("objects assumed"),
+            table=_keys(
+                "known nodes stale priorities", rows=_keys("pods ports images sums"), without_row=_keys("pods ports")
+            ),
+            accounts=_keys("resources tenants"),
+        ),
+        binding=[(_QUEUED_POD, None, None)],
+        volcano=_keys("finished phases binding changed queues_changed times", plugins=_PLUGINS),
+        plugins=[_PLUGINS],
+    ),
+    host=_keys("bindings evicted controllers"),
+    decoder=_keys(
+        "defaults strict skipped priority_classes global_default runtime_classes training_runtimes operator_gangs "
+        "max_pods skipped_workloads claim_kinds has_cluster_pods from_server may_be_newer warned_of_object "
+        "not_heeded implied_classes warned group_apis created numbered"
+    ),
+)
+"""A dict lists the keys that are read. ``[x]`` is a list or mapping of x, a tuple has fixed places, None is data."""
+
+
+def check_keys(state: Any, schema: Any = STATE, path: str = "state") -> None:
+    """Raise GangschedError for a key that this release would not read."""
+    if state is None:
+        return
+    if isinstance(schema, dict):
+        for key, value in state.items():
+            if key not in schema:
+                raise unknown_name(f"{path}.{key}")
+            check_keys(value, schema[key], f"{path}.{key}")
+    elif isinstance(schema, list):
+        for value in state.values() if isinstance(state, dict) else state:
+            check_keys(value, schema[0], path)
+    elif isinstance(schema, tuple):
+        for value, part in zip(state, schema, strict=True):
+            check_keys(value, part, path)
+
+
+def unknown_name(name: str) -> GangschedError:
+    return GangschedError(f"the checkpoint holds {name}, which this release does not know; upgrade gangsched")
+
+
+def migrated(content: dict[str, Any], version: int) -> dict[str, Any]:
+    """The ``content`` of a file of ``version``, as the current version stores it."""
+    for step in range(version, VERSION):
+        content = MIGRATIONS[step](content)
+    return content

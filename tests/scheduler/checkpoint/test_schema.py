@@ -1,0 +1,86 @@
+"""The names in a checkpoint are a format of their own, whatever the source calls things."""
+
+import gzip
+import json
+from pathlib import Path
+from typing import get_args, get_type_hints
+
+import pytest
+
+from gangsched import Decision, Engine, GangschedError
+from gangsched.checkpoint import file, schema
+from gangsched.manifests.context import Context
+from gangsched_framework.objects import ClusterObject
+from gangsched_framework.testing import make_pod
+
+
+def edited(tmp_path, edit):
+    path, engine = tmp_path / "saved", Engine()
+    engine.apply(make_pod("p").obj())
+    engine.advance(7)
+    engine.save(path)
+    document = json.loads(gzip.decompress(path.read_bytes()))
+    edit(document["content"]["state"])
+    path.write_text(json.dumps({**document, "sha256": file._checksum(document["content"])}))
+    return path
+
+
+def key_paths(part, path="state"):
+    if isinstance(part, dict):
+        yield path, list(part)
+        for key, value in part.items():
+            yield from key_paths(value, f"{path}.{key}")
+    elif part is not None:
+        for value in part:
+            yield from key_paths(value, path)
+
+
+def test_every_name_of_version_1_is_still_read():
+    now = {name: each.fields for name, each in schema.stored_types().items()} | dict(key_paths(schema.STATE))
+    for line in Path(__file__).with_name("names-v1.txt").read_text().splitlines():
+        owner, *names = line.split()
+        assert set(names) <= set(now[owner]), owner
+
+
+def test_every_type_that_the_state_can_hold_is_in_the_table():
+    listed = {each.cls for each in schema.stored_types().values()}
+    todo = [ClusterObject, Decision, *get_type_hints(Context).values()]
+    for cls in listed:
+        todo += map(get_type_hints(cls).get, schema.constructor_fields(cls))
+    for hint in todo:
+        todo += get_args(hint)
+        assert hint in listed if isinstance(hint, type) and schema.constructor_fields(hint) else True, hint
+
+
+@pytest.mark.parametrize(
+    "path", [(), ("decoder",), ("host",), ("core", "world", "table"), ("core", "queue", "entities", 1, 1)]
+)
+def test_a_key_that_nobody_reads_is_refused(path, tmp_path):
+    def add_key(state):
+        for step in path:
+            state = state[step]
+        state["later"] = 1
+
+    with pytest.raises(GangschedError, match=r"holds state.*\.later, which this release does not know"):
+        Engine.load(edited(tmp_path, add_key))
+
+
+def test_the_engine_writes_every_key_that_the_schema_accepts():
+    def compare(state, keys):
+        if isinstance(keys, dict) and state is not None:
+            assert set(state) == set(keys)
+            for key in keys:
+                compare(state[key], keys[key])
+
+    compare(Engine(policy="volcano")._export("save"), schema.STATE)
+
+
+def test_an_older_version_goes_through_its_migration(tmp_path, monkeypatch):
+    def migrate(content):
+        content["state"]["core"]["time"] = content["state"].pop("clock")
+        return content
+
+    path = edited(tmp_path, lambda state: state.update(clock=state["core"].pop("time")))
+    monkeypatch.setitem(schema.MIGRATIONS, schema.VERSION, migrate)
+    monkeypatch.setattr(schema, "VERSION", schema.VERSION + 1)
+    assert Engine.load(path).now == 7 * 10**9
