@@ -23,9 +23,9 @@ from gangsched.bench.case import Case
 from gangsched.bench.cases import find
 from gangsched.bench.outcome import Outcome, Trial
 from gangsched.bench.workload import Workload
-from gangsched.collector import calm_collector
 from gangsched.engine.model.decisions import Bind, Decision, RecordEvent, SetCondition, SetGroupCondition
 from gangsched.engine.model.report import CycleReport, GroupVerdict, PodVerdict, Refused
+from gangsched.gc_tuning import calm_collector
 from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.objects import Condition, EntityKey, Group, Pod, PodStatus
 from gangsched_framework.status import SUCCESS, Code, Status

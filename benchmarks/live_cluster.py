@@ -13,8 +13,8 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from functools import partial
 
-from tests.cluster.control_plane import ABSENT, INSTALLED, ControlPlane, Process
-from tests.cluster.objects import nodes, pod
+from tests.scheduler.live.control_plane import ABSENT, INSTALLED, ControlPlane, Process
+from tests.scheduler.live.objects import nodes, pod
 
 PODS, EVENTS = "/api/v1/namespaces/default/pods", "/api/v1/namespaces/default/events"
 

@@ -13,7 +13,7 @@ from time import process_time
 from typing import Any
 
 from gangsched import replay_trace
-from gangsched.collector import calm_collector
+from gangsched.gc_tuning import calm_collector
 from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.objects import Pod
 from gangsched_framework.state.node_info import NodeInfo

@@ -24,7 +24,7 @@ from gangsched.bench.cases import find
 from gangsched.bench.nodes import GPU
 from gangsched.bench.outcome import Outcome, Trial
 from gangsched.bench.workload import Workload
-from gangsched.collector import calm_collector
+from gangsched.gc_tuning import calm_collector
 from gangsched_framework.objects import CompositePodGroup, Group, Node, PodGroup
 from gangsched_framework.pod_spec import PodSpec
 

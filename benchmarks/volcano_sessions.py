@@ -9,7 +9,7 @@ from pathlib import Path
 from attrs import evolve
 
 from gangsched import Engine, replay_trace
-from gangsched.collector import calm_collector
+from gangsched.gc_tuning import calm_collector
 from gangsched_framework.objects import QUEUE_NAME, Queue
 from gangsched_framework.testing import make_node, make_pod_group, make_pods
 

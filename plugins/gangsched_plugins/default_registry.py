@@ -20,7 +20,7 @@ from gangsched_plugins.node_unschedulable import NodeUnschedulable
 from gangsched_plugins.pass_throughs import NodeDeclaredFeatures
 from gangsched_plugins.pod_group_pods_count import PodGroupPodsCount
 from gangsched_plugins.pod_topology_spread import PodTopologySpread
-from gangsched_plugins.priority_sort import PrioritySort
+from gangsched_plugins.queue_sort.priority_sort import PrioritySort
 from gangsched_plugins.scheduling_gates import SchedulingGates
 from gangsched_plugins.taint_toleration import TaintToleration
 from gangsched_plugins.topology_placement_generator import TopologyPlacementGenerator
@@ -57,17 +57,22 @@ _PLUGINS: tuple[type[Any], ...] = (
 
 # Not in the default profile: tiers of a dynamic queueSort (spec fair-share.md §2.3).
 _FAIR_SHARE = {
-    "Priority": "priority",
-    "Gang": "gang",
-    "DRF": "drf",
-    "HDRF": "hdrf",
-    "Proportion": "proportion",
-    "Capacity": "capacity",
-    "QueueDRF": "queue_drf",
+    "Priority": "queue_sort.priority",
+    "Gang": "queue_sort.gang",
+    "DRF": "queue_sort.drf",
+    "HDRF": "queue_sort.hdrf",
+    "Proportion": "queue_sort.proportion",
+    "Capacity": "queue_sort.capacity",
+    "QueueDRF": "queue_sort.queue_drf",
 }
 
 # Not in the default profile: what the policy presets enable.
-_BATCH = {"ArrivalSort": "job_order", "DurationSort": "job_order", "NoBackfill": "backfill", "EasyBackfill": "backfill"}
+_BATCH = {
+    "ArrivalSort": "queue_sort.job_order",
+    "DurationSort": "queue_sort.job_order",
+    "NoBackfill": "backfill",
+    "EasyBackfill": "backfill",
+}
 
 # Not in the default profile: for pods that request part of a GPU.
 _DEVICES = {"GPUSharing": "gpu_sharing"}

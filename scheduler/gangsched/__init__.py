@@ -25,8 +25,8 @@ if TYPE_CHECKING:
     from gangsched.engine.scheduler import Scheduler
     from gangsched.experiments.comparison import Comparison, compare
     from gangsched.experiments.sweeps import Sweep, sweep
-    from gangsched.host import Host
-    from gangsched.runs.replay import Replay, replay_trace
+    from gangsched.host.default import Host
+    from gangsched.replay.run import Replay, replay_trace
     from gangsched_framework.errors import GangschedError
 
 __all__ = [
@@ -68,8 +68,8 @@ _MODULES = (
     "gangsched.engine.model.report",
     "gangsched.engine.model.settings",
     "gangsched.engine.scheduler",
-    "gangsched.host",
-    "gangsched.runs.replay",
+    "gangsched.host.default",
+    "gangsched.replay.run",
     "gangsched.experiments.comparison",
     "gangsched.experiments.sweeps",
 )

@@ -17,17 +17,17 @@ from gangsched.config.plugin_loading import PluginSource, plugin_sources
 from gangsched.config.plugin_loading import plugin_registry as plugin_registry
 from gangsched.config.policies import with_policy
 from gangsched.config.user_plugins import enable_supplied, require_same_plugins
-from gangsched.engine.explain import Explanation, explain
 from gangsched.engine.model.decisions import Bind, DeallocateClaim, Decision, Evict
 from gangsched.engine.model.group_gate import refuse_group
 from gangsched.engine.model.report import SESSION, CycleReport, SkippedRetries, changes
 from gangsched.engine.model.settings import SECOND, Settings
 from gangsched.engine.scheduler import Scheduler
-from gangsched.host import Host
+from gangsched.host.default import Host
+from gangsched.host.updates import merged, sharing_equal_parts
 from gangsched.manifests import Decoder, read_files
 from gangsched.manifests.context import GROUPS
 from gangsched.manifests.decoder_state import export_context, restore_context
-from gangsched.updates import merged, sharing_equal_parts
+from gangsched.why.explain import Explanation, explain
 from gangsched_framework.accounting.shares import SharesView
 from gangsched_framework.errors import GangschedError, GangschedWarning, did_you_mean, whole
 from gangsched_framework.objects import ClusterObject, EntityKey, Pod
@@ -421,7 +421,7 @@ class Engine:
             raise GangschedError(f"pod {key} is not known{did_you_mean(key, sorted(self.core.world.pods))}")
         if self.core.volcano is not None and known.scheduler_name == VOLCANO:
             self.core.require_closed("explain")
-            from gangsched.engine.explain_session import explain_in_session
+            from gangsched.why.explain_session import explain_in_session
 
             return explain_in_session(self.core.volcano, known)
         return explain(self.core, known)

@@ -6,7 +6,7 @@ import json
 from pathlib import Path
 from typing import Any
 
-from gangsched.replay.tables.layouts import PHILLY_HEADER as PHILLY
+from gangsched.traces.tables.layouts import PHILLY_HEADER as PHILLY
 from tests.scheduler.replay.traces import HEADER, add, composite, delete, group, node, pod, update
 
 ROOT = Path(__file__).resolve().parents[2]

@@ -58,7 +58,7 @@ def attempts(mutation, known, search):
         yield ["-m", "", "--hypothesis-profile=thorough", *tests]
     if search:
         paths = [path for folder in FOLDERS for path in sorted(ROOT.glob(f"tests/{folder}/**/test_*.py"))]
-        own = "tests/queue" if mutation.file.startswith(QUEUE) else "tests/cycles"
+        own = "tests/queue" if mutation.file.startswith(QUEUE) else "tests/scheduler/engine/kube/cycles"
         stem = Path(mutation.file).stem
         files = [path.relative_to(ROOT).as_posix() for path in paths]
         yield sorted(files, key=lambda name: (stem not in name, any(word in name for word in LAST), own not in name))

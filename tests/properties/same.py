@@ -7,7 +7,7 @@ from typing import Any
 
 from gangsched.engine.model.report import CycleReport, PodVerdict
 from gangsched.engine.scheduler import Scheduler
-from gangsched.host import Host
+from gangsched.host.default import Host
 from gangsched_framework.status import Status
 
 

@@ -16,7 +16,7 @@ from gangsched.engine.kube.cycle import Cycle
 from gangsched.engine.model.decisions import Bind, Evict
 from gangsched.engine.model.report import CycleReport
 from gangsched.engine.scheduler import Scheduler
-from gangsched.host import Host
+from gangsched.host.default import Host
 from gangsched_framework.objects import ClusterObject, EntityKey, Group, Node, Pod, PodGroup
 from gangsched_framework.pod_spec import PodSpec, Toleration
 from tests.properties import invariants

@@ -5,7 +5,7 @@ from random import Random
 import pytest
 
 from gangsched.engine.accel.plans import run
-from gangsched.host import Host
+from gangsched.host.default import Host
 from gangsched_framework.status import unschedulable
 from gangsched_framework.testing import make_node, make_pod_group, make_pods
 from tests.properties.user_plugins import ByName, Plugin, core_with, dice

@@ -14,12 +14,12 @@ import pytest
 from gangsched.api import Engine, plugin_registry
 from gangsched.engine.model.settings import Settings
 from gangsched.engine.scheduler import Scheduler
-from gangsched.host import Host
-from gangsched.replay.complaints import Complaints
+from gangsched.host.default import Host
 from gangsched.replay.decision_log import OutcomeLog
-from gangsched.replay.formats import open_trace
-from gangsched.replay.nodes import nodes_of
 from gangsched.replay.player import Player
+from gangsched.traces.complaints import Complaints
+from gangsched.traces.formats import open_trace
+from gangsched.traces.nodes import nodes_of
 from tests.budget import first
 from tests.scheduler.replay.traces import add, delete, group, node, pod, update, write
 

@@ -9,7 +9,7 @@ import pytest
 
 from gangsched.engine.model.settings import SECOND, Settings
 from gangsched.engine.scheduler import Scheduler
-from gangsched.host import Host
+from gangsched.host.default import Host
 from gangsched_framework.objects import QUEUE_NAME, ClusterObject, Queue
 from gangsched_framework.testing import make_node, make_pod, make_pod_group
 from gangsched_plugins.default_registry import default_registry

@@ -11,10 +11,10 @@ import pytest
 
 from gangsched.config import default_config
 from gangsched.engine.accel.plans import run as runs
-from gangsched.engine.explain import explain
 from gangsched.engine.model.settings import Settings
 from gangsched.engine.scheduler import Scheduler
-from gangsched.host import Host
+from gangsched.host.default import Host
+from gangsched.why.explain import explain
 from gangsched_framework.objects import ClusterObject
 from gangsched_framework.state import node_rows
 from gangsched_framework.state.node_rows import NodeRows

@@ -9,8 +9,8 @@ from hypothesis import strategies as st
 
 from gangsched_framework.objects import ClusterObject, CompositePodGroup, PodGroup
 from tests.budget import examples
-from tests.cycles.harness import Cluster, inner, leaf, node, pods
 from tests.properties.test_engine_machine import CHECKS
+from tests.scheduler.engine.kube.cycles.harness import Cluster, inner, leaf, node, pods
 
 MINIMA = st.sampled_from([None, 1, 2, 3])
 NAMES = ("a", "b", "c")

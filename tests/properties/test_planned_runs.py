@@ -12,7 +12,7 @@ from gangsched.engine.accel.plans import run as runs
 from gangsched.engine.accel.plans.run import Run
 from gangsched.engine.model.settings import Settings
 from gangsched.engine.scheduler import Scheduler
-from gangsched.host import Host
+from gangsched.host.default import Host
 from gangsched_framework.objects import ClusterObject, Pod
 from gangsched_framework.testing import make_node, make_pod, make_pod_group
 from gangsched_plugins.default_registry import default_registry

@@ -7,11 +7,11 @@ import pytest
 
 from gangsched import Engine, replay_trace
 from gangsched.engine.model.settings import SECOND
-from gangsched.replay.complaints import Complaints
 from gangsched.replay.decision_log import OutcomeLog
-from gangsched.replay.formats import open_trace
 from gangsched.replay.player import Player
 from gangsched.replay.share_series import ShareSeries
+from gangsched.traces.complaints import Complaints
+from gangsched.traces.formats import open_trace
 from gangsched_framework.objects import QUEUE_NAME
 from gangsched_framework.status import unschedulable
 from tests.properties.test_idle_retries import NEVER_WITH_X, Story

@@ -6,7 +6,7 @@ import pytest
 
 from gangsched.engine.accel.scan import answers, scanner
 from gangsched.engine.placing import pod_algorithm
-from gangsched.host import Host
+from gangsched.host.default import Host
 from tests.properties import drive, test_planned_runs
 from tests.properties.cores import small_limits
 from tests.properties.user_plugins import ByName, ByNeighbours, Ledger, Licences, PortsOnly, Undeclared, core_with

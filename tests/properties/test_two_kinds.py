@@ -17,7 +17,7 @@ from gangsched.config import default_config
 from gangsched.engine.accel.plans import run as runs
 from gangsched.engine.model.settings import SECOND, Settings
 from gangsched.engine.scheduler import Scheduler
-from gangsched.host import Host
+from gangsched.host.default import Host
 from gangsched_framework.objects import ClusterObject
 from gangsched_framework.profile import Profile
 from gangsched_framework.testing import PodBuilder, make_node, make_pod, make_pod_group

@@ -8,7 +8,7 @@ from attrs import evolve, frozen
 
 from gangsched.engine.model.settings import Settings
 from gangsched.engine.scheduler import Scheduler
-from gangsched.host import Host
+from gangsched.host.default import Host
 from gangsched_framework.objects import ClusterObject, Namespace, Node, Pod, PodGroup, SelectorOwner
 from gangsched_framework.pod_spec import PodSpec, TopologySpreadConstraint
 from gangsched_framework.testing import make_composite_pod_group, make_node, make_pod, make_pod_group, selector

@@ -9,7 +9,7 @@ import pytest
 from gangsched import Engine, FeatureGates, GangschedError, default_config
 from gangsched_framework.testing import make_node, make_pod, make_pod_group, make_pods
 from tests.properties.same import spelled
-from tests.scheduler.test_fork import URGENT, WEB, busy, node
+from tests.scheduler.checkpoint.test_fork import URGENT, WEB, busy, node
 
 KIND = {"apiVersion": "kubescheduler.config.k8s.io/v1", "kind": "KubeSchedulerConfiguration"}
 POD = make_pod("p").requests(cpu=3)

@@ -3,7 +3,7 @@
 import pytest
 
 from gangsched import Engine
-from gangsched.report.input_notes import unheeded_queues
+from gangsched.why.input_notes import unheeded_queues
 
 
 def engine_with(*cpus, sort=(), **options):

@@ -15,7 +15,7 @@ from gangsched.bench.outcome import Outcome, Trial
 from gangsched.bench.phases import Phase, PhasedTrial
 from gangsched.bench.tiers import document_of
 from gangsched.bench.workload import Workload
-from gangsched.collector import calm_collector
+from gangsched.gc_tuning import calm_collector
 from gangsched.manifests import Decoder, read_files
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.objects import ClusterObject, Pod

@@ -16,7 +16,7 @@ from gangsched.bench.case import Case
 from gangsched.bench.cases import AnyCase
 from gangsched.bench.outcome import Outcome, Trial
 from gangsched.bench.scheduler_perf.cases import LoadedCase
-from gangsched.collector import calm_collector
+from gangsched.gc_tuning import calm_collector
 
 ORACLE_WORK = 40_000
 """Nodes times pods the per-node form is measured on: about a second or two."""

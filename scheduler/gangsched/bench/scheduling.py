@@ -11,7 +11,7 @@ from gangsched.bench.workload import Step, Workload
 from gangsched.config.user_plugins import enable_supplied
 from gangsched.engine.model.settings import Settings
 from gangsched.engine.scheduler import Scheduler
-from gangsched.host import Host
+from gangsched.host.default import Host
 
 LOOK_EVERY = 32
 """Pods handled between two looks at the time."""

@@ -11,7 +11,7 @@ from gangsched.builder.reading import LimitedDecoder, SizeLimit, index_of, read,
 from gangsched.builder.rows import ANNOTATIONS
 from gangsched.builder.scenario import TIMING, Entry, fold, last_stage
 from gangsched.builder.simulation import Simulation
-from gangsched.manifests.errors import InputError
+from gangsched.documents.errors import InputError
 from gangsched.manifests.kinds import kind_of
 from gangsched.manifests.lists import flattened, is_list, list_item
 from gangsched.manifests.sources import Source

@@ -9,7 +9,7 @@ from gangsched.builder.documents import Manifest, get, put
 from gangsched.builder.rows import FIELDS, NAME, Row
 from gangsched.builder.scenario import Entry, expand, fold, last_stage
 from gangsched.builder.simulation import Simulation
-from gangsched.manifests.patch import apply_merge_patch
+from gangsched.documents.patch import apply_merge_patch
 from gangsched.why.model import Answer, Remedy
 from gangsched_framework.errors import GangschedError
 

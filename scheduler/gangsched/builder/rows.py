@@ -10,7 +10,7 @@ import re
 
 from gangsched.builder.documents import Manifest, Path, as_yaml, get, merge_patch_between, put
 from gangsched.documents import strict_yaml
-from gangsched.manifests.patch import apply_merge_patch
+from gangsched.documents.patch import apply_merge_patch
 from gangsched.manifests.queues import HIERARCHY, HIERARCHY_WEIGHTS
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.objects import QUEUE_NAME

@@ -16,8 +16,8 @@ from gangsched.bench.scheduler_perf.cases import FileCase, find_in_file
 from gangsched.cli.inputs import warn
 from gangsched.cli.options import Words, plugin_option
 from gangsched.cli.output import print_document
-from gangsched.replay.nodes import MOST_NODES
-from gangsched.report.columns import columns
+from gangsched.documents.columns import columns
+from gangsched.traces.nodes import MOST_NODES
 from gangsched_framework.errors import GangschedError, on_one_line
 
 _OUTPUTS = ("table", "json", "dataitems")

@@ -15,14 +15,14 @@ from gangsched.cli.options import Words
 from gangsched.cli.output import print_document, print_text, screen_width
 from gangsched.cli.replay import replay
 from gangsched.cli.report import Reporting, report_option, write_report
-from gangsched.collector import calm_collector
 from gangsched.config import parse_choices
 from gangsched.config.policies import POLICIES
+from gangsched.documents.errors import found
 from gangsched.experiments import comparison, sweeps
 from gangsched.experiments.policies import Options, parse_policy
-from gangsched.manifests.errors import found
-from gangsched.runs.folder import write_csv
-from gangsched.runs.tables import Row
+from gangsched.gc_tuning import calm_collector
+from gangsched.replay.folder import write_csv
+from gangsched.replay.result_tables import Row
 
 _OF_REPLAY = (
     *("format", "columns", "queues", "until", "retry", "plugins", "gates", "groups"),

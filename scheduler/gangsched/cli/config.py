@@ -24,9 +24,9 @@ from gangsched.config import (
     parse_choices,
 )
 from gangsched.config.user_plugins import enable_supplied
+from gangsched.documents.columns import columns
 from gangsched.engine.scheduler import Scheduler
 from gangsched.engine.slow_paths import SlowPath, slow_paths
-from gangsched.report.columns import columns
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.registry import Registry
 from gangsched_framework.volcano.tiers import VolcanoConfig

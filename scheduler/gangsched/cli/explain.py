@@ -17,10 +17,10 @@ from gangsched.cli.options import (
     plugin_option,
 )
 from gangsched.cli.output import print_document, print_text
+from gangsched.cli.views.explain_text import explain_document, explain_text
+from gangsched.cli.views.tree_text import minimum_text, view_tree
 from gangsched.config import FeatureGates, parse_choices
 from gangsched.manifests.context import OperatorGangs
-from gangsched.report.explain_text import explain_document, explain_text
-from gangsched.report.tree_text import minimum_text, view_tree
 from gangsched_framework.entity_key import COMPOSITE_POD_GROUP, POD, POD_GROUP, EntityKey
 from gangsched_framework.errors import GangschedError
 

@@ -11,7 +11,7 @@ from gangsched.cli.progress import Progress
 from gangsched.manifests import read_files
 from gangsched.manifests.context import OperatorGangs
 from gangsched.manifests.sources import Source
-from gangsched.report.input_notes import dump_summary, unheeded_by_volcano, unheeded_queues
+from gangsched.why.input_notes import dump_summary, unheeded_by_volcano, unheeded_queues
 from gangsched_framework.errors import on_one_line
 from gangsched_framework.objects import ClusterObject
 
@@ -38,7 +38,7 @@ def apply_files(
     decoder.context.operator_gangs = gangs
     made: Sequence[ClusterObject] = ()
     if nodes is not None:
-        from gangsched.replay.nodes import named_nodes
+        from gangsched.traces.nodes import named_nodes
 
         made = named_nodes(nodes, decoder)
     progress = Progress()

@@ -45,7 +45,7 @@ def record(kubeconfig: str | None, kube_context: str | None, out: str, duration:
     """
     from gangsched.live.kubeconfig import connect
     from gangsched.live.record import record as record_trace
-    from gangsched.runs.replay import nanoseconds
+    from gangsched.replay.run import nanoseconds
 
     if out == "-" or out.endswith(".gz"):
         raise click.UsageError("--out needs a plain file, as the durations are filled in at the end; gzip it then")

@@ -14,7 +14,7 @@ from typing import Any
 
 import click
 
-from gangsched.collector import calm_collector
+from gangsched.gc_tuning import calm_collector
 from gangsched_framework.errors import GangschedError, GangschedWarning, on_one_line
 
 VERBS = {

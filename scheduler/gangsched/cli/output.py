@@ -12,8 +12,8 @@ import yaml
 
 from gangsched.api import Engine
 from gangsched.cli.indented_json import json_pieces
+from gangsched.cli.views.cycle_text import cycle_text
 from gangsched.engine.model.report import CycleReport
-from gangsched.report.cycle_text import cycle_text
 from gangsched_framework.errors import on_one_line
 
 _CONTROLS = re.compile("[\x7f-\x9f\u202a-\u202e\u2066-\u2069]")

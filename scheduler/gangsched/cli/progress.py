@@ -6,7 +6,7 @@ import sys
 import time
 from typing import TYPE_CHECKING
 
-from gangsched.report.columns import duration, grouped
+from gangsched.documents.columns import duration, grouped
 from gangsched_framework.errors import on_one_line
 
 if TYPE_CHECKING:

@@ -24,21 +24,21 @@ from gangsched.cli.options import (
 from gangsched.cli.output import print_document, print_text, screen_width, show_cycles
 from gangsched.cli.progress import Progress
 from gangsched.cli.report import Reporting, replay_and_report, report_option
-from gangsched.collector import calm_collector
+from gangsched.cli.views.explain_text import moments_document, moments_text
+from gangsched.cli.views.why_text import wait_text
 from gangsched.config import parse_choices
 from gangsched.engine.model.settings import SECOND
 from gangsched.experiments.metrics import late_start_warnings
+from gangsched.gc_tuning import calm_collector
 from gangsched.manifests import InputError
 from gangsched.replay.check import CheckFailed
 from gangsched.replay.evictions import Fate
 from gangsched.replay.explained import Explained
-from gangsched.replay.formats import FORMATS
 from gangsched.replay.player import Player
+from gangsched.replay.run import nanoseconds, replay_trace
+from gangsched.replay.text import replay_text
 from gangsched.replay.waits import WaitWatch
-from gangsched.report.explain_text import moments_document, moments_text
-from gangsched.report.replay_text import replay_text
-from gangsched.report.why_text import wait_text
-from gangsched.runs.replay import nanoseconds, replay_trace
+from gangsched.traces.formats import FORMATS
 
 
 class Moment(click.ParamType[str]):

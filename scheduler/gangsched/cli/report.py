@@ -9,7 +9,7 @@ import click
 
 from gangsched.cli.output import print_text
 from gangsched.cli.progress import Progress
-from gangsched.runs.replay import Replay, replay_trace
+from gangsched.replay.run import Replay, replay_trace
 
 if TYPE_CHECKING:
     from gangsched.experiments.comparison import Comparison

@@ -20,12 +20,12 @@ from gangsched.cli.options import (
     verbose_option,
 )
 from gangsched.cli.output import print_document, print_text, screen_width, show_cycles
-from gangsched.collector import calm_collector
+from gangsched.cli.views.run_text import run_text
+from gangsched.cli.views.run_view import view_run
 from gangsched.config import FeatureGates, parse_choices
 from gangsched.engine.model.report import CycleReport
+from gangsched.gc_tuning import calm_collector
 from gangsched.manifests.context import OperatorGangs
-from gangsched.report.run_text import run_text
-from gangsched.report.run_view import view_run
 
 _OUTPUTS = ("table", "wide", "json", "yaml")
 
@@ -91,7 +91,7 @@ def run(
     elif output == "wide":
         print_text(run_text(view_run(engine, reports)))
     else:
-        from gangsched.report.run_summary import run_summary  # the other formats start faster without the diagnosis
+        from gangsched.cli.views.run_summary import run_summary  # the other formats start faster without the diagnosis
 
         print_text(run_summary(engine, had_pods, screen_width()))
     all_placed = all(pod.node_name for pod in engine.core.world.pods.values()) and not engine.evicted

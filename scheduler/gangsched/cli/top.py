@@ -16,11 +16,11 @@ from gangsched.cli.options import (
     plugin_option,
 )
 from gangsched.cli.output import print_document, print_text
+from gangsched.cli.views.next_jobs import next_jobs
+from gangsched.cli.views.shares_text import jobs_text, queues_text, shares_document
 from gangsched.config import FeatureGates
 from gangsched.manifests.context import OperatorGangs
-from gangsched.report.next_jobs import next_jobs
 from gangsched.report.share_metrics import metrics_text
-from gangsched.report.shares_text import jobs_text, queues_text, shares_document
 
 _OUTPUTS = ("table", "wide", "json", "yaml", "metrics")
 

@@ -12,10 +12,10 @@ from gangsched.cli.cluster_options import ClusterOptions, cluster_options
 from gangsched.cli.inputs import warn
 from gangsched.cli.options import Words
 from gangsched.cli.output import print_document, print_text, screen_width
-from gangsched.collector import calm_collector
-from gangsched.whatif import changes
-from gangsched.whatif.comparison import compare, effects_document, effects_text
-from gangsched.whatif.fit import fit
+from gangsched.gc_tuning import calm_collector
+from gangsched.why.whatif import changes
+from gangsched.why.whatif.comparison import compare, effects_document, effects_text
+from gangsched.why.whatif.fit import fit
 
 
 @click.command()

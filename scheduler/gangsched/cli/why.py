@@ -10,8 +10,8 @@ import click
 from gangsched.cli.cluster_options import ClusterOptions, cluster_options
 from gangsched.cli.options import Words
 from gangsched.cli.output import print_document, print_text, screen_width
-from gangsched.collector import calm_collector
-from gangsched.report.why_text import waiting_text
+from gangsched.cli.views.why_text import waiting_text
+from gangsched.gc_tuning import calm_collector
 
 
 @click.command()

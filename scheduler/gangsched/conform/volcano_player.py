@@ -17,7 +17,7 @@ from gangsched.conform.volcano_records import answer, job_name, orders, placemen
 from gangsched.engine.model.decisions import Bind, Evict, SetCondition
 from gangsched.engine.model.settings import SECOND, Settings
 from gangsched.engine.scheduler import Scheduler
-from gangsched.host import Host
+from gangsched.host.default import Host
 from gangsched_framework.objects import ClusterObject, Pod, PodStatus
 from gangsched_framework.registry import Registry
 from gangsched_framework.volcano import JobInfo

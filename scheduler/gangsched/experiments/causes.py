@@ -12,10 +12,10 @@ import warnings
 from gangsched.experiments.policies import Options
 from gangsched.experiments.run import Run
 from gangsched.replay.player import Player
-from gangsched.replay.times import seconds
+from gangsched.replay.result_tables import Row
+from gangsched.replay.run import replay_trace
 from gangsched.replay.waits import WaitWatch
-from gangsched.runs.replay import replay_trace
-from gangsched.runs.tables import Row
+from gangsched.traces.times import seconds
 from gangsched_framework.errors import GangschedWarning
 
 SAMPLES = 20

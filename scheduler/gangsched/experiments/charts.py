@@ -15,7 +15,7 @@ from matplotlib.ticker import MaxNLocator, PercentFormatter
 from numpy.typing import NDArray
 
 from gangsched.experiments.run import Run
-from gangsched.runs.tables import Row
+from gangsched.replay.result_tables import Row
 from gangsched_framework.errors import on_one_line
 
 POINTS = 300

@@ -11,6 +11,8 @@ from contextlib import closing, redirect_stderr
 from functools import cached_property
 from typing import Any
 
+from gangsched.documents.columns import columns
+from gangsched.documents.errors import found
 from gangsched.documents.writing import write_whole
 from gangsched.experiments.causes import causes_of_longest_waits
 from gangsched.experiments.difference import difference_lines, first_difference
@@ -29,10 +31,8 @@ from gangsched.experiments.page import check_report, report_page
 from gangsched.experiments.policies import Options, Policies, listed, named_policies
 from gangsched.experiments.run import Run, read_run
 from gangsched.experiments.workers import in_processes, usable_cpus
-from gangsched.manifests.errors import found
-from gangsched.report.columns import columns
-from gangsched.runs.replay import File, Replay, replay_trace
-from gangsched.runs.tables import Row
+from gangsched.replay.result_tables import Row
+from gangsched.replay.run import File, Replay, replay_trace
 from gangsched_framework.errors import GangschedWarning, on_one_line
 
 

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from gangsched.experiments.metrics import shown
 from gangsched.experiments.run import Run
-from gangsched.runs.tables import Row
+from gangsched.replay.result_tables import Row
 
 
 class _Step(NamedTuple):

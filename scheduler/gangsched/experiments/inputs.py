@@ -20,11 +20,11 @@ from typing import Any
 from attrs import frozen
 
 from gangsched.config.plugin_loading import plugin_registry, plugin_sources
+from gangsched.documents.errors import found
 from gangsched.experiments.policies import Options, listed
-from gangsched.manifests.errors import found
 from gangsched.manifests.sources import STDIN, manifests_in, standard_input
-from gangsched.replay.nodes import nodes_of
-from gangsched.runs.replay import nanoseconds
+from gangsched.replay.run import nanoseconds
+from gangsched.traces.nodes import nodes_of
 from gangsched_framework.errors import InputError, unreadable
 
 LARGEST_FILE = 2**30

@@ -6,9 +6,9 @@ from collections.abc import Iterable, Mapping, Sequence
 from statistics import fmean
 from typing import Any, Literal, NamedTuple
 
-from gangsched.report.columns import duration
-from gangsched.report.queue_summary import jain
-from gangsched.runs.tables import Row
+from gangsched.documents.columns import duration
+from gangsched.replay.queue_summary import jain
+from gangsched.replay.result_tables import Row
 
 SLOWDOWN_BOUND = 10
 """Seconds. Without a bound, the shortest jobs would decide the mean slowdown."""

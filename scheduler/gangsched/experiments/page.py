@@ -9,12 +9,12 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from importlib.util import find_spec
 
+from gangsched.documents.errors import found
 from gangsched.experiments.metrics import DEFINITIONS, shown
 from gangsched.experiments.policies import Options, listed
 from gangsched.experiments.run import Run
-from gangsched.manifests.errors import found
-from gangsched.runs.replay import File
-from gangsched.runs.tables import Row
+from gangsched.replay.result_tables import Row
+from gangsched.replay.run import File
 from gangsched_framework.errors import GangschedError, on_one_line
 
 _MOST_QUEUE_ROWS = 1000

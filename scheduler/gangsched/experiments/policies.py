@@ -8,7 +8,7 @@ from typing import Any
 
 from gangsched.config.plugin_loading import plugin_registry
 from gangsched.config.policies import POLICIES, RETRIES
-from gangsched.manifests.errors import closest, describe, found
+from gangsched.documents.errors import closest, describe, found
 
 Options = dict[str, Any]
 Policies = str | Iterable[str] | Mapping[str, Mapping[str, Any]]

@@ -15,8 +15,8 @@ from attrs import define, field
 
 from gangsched.experiments.metrics import measure
 from gangsched.experiments.policies import Options
-from gangsched.runs.replay import File, Replay
-from gangsched.runs.tables import Row
+from gangsched.replay.result_tables import Row
+from gangsched.replay.run import File, Replay
 from gangsched_framework.errors import InputError, unreadable
 from gangsched_framework.objects import DEFAULT_QUEUE
 

@@ -16,6 +16,8 @@ from itertools import product
 from pathlib import Path
 from typing import Any
 
+from gangsched.documents.columns import columns
+from gangsched.documents.errors import InputError, found
 from gangsched.documents.writing import write_whole
 from gangsched.experiments.comparison import process_count, replay_with_shares
 from gangsched.experiments.inputs import Packed, Packer, code_digest, installed_plugins, rereadable
@@ -23,13 +25,11 @@ from gangsched.experiments.intervals import mean_interval
 from gangsched.experiments.metrics import METRICS, idle_warnings, measure, shown, size_columns, size_unit, waits_by_size
 from gangsched.experiments.policies import Policies, listed, named_policies
 from gangsched.experiments.workers import in_processes, on_dask
-from gangsched.manifests.errors import InputError, found
-from gangsched.replay.complaints import Complaints
-from gangsched.replay.formats import open_trace
-from gangsched.replay.tables.variation import Variation
-from gangsched.report.columns import columns
-from gangsched.runs.replay import File
-from gangsched.runs.tables import Row
+from gangsched.replay.result_tables import Row
+from gangsched.replay.run import File
+from gangsched.traces.complaints import Complaints
+from gangsched.traces.formats import open_trace
+from gangsched.traces.tables.variation import Variation
 from gangsched_framework.errors import GangschedError, on_one_line
 
 MOST_RUNS = 100_000

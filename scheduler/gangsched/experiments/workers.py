@@ -12,7 +12,7 @@ from collections.abc import Callable, Generator, Sequence
 from multiprocessing.connection import Connection, wait
 from typing import Any, TypeVar
 
-from gangsched.collector import calm_collector
+from gangsched.gc_tuning import calm_collector
 from gangsched_framework.errors import GangschedError
 
 Result = TypeVar("Result")

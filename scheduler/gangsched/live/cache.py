@@ -9,10 +9,10 @@ from typing import Any
 from attrs import evolve
 
 from gangsched.engine.scheduler import Scheduler
+from gangsched.host.updates import sharing_equal_parts
 from gangsched.live.informer import Change, Tell
 from gangsched.live.resources import Key, Ref
 from gangsched.manifests import Decoder, InputError
-from gangsched.updates import sharing_equal_parts
 from gangsched_framework.errors import PluginError
 from gangsched_framework.objects import (
     KUBE_GROUP_API,

@@ -8,13 +8,13 @@ from collections.abc import Iterator
 
 from attrs import define
 
+from gangsched.host.updates import merged
 from gangsched.live.client import Manifest
 from gangsched.live.informer import Change, Tell
 from gangsched.live.resources import Key, Ref
 from gangsched.manifests import Decoder, InputError
-from gangsched.replay.annotations import check_group, duration_of
-from gangsched.replay.events import Identity
-from gangsched.updates import merged
+from gangsched.traces.annotations import check_group, duration_of
+from gangsched.traces.events import Identity
 from gangsched_framework.claims.devices import ResourceClaim
 from gangsched_framework.claims.of_pod import resource_claims, volume_claims
 from gangsched_framework.claims.volumes import PersistentVolumeClaim, StorageClass

@@ -18,7 +18,7 @@ from gangsched.live.demand import Demand, with_duration
 from gangsched.live.inbox import Inbox
 from gangsched.live.informer import Change, Informer, Tell
 from gangsched.live.resources import WATCHED
-from gangsched.replay.native import VERSION
+from gangsched.traces.native import VERSION
 from gangsched_framework.errors import GangschedError
 
 

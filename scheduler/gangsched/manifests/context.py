@@ -9,7 +9,7 @@ from typing import Literal
 
 from attrs import Factory, define, frozen
 
-from gangsched.manifests.errors import (
+from gangsched.documents.errors import (
     InputError,
     closest,
     describe,

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from gangsched.documents.errors import InputError, describe, found, printable
 from gangsched.manifests.context import BUILT_IN_CLASSES, Context, Defaults, RuntimeClass
-from gangsched.manifests.errors import InputError, describe, found, printable
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.kinds import CLASS_KINDS, Kind, kind_of
 from gangsched.manifests.lists import flattened, is_list

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any, TypeVar
 
-from gangsched.manifests.errors import InputError, missing, not_one_of, printable
+from gangsched.documents.errors import InputError, missing, not_one_of, printable
 
 T = TypeVar("T")
 Raw = Mapping[str, Any]

@@ -10,10 +10,10 @@ from typing import IO, Any, NamedTuple
 
 from attrs import frozen
 
+from gangsched.documents.errors import InputError, Step, describe, found, printable
 from gangsched.manifests.claims.together import with_claims_first
 from gangsched.manifests.decoder import Decoder, label_of
 from gangsched.manifests.doubts import Doubts
-from gangsched.manifests.errors import InputError, Step, describe, found, printable
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.kinds import CLASS_KINDS
 from gangsched.manifests.links import Links

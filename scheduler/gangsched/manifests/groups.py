@@ -6,8 +6,8 @@ from typing import Any, Literal
 
 from attrs import evolve
 
+from gangsched.documents.errors import InputError, describe, found
 from gangsched.manifests.context import GROUPS, Context
-from gangsched.manifests.errors import InputError, describe, found
 from gangsched.manifests.fields import Raw, each, one_of, part
 from gangsched.manifests.metadata import Metadata
 from gangsched.manifests.pod_status import read_condition

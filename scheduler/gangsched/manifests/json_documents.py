@@ -7,8 +7,8 @@ import re
 from collections.abc import Generator, Iterator, Sequence
 from typing import Any, NamedTuple
 
+from gangsched.documents.errors import InputError, Step, found, printable
 from gangsched.documents.strict_yaml import Repeated, whole_or_float
-from gangsched.manifests.errors import InputError, Step, found, printable
 from gangsched.manifests.server import is_from_server
 
 _SPACE = re.compile(r"[ \t\n\r]*")

@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping
 
 from attrs import frozen
 
+from gangsched.documents.errors import closest, describe, found, printable
 from gangsched.manifests.claims import devices, volumes
 from gangsched.manifests.cluster import (
     read_disruption_budget,
@@ -15,7 +16,6 @@ from gangsched.manifests.cluster import (
     read_selector_owner,
 )
 from gangsched.manifests.context import Context, RuntimeClass
-from gangsched.manifests.errors import closest, describe, found, printable
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.groups import (
     read_composite_pod_group,

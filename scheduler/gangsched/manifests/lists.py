@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
+from gangsched.documents.errors import InputError, Step, describe, found, missing, printable
 from gangsched.manifests.context import Context
-from gangsched.manifests.errors import InputError, Step, describe, found, missing, printable
 from gangsched.manifests.fields import Raw
 
 _LIST_FIELDS = ("apiVersion", "kind", "metadata", "items")

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 from functools import lru_cache
 
+from gangsched.documents.errors import printable
 from gangsched.manifests.context import Context
-from gangsched.manifests.errors import printable
 
 KUEUE_QUEUE = "kueue.x-k8s.io/queue-name"
 _MIN_MEMBER = "scheduling.volcano.sh/group-min-member"

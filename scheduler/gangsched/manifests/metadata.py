@@ -7,8 +7,8 @@ from typing import NamedTuple
 
 from attrs import frozen
 
+from gangsched.documents.errors import InputError, describe, found, missing
 from gangsched.manifests.context import Context
-from gangsched.manifests.errors import InputError, describe, found, missing
 from gangsched.manifests.fields import Raw, each, need, texts
 from gangsched.manifests.names import (
     DNS_LABEL,

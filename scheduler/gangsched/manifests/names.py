@@ -8,7 +8,7 @@ from functools import lru_cache
 
 from attrs import frozen
 
-from gangsched.manifests.errors import describe, found
+from gangsched.documents.errors import describe, found
 
 _LABEL = "[a-z0-9](?:[-a-z0-9]*[a-z0-9])?"
 _QUALIFIED_NAME = "[A-Za-z0-9](?:[-A-Za-z0-9_.]*[A-Za-z0-9])?"

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from gangsched.documents.errors import Step, closest, printable
 from gangsched.manifests.context import Context
-from gangsched.manifests.errors import Step, closest, printable
 from gangsched_framework.durations import DURATION as DURATION
 from gangsched_framework.durations import TIME_LIMIT
 from gangsched_framework.errors import path_text

@@ -11,9 +11,9 @@ from typing import Any
 
 from attrs import define
 
+from gangsched.documents.errors import InputError, describe, found, missing
 from gangsched.manifests.claims.of_pods import with_generated_claims
 from gangsched.manifests.context import GROUPS, Context
-from gangsched.manifests.errors import InputError, describe, found, missing
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.metadata import Metadata
 from gangsched.manifests.names import DNS_SUBDOMAIN

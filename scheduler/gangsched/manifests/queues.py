@@ -8,9 +8,9 @@ from itertools import combinations
 
 from attrs import evolve
 
+from gangsched.documents.errors import InputError, describe, found
 from gangsched.manifests.amounts import amounts_of
 from gangsched.manifests.context import Context
-from gangsched.manifests.errors import InputError, describe, found
 from gangsched.manifests.fields import Raw, one_of, part
 from gangsched.manifests.groups import VOLCANO_API, gang_policy, read_pod_group
 from gangsched.manifests.metadata import Metadata

@@ -12,8 +12,8 @@ from functools import cache
 from importlib.resources import files
 from typing import Any
 
+from gangsched.documents.errors import InputError, describe, found, printable
 from gangsched.manifests.amounts import amount_of
-from gangsched.manifests.errors import InputError, describe, found, printable
 from gangsched.manifests.times import epoch_nanoseconds
 
 Unknown = Callable[[object, "Shape"], None]

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from gangsched.documents.errors import printable
 from gangsched.manifests.context import Context
-from gangsched.manifests.errors import printable
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.marks import warn_of_project
 

@@ -17,7 +17,7 @@ from typing import IO, BinaryIO
 from attrs import frozen
 
 from gangsched.documents import strict_yaml, yaml_lines
-from gangsched.manifests.errors import InputError, Step, found
+from gangsched.documents.errors import InputError, Step, found
 from gangsched.manifests.json_documents import JsonReader, Piece, json_line
 from gangsched.manifests.shapes import boolean_fields
 from gangsched_framework import errors

@@ -8,11 +8,11 @@ from typing import Any
 
 from attrs import define, evolve, field, frozen
 
+from gangsched.documents.errors import InputError
 from gangsched.manifests.amounts import amounts_of
 from gangsched.manifests.claims.of_pods import claim_fields
 from gangsched.manifests.containers import containers, with_pod_level
 from gangsched.manifests.context import Context, RuntimeClass
-from gangsched.manifests.errors import InputError
 from gangsched.manifests.fields import Raw, each, part, texts
 from gangsched.manifests.selectors import (
     PREFERRED,

@@ -6,7 +6,7 @@ import re
 from datetime import date
 from functools import lru_cache
 
-from gangsched.manifests.errors import describe, found
+from gangsched.documents.errors import describe, found
 
 SECOND = 10**9
 """Nanoseconds in a second."""

@@ -1,5 +1,5 @@
-"""Replay: an event trace on a virtual clock (architecture.md §4, §8).
+"""Replay: an event trace on a virtual clock.
 
 ``open_trace`` reads a trace of any known format as a stream of events, ``Player`` plays it on an ``Engine``, the
-``Ledger`` records what happened. ``gangsched.runs`` puts them together.
+``Ledger`` records what happened. ``run.replay_trace`` puts them together.
 """

@@ -18,7 +18,7 @@ from gangsched.engine.model.decisions import (
     SetGroupPhase,
 )
 from gangsched.engine.model.report import CycleReport, Refused
-from gangsched.replay.times import seconds
+from gangsched.traces.times import seconds
 from gangsched_framework.entity_key import key_of_pod
 from gangsched_framework.objects import Condition, EntityKey
 

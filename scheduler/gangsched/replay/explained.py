@@ -5,9 +5,9 @@ from __future__ import annotations
 from attrs import define, field, frozen
 
 from gangsched.api import Engine
-from gangsched.engine.explain import Explanation
 from gangsched.engine.model.decisions import Bind
 from gangsched.engine.model.report import CycleReport
+from gangsched.why.explain import Explanation
 
 
 @frozen

@@ -11,7 +11,7 @@ from typing import TypeVar
 
 from attrs import define, evolve, field, frozen
 
-from gangsched.replay.annotations import source_of
+from gangsched.traces.annotations import source_of
 from gangsched_framework.gpus import GPU_MILLI, WHOLE_GPU
 from gangsched_framework.objects import QUEUE_NAME, EntityKey, Group, Node, Pod, PodGroup
 from gangsched_framework.resources import CPU, MEMORY, PODS, Resources

@@ -7,18 +7,18 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from attrs import define, field, frozen
 
 from gangsched.api import Engine
+from gangsched.documents.errors import InputError
 from gangsched.engine.model.decisions import Bind, Evict
 from gangsched.engine.model.report import CycleReport, GroupVerdict, PodVerdict, SkippedRetries
-from gangsched.manifests.errors import InputError
-from gangsched.replay.annotations import at, check_group, duration_of, tidied
+from gangsched.host.updates import merged, updated_group, updated_node, updated_pod
 from gangsched.replay.check import check_bindings
-from gangsched.replay.complaints import Complaints
 from gangsched.replay.decision_log import DecisionHash, OutcomeLog
 from gangsched.replay.departures import Departures
-from gangsched.replay.events import Identity, TraceEvent, TraceHeader
 from gangsched.replay.evictions import Evictions, Fate
 from gangsched.replay.ledger import GangRecord, Ledger
-from gangsched.updates import merged, updated_group, updated_node, updated_pod
+from gangsched.traces.annotations import at, check_group, duration_of, tidied
+from gangsched.traces.complaints import Complaints
+from gangsched.traces.events import Identity, TraceEvent, TraceHeader
 from gangsched_framework.claims.stored import Stored
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.objects import (

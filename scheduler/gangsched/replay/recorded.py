@@ -8,7 +8,7 @@ from attrs import evolve
 
 from gangsched.api import Engine
 from gangsched.manifests.groups import COSCHEDULING_API
-from gangsched.replay.events import EventSource, Identity, TraceEvent
+from gangsched.traces.events import EventSource, Identity, TraceEvent
 from gangsched_framework.objects import Pod, PodGroup
 from gangsched_framework.volcano.tiers import VOLCANO
 

@@ -14,7 +14,7 @@ from gangsched.api import Engine
 from gangsched.engine.model.decisions import Bind
 from gangsched.engine.model.report import CycleReport
 from gangsched.replay.player import Player
-from gangsched.replay.times import seconds
+from gangsched.traces.times import seconds
 from gangsched_framework.accounting.account import TenantAccount
 from gangsched_framework.accounting.shares import Natural
 from gangsched_framework.accounting.vectors import Vector

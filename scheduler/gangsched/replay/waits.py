@@ -9,9 +9,9 @@ from typing import Any
 
 from attrs import define, field
 
-from gangsched.replay.annotations import source_of
 from gangsched.replay.player import Player
-from gangsched.replay.times import seconds
+from gangsched.traces.annotations import source_of
+from gangsched.traces.times import seconds
 from gangsched.why.cluster import Cluster
 from gangsched.why.diagnosis import diagnose
 from gangsched.why.names import Name, means, names_of

@@ -1,1 +1,1 @@
-"""Report: what the user is told, with the definition of every figure. Values and text only; nothing here schedules."""
+"""Two released import paths: Prometheus metrics of shares, and the summary of a replay."""

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from gangsched.engine.why_waiting import waiting
 from gangsched.why.cluster import Cluster, Finding
 from gangsched.why.jobs import Goal, Jobs, is_ungated
 from gangsched.why.nodes import requests_of
+from gangsched.why.waiting import waiting
 from gangsched.why.wording import counted, listed
 from gangsched_framework.objects import POD_GROUP, EntityKey
 from gangsched_framework.resources import PODS

@@ -12,7 +12,7 @@ import pytest
 
 from gangsched import api
 from gangsched.engine.model.report import CycleReport
-from gangsched.replay.tables.layouts import PHILLY_HEADER as HEADER
+from gangsched.traces.tables.layouts import PHILLY_HEADER as HEADER
 from gangsched_framework.queue_state import QueueState
 from tests.scheduler.cli.command import gangsched, gangsched_json
 from tests.scheduler.replay.play import SECOND, play_with_reports

@@ -9,8 +9,8 @@ import pytest
 
 from gangsched import Engine, Scheduler
 from gangsched.config import default_config
-from gangsched.engine.explain import explain
 from gangsched.engine.kube.cycle import Cycle
+from gangsched.why.explain import explain
 from gangsched_framework.errors import GangschedError, PluginError
 from gangsched_framework.events import Action, ClusterEvent, ClusterEventWithHint, Hint, Resource
 from gangsched_framework.handle import Handle

@@ -10,7 +10,7 @@ import pytest
 from gangsched import compare, replay_trace
 from gangsched.experiments.page import replay_command
 from tests.scheduler.cli.command import gangsched, gangsched_json
-from tests.scheduler.runs.test_replay_trace import TEMPLATE, trace_of
+from tests.scheduler.replay.test_replay_trace import TEMPLATE, trace_of
 
 TWO = ("--nodes", "1x8gpu", "--policy", "fifo", "--policy", "strict-fifo")
 HEAD = "apiVersion: kubescheduler.config.k8s.io/v1\nkind: KubeSchedulerConfiguration\n"

@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 from attrs import frozen
 
+from gangsched.documents.errors import InputError
 from gangsched.manifests import Decoder
-from gangsched.manifests.errors import InputError
 from gangsched_framework.objects import QUEUE_NAME, ClusterObject, Pod, PodGroup, Queue
 
 API = "scheduling.volcano.sh/v1beta1"

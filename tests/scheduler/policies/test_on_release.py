@@ -7,7 +7,7 @@ import pytest
 from gangsched import Engine, replay_trace
 from gangsched.engine.model.settings import Settings
 from gangsched.engine.scheduler import Scheduler
-from gangsched.host import Host
+from gangsched.host.default import Host
 from gangsched_framework.testing import make_node, make_pod, make_pod_group, make_pods
 from tests.properties.test_idle_retries import Story
 from tests.scheduler.replay.traces import write

@@ -6,9 +6,9 @@ from typing import Any
 
 from gangsched.api import Engine
 from gangsched.engine.model.report import CycleReport
-from gangsched.replay.complaints import Complaints
-from gangsched.replay.formats import open_trace
 from gangsched.replay.player import Player, ReplayResult
+from gangsched.traces.complaints import Complaints
+from gangsched.traces.formats import open_trace
 from gangsched_framework.objects import Node
 
 SECOND = 1_000_000_000

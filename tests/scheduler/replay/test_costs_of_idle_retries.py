@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 
 from gangsched.api import Engine
-from gangsched.replay.complaints import Complaints
-from gangsched.replay.formats import open_trace
-from gangsched.replay.nodes import nodes_of
 from gangsched.replay.player import Player
+from gangsched.traces.complaints import Complaints
+from gangsched.traces.formats import open_trace
+from gangsched.traces.nodes import nodes_of
 from gangsched_framework.queue_state import QueueState
 from gangsched_queue.scheduling_queue import SchedulingQueue
 

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from gangsched import compare
-from gangsched.replay.nodes import nodes_of
+from gangsched.traces.nodes import nodes_of
 from tests.scheduler.replay.play import moments, play
 
 DOCS = Path(__file__).resolve().parents[3] / "docs" / "replay.md"

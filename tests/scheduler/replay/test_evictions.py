@@ -10,12 +10,12 @@ from typing import Any
 import pytest
 
 from gangsched.api import Engine
-from gangsched.replay.complaints import Complaints
 from gangsched.replay.decision_log import OutcomeLog
-from gangsched.replay.formats import open_trace
 from gangsched.replay.player import Player, ReplayResult
-from gangsched.report.replay_summary import summarise
-from gangsched.report.replay_text import replay_text
+from gangsched.replay.summary import summarise
+from gangsched.replay.text import replay_text
+from gangsched.traces.complaints import Complaints
+from gangsched.traces.formats import open_trace
 from tests.scheduler.cli.command import gangsched_json
 from tests.scheduler.replay.play import SECOND, play
 from tests.scheduler.replay.traces import HEADER, add, composite, delete, group, node, pod, update, write

@@ -12,11 +12,11 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from gangsched.api import Engine
-from gangsched.replay.complaints import Complaints
 from gangsched.replay.decision_log import OutcomeLog
-from gangsched.replay.formats import open_trace
-from gangsched.replay.nodes import nodes_of
 from gangsched.replay.player import Player
+from gangsched.traces.complaints import Complaints
+from gangsched.traces.formats import open_trace
+from gangsched.traces.nodes import nodes_of
 from tests.budget import examples, first
 from tests.scheduler.replay.traces import add, composite, delete, group, pod, update, write
 

@@ -9,8 +9,8 @@ from typing import Any
 
 import pytest
 
+from gangsched.replay.queue_summary import jain
 from gangsched.replay.share_series import MOST_SAMPLES
-from gangsched.report.queue_summary import jain
 from tests.scheduler.cli.command import gangsched, gangsched_json
 
 HEADER = {

@@ -7,10 +7,10 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any, TypeVar
 
+from gangsched.documents.errors import InputError, describe, found, not_one_of
 from gangsched.manifests.amounts import amount_of
 from gangsched.manifests.claims.volumes import controller_uid, identity, node_selector
 from gangsched.manifests.context import Context
-from gangsched.manifests.errors import InputError, describe, found, not_one_of
 from gangsched.manifests.fields import Raw, each, need, one_of, part, unique
 from gangsched.manifests.metadata import Metadata
 from gangsched.manifests.templates import toleration

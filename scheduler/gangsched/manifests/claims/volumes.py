@@ -6,9 +6,9 @@ from typing import Any
 
 from attrs import evolve
 
+from gangsched.documents.errors import InputError, not_one_of
 from gangsched.manifests.amounts import amount_of
 from gangsched.manifests.context import Context
-from gangsched.manifests.errors import InputError, not_one_of
 from gangsched.manifests.fields import Raw, each, need, one_of, part
 from gangsched.manifests.metadata import Metadata
 from gangsched.manifests.selectors import REQUIRED, label_selector, node_selector_term

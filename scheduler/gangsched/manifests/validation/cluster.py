@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from functools import lru_cache
 
-from gangsched.manifests.errors import InputError, describe, found, missing
+from gangsched.documents.errors import InputError, describe, found, missing
 from gangsched.manifests.fields import Raw, each, need, one_of, part, unique
 from gangsched.manifests.names import LABEL_VALUE, require_qualified, validate_labels
 from gangsched.manifests.validation.groups import MAX_USER_PRIORITY

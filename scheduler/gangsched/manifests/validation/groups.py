@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from gangsched.manifests.errors import InputError, describe, found, missing
+from gangsched.documents.errors import InputError, describe, found, missing
 from gangsched.manifests.fields import Raw, each, need, one_of
 from gangsched.manifests.names import DNS_LABEL, DNS_SUBDOMAIN, require_qualified
 from gangsched_framework.words import PREEMPTION_POLICIES

@@ -5,8 +5,8 @@ from __future__ import annotations
 import ipaddress
 import re
 
+from gangsched.documents.errors import InputError, describe, found, missing, not_one_of
 from gangsched.manifests.amounts import amounts_of
-from gangsched.manifests.errors import InputError, describe, found, missing, not_one_of
 from gangsched.manifests.fields import Raw, each, need, one_of, part, unique
 from gangsched.manifests.names import DNS_LABEL, DNS_SUBDOMAIN, require_qualified, validate_labels
 from gangsched.manifests.validation.resources import validate_overhead, validate_resources

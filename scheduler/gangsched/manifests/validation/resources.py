@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from gangsched.documents.errors import InputError, closest, found, printable
 from gangsched.manifests.amounts import amounts_of
-from gangsched.manifests.errors import InputError, closest, found, printable
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.names import require_qualified
 from gangsched_framework.pod_requests import is_scalar

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from gangsched.manifests.errors import InputError, describe, found, missing, not_one_of
+from gangsched.documents.errors import InputError, describe, found, missing, not_one_of
 from gangsched.manifests.fields import Raw, each, need, part
 from gangsched.manifests.names import DNS_LABEL, LABEL_VALUE, require_qualified, validate_labels
 from gangsched.manifests.selectors import PREFERRED, REQUIRED

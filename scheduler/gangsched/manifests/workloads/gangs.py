@@ -7,8 +7,8 @@ from collections.abc import Mapping, Sequence
 
 from attrs import evolve, frozen
 
+from gangsched.documents.errors import InputError, Step, printable
 from gangsched.manifests.context import GROUPS
-from gangsched.manifests.errors import InputError, Step, printable
 from gangsched.manifests.groups import COSCHEDULING_API, VOLCANO_API, gang_policy
 from gangsched.manifests.workloads.workload import Workload
 from gangsched_framework.objects import DEFAULT_QUEUE, DEFAULT_SCHEDULER, QUEUE_NAME, ClusterObject, Pod

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 
 from attrs import evolve, frozen
 
-from gangsched.manifests.errors import InputError, Step, found, not_one_of
+from gangsched.documents.errors import InputError, Step, found, not_one_of
 from gangsched.manifests.fields import Raw, each, need, texts, unique
 from gangsched.manifests.marks import warn_of_marks
 from gangsched.manifests.names import DNS_LABEL

@@ -6,8 +6,8 @@ import hashlib
 
 from attrs import evolve
 
+from gangsched.documents.errors import Step, describe, found, missing
 from gangsched.manifests.claims.of_pods import claim_templates, with_claim_templates, without_replaced_volumes
-from gangsched.manifests.errors import Step, describe, found, missing
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.workloads.exclusive import exclusive
 from gangsched.manifests.workloads.gangs import Gang, assume_gang, total_requests

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 
-from gangsched.manifests.errors import Step, describe, found, missing
+from gangsched.documents.errors import Step, describe, found, missing
 from gangsched.manifests.fields import Raw, texts
 from gangsched.manifests.workloads.gangs import Gang, assume_gang, total_requests
 from gangsched.manifests.workloads.workload import Member, Workload, with_spec

@@ -6,8 +6,8 @@ from collections.abc import Mapping
 from copy import deepcopy
 from typing import Any
 
+from gangsched.documents.errors import InputError, printable
 from gangsched.manifests.context import Context
-from gangsched.manifests.errors import InputError, printable
 from gangsched.manifests.fields import Raw, texts
 from gangsched.manifests.metadata import Metadata
 from gangsched.manifests.workloads.gangs import VOLCANO, Gang, as_gang, assume_gang

@@ -9,10 +9,10 @@ from collections import Counter
 
 from attrs import evolve
 
+from gangsched.documents.errors import InputError, describe, found, missing
 from gangsched.manifests.amounts import amount_of
 from gangsched.manifests.containers import containers
 from gangsched.manifests.context import GROUPS
-from gangsched.manifests.errors import InputError, describe, found, missing
 from gangsched.manifests.fields import Raw, each, unique
 from gangsched.manifests.groups import VOLCANO_API, gang_policy
 from gangsched.manifests.names import DNS_LABEL

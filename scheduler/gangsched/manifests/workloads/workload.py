@@ -7,8 +7,8 @@ from typing import Any
 
 from attrs import define, field, frozen
 
+from gangsched.documents.errors import InputError, Step, describe, found, missing
 from gangsched.manifests.context import Context
-from gangsched.manifests.errors import InputError, Step, describe, found, missing
 from gangsched.manifests.fields import Raw, texts
 from gangsched.manifests.groups import read_pod_group
 from gangsched.manifests.marks import KUEUE_QUEUE, warn_of_marks

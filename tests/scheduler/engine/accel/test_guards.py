@@ -15,7 +15,7 @@ from gangsched_framework.objects import Pod
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.state.node_table import NodeTable
 from gangsched_framework.status import Status, unschedulable
-from tests.cycles.harness import Cluster, binds, messages, node, pod
+from tests.scheduler.engine.kube.cycles.harness import Cluster, binds, messages, node, pod
 
 
 class Closing:

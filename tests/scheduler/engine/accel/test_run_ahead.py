@@ -19,7 +19,7 @@ from gangsched.engine.accel.columns.signature_column import SignatureColumn
 from gangsched.engine.accel.plans import run as runs
 from gangsched.engine.model.settings import Settings
 from gangsched.engine.scheduler import Scheduler
-from gangsched.host import Host
+from gangsched.host.default import Host
 from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.objects import Namespace, Pod

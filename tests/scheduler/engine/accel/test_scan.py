@@ -12,7 +12,7 @@ from gangsched.engine.accel.scan.scanner import heap_ranks
 from gangsched.engine.kube.placement_algorithm import PlacementSearch
 from gangsched.engine.placing.pod_algorithm import PodAlgorithm, heap_root
 from gangsched.engine.slow_paths import slow_paths
-from gangsched.host import Host
+from gangsched.host.default import Host
 from gangsched_framework.status import unschedulable
 from gangsched_framework.testing import make_node, make_pod, make_pod_group, make_pods
 from tests.properties.user_plugins import ByName, Ledger, Licences, Plugin, PortsOnly, core_with

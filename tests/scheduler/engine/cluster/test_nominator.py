@@ -7,7 +7,7 @@ from attrs import evolve
 
 from gangsched.engine.cluster.nominator import Nominator
 from gangsched_framework.objects import Pod, PodStatus
-from tests.queue_room.cluster import pod
+from tests.queue.cluster import pod
 
 
 def nominated(name: str, node: str) -> Pod:

@@ -10,7 +10,7 @@ from attrs import evolve
 from gangsched.engine.kube.cycle import Cycle
 from gangsched.engine.model.decisions import Bind, Decision, RecordEvent, SetCondition, SetGroupCondition
 from gangsched.engine.scheduler import Scheduler
-from tests.cycles.harness import Cluster, leaf, node, pod, pods
+from tests.scheduler.engine.kube.cycles.harness import Cluster, leaf, node, pod, pods
 
 ANSWERS: dict[str, tuple[Callable[[Scheduler], tuple[Decision, ...]], list[str]]] = {
     "carried out": (lambda core: (core.bound("default/early"),), ["Scheduled early"]),

@@ -14,7 +14,7 @@ from gangsched_framework.objects import Pod
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.status import Status, unschedulable
 from gangsched_plugins.node_ports import NodePorts
-from tests.cycles.harness import Cluster, node, pod
+from tests.scheduler.engine.kube.cycles.harness import Cluster, node, pod
 
 
 class Reading:

@@ -11,7 +11,7 @@ from gangsched.engine.model.decisions import SetCondition, SetGroupCondition
 from gangsched.engine.model.report import CycleReport
 from gangsched_framework.objects import Condition
 from gangsched_framework.status import unschedulable
-from tests.cycles.harness import Cluster, FilterByPod, ReserveByPod, leaf, messages, node, pod
+from tests.scheduler.engine.kube.cycles.harness import Cluster, FilterByPod, ReserveByPod, leaf, messages, node, pod
 
 
 def _room_comes(cluster: Cluster) -> None:

@@ -11,7 +11,7 @@ from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.handle import Handle
 from gangsched_framework.objects import ClusterObject, Pod
 from gangsched_framework.status import Status
-from tests.cycles.harness import Cluster, inner, leaf, node, pod, pods
+from tests.scheduler.engine.kube.cycles.harness import Cluster, inner, leaf, node, pod, pods
 
 Asked = tuple[str, type[Any], Mapping[str, Any]]
 

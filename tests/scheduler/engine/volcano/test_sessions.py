@@ -13,8 +13,8 @@ from gangsched.engine.model.decisions import Bind
 from gangsched.engine.model.report import SESSION
 from gangsched.engine.model.settings import SECOND
 from gangsched.replay import evictions
-from gangsched.report.input_notes import unheeded_by_volcano
 from gangsched.report.share_metrics import metrics_text
+from gangsched.why.input_notes import unheeded_by_volcano
 from gangsched_framework.objects import PodStatus, Queue
 from gangsched_framework.testing import make_node, make_pod
 from gangsched_framework.volcano import ABSTAIN, Limit, Refusal, Veto

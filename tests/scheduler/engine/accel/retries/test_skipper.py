@@ -8,12 +8,12 @@ from random import Random
 import pytest
 
 from gangsched import Engine
-from gangsched.replay.complaints import Complaints
 from gangsched.replay.decision_log import OutcomeLog
-from gangsched.replay.formats import open_trace
-from gangsched.replay.nodes import nodes_of
 from gangsched.replay.player import Player
 from gangsched.replay.share_series import ShareSeries
+from gangsched.traces.complaints import Complaints
+from gangsched.traces.formats import open_trace
+from gangsched.traces.nodes import nodes_of
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.testing import make_node, make_pod, make_pod_group
 

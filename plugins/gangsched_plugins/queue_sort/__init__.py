@@ -1,0 +1,1 @@
+"""The plugins that order the scheduling queue. Their namesakes in ``volcano`` run in sessions."""

@@ -1,0 +1,1 @@
+"""What the commands print: tables, traces and their JSON documents."""

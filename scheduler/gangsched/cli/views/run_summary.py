@@ -1,0 +1,89 @@
+"""The default output of ``gangsched run``: a summary line, each job's state and cause, and the pods folded."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Container, Hashable, Iterator, Sequence
+
+from gangsched.api import Engine
+from gangsched.documents.columns import fitted_columns
+from gangsched.why.ask import waiting_jobs
+from gangsched.why.cluster import Cluster
+from gangsched.why.jobs import PARTLY_RUNNING, RUNNING, WAITING, Job, Jobs, state_of
+from gangsched.why.model import Answer
+from gangsched.why.nodes import shapes_of
+from gangsched.why.wording import counted, listed
+from gangsched_framework.objects import EntityKey, Pod
+
+Row = tuple[str, ...]
+_DIGITS = re.compile(r"[0-9]+")
+
+
+def run_summary(engine: Engine, had_pods: Container[EntityKey | None], width: int) -> str:
+    """``had_pods`` are the groups that had pods before the run."""
+    cluster = Cluster(engine)
+    jobs, answers = cluster.jobs, waiting_jobs(cluster, had_pods)
+    ordered = sorted(jobs.by_name.values(), key=lambda job: (job not in answers, job.name))
+    victims: dict[str, list[str]] = {}
+    for key, by in sorted(engine.evicted.items()):
+        victims.setdefault(by, []).append(key)
+    tables: dict[Row, list[Row]] = {
+        ("GROUP", "STATE", "BOUND", "MIN", "CAUSE"): [
+            row for job in ordered if job.root for row in _group_rows(jobs, job.root, answers.get(job))
+        ],
+        ("PODS", "STATE", "NODES OR CAUSE"): list(_pod_rows(ordered, answers)),
+        ("FOR", "EVICTED"): [(by, listed(keys)) for by, keys in victims.items()],
+    }
+    parts = [_head(engine, [job for job in ordered if job.pods or job in answers])]
+    parts += [fitted_columns([header, *rows], width) for header, rows in tables.items() if rows]
+    if answers:
+        parts.append("Remedies: gangsched why KIND/NAME. The scheduler's own messages: -o wide.")
+    return "\n\n".join(parts)
+
+
+def _bound(pods: Sequence[Pod]) -> int:
+    return sum(bool(pod.node_name) for pod in pods)
+
+
+def _head(engine: Engine, jobs: Sequence[Job]) -> str:
+    world = engine.core.world
+    head = f"{_bound([*world.pods.values()]):,} of {counted(len(world.pods), 'pod')} bound"
+    head += f", {len(engine.evicted):,} evicted" if engine.evicted else ""
+    states = Counter(state_of(_bound(job.pods), len(job.pods)) for job in jobs)
+    counts = ", ".join(f"{states[state]:,} {state}" for state in (RUNNING, PARTLY_RUNNING, WAITING) if states[state])
+    return f"{head}; {counted(len(world.nodes), 'node')}. Jobs: {counts or 'none'}."
+
+
+def _group_rows(jobs: Jobs, key: EntityKey, answer: Answer | None, depth: int = 0) -> Iterator[Row]:
+    group, pods = jobs.forest.group(key), jobs.below(key)
+    bound, cause = _bound(pods), ""
+    if answer is not None:
+        notes = dict.fromkeys(answer.rolled_back, "fits, but is rolled back") | {answer.failed_group: "fails here"}
+        cause = notes.get(key, "") if depth else answer.brief
+    state = state_of(bound, len(pods)) if pods or answer else "no pods"
+    minimum = str(group.minimum) if group is not None and group.gang else "-"
+    yield "  " * depth + key.name if depth else key.full_name, state, f"{bound}/{len(pods)}", minimum, cause
+    for child in jobs.forest.children(key):
+        if child != key and jobs.of_group(child) is jobs.of_group(key):  # a group may name itself as its parent
+            yield from _group_rows(jobs, child, answer, depth + 1)
+
+
+def _pod_rows(jobs: Sequence[Job], answers: dict[Job, Answer]) -> Iterator[Row]:
+    """Pods are folded if they have the same shape and state, and one group or workload, or names that are numbered."""
+    folds: dict[Hashable, tuple[str, list[Pod]]] = {}
+    for job in jobs:
+        answer = answers.get(job)
+        for pod in job.pods:
+            family = pod.group_key or pod.workload or pod.owner or _DIGITS.sub("", pod.name)
+            if pod.node_name or pod.deleting or answer is None:
+                cause = "" if pod.node_name else "it is being deleted"
+            else:
+                cause = f"with group {job.root.name}" if job.root else answer.brief
+            folds.setdefault((pod.namespace, family, cause.replace(pod.name, "")), (cause, []))[1].append(pod)
+    for cause, similar in folds.values():
+        for pods in shapes_of(similar):
+            name = pods[0].key + (f" and {len(pods) - 1:,} more" if len(pods) > 1 else "")
+            nodes = sorted(Counter(pod.node_name for pod in pods).items())
+            where = listed((f"{node} ({count})" if count > 1 else node for node, count in nodes), 4)
+            yield name, WAITING if cause else RUNNING, cause or where

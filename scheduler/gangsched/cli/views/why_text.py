@@ -1,0 +1,23 @@
+"""The tables of ``gangsched why`` without a name, and of ``replay --why``."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from gangsched.documents.columns import duration, fitted_columns
+from gangsched.replay.waits import Wait
+from gangsched.why.model import Answer
+
+
+def waiting_text(answers: Sequence[Answer], width: int) -> str:
+    """One line for each job."""
+    rows = [(answer.job, f"{answer.bound}/{answer.pods}", answer.brief) for answer in answers]
+    return fitted_columns([("JOB", "BOUND", "CAUSE"), *rows], width, wrap=False) if rows else "No job waits."
+
+
+def wait_text(wait: Wait, width: int) -> str:
+    causes = wait.by_cause()
+    total = sum(time for _, time in causes)
+    head = f"{wait.job} waited {duration(total)} ({wait.outcome})"
+    rows = [(cause, duration(time), f"{time / total:.0%}", wait.examples[cause]) for cause, time in causes]
+    return f"{head}\n{fitted_columns([('CAUSE', 'TIME', 'SHARE', 'AT FIRST'), *rows], width)}" if rows else head

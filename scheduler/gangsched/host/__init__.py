@@ -1,0 +1,1 @@
+"""The default host: what an API server, controllers and kubelets would do around the scheduler."""

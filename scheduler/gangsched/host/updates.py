@@ -1,0 +1,129 @@
+"""An update by a user replaces what users write and keeps what the cluster wrote (as the API server does).
+
+What can never change (spec §1.1, §1.2) is refused: such a change is a deletion and an addition.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from attrs import astuple, evolve
+
+from gangsched.documents.errors import InputError, describe
+from gangsched_framework.claims.devices import ResourceClaim
+from gangsched_framework.claims.volumes import PersistentVolume, PersistentVolumeClaim
+from gangsched_framework.objects import ClusterObject, CompositePodGroup, Group, Node, Pod, PodGroup
+
+
+def updated_pod(current: Pod, new: Pod) -> Pod:
+    """``new`` with the identity, the node and the status of ``current``; its phase is the new one's.
+
+    A pod that is being deleted stays so.
+
+    Raises InputError for another group, another node, or a gate that was not there (spec §1.1.2-3).
+    """
+    fixed: dict[str, tuple[object, object]] = {"schedulingGroup.podGroupName": (current.group_name, new.group_name)}
+    if current.node_name and new.node_name:
+        fixed["nodeName"] = (current.node_name, new.node_name)
+    _refuse_changes(current, fixed)
+    for gate in new.scheduling_gates:
+        if gate not in current.scheduling_gates:
+            raise _at(
+                current,
+                InputError(
+                    f"an update cannot add a gate ({describe(gate)}); set it when the pod is created", "schedulingGates"
+                ),
+            )
+    status = evolve(current.status, phase=new.status.phase, allocated=new.status.allocated)
+    return evolve(
+        new,
+        uid=current.uid,
+        creation_timestamp=current.creation_timestamp,
+        deletion_timestamp=new.deletion_timestamp if current.deletion_timestamp is None else current.deletion_timestamp,
+        generation=current.generation + 1,
+        node_name=current.node_name or new.node_name,
+        status=status,
+    )
+
+
+def sharing_equal_parts(current: Pod, new: Pod) -> Pod:
+    """``new``, holding the very spec, labels and annotations of ``current`` where they are equal.
+
+    The core notices a change of these by identity, and the objects of a loaded engine are not those of its user.
+    """
+    equal: dict[str, Any] = {
+        name: getattr(current, name)
+        for name in ("labels", "annotations")
+        if getattr(current, name) == getattr(new, name)
+    }
+    if astuple(current.spec, recurse=False) == astuple(new.spec, recurse=False):
+        equal["spec"] = current.spec
+    return new if all(getattr(new, name) is part for name, part in equal.items()) else evolve(new, **equal)
+
+
+def updated_group(current: Group, new: Group) -> Group:
+    """``new`` with the identity and the conditions of ``current``.
+
+    Raises InputError for another parent, policy, constraint or priority (spec §1.2); minima may change.
+    """
+    policies = {True: "gang", False: "basic"}
+    fixed: dict[str, tuple[object, object]] = {
+        "parentCompositePodGroupName": (current.parent_name, new.parent_name),
+        "schedulingPolicy": (policies[current.gang], policies[new.gang]),
+        "schedulingConstraints.topology": (current.topology_key, new.topology_key),
+        "priorityClassName": (current.priority_class_name, new.priority_class_name),
+        "preemptionPolicy": (current.preemption_policy, new.preemption_policy),
+    }
+    if current.priority is not None and new.priority is not None:  # one may come from a default class added since
+        fixed["priority"] = (current.priority, new.priority)
+    _refuse_changes(current, fixed)
+    return evolve(
+        new,
+        uid=current.uid,
+        creation_timestamp=current.creation_timestamp,
+        generation=current.generation + 1,
+        conditions=current.conditions,
+        phase=current.phase,
+    )
+
+
+def updated_node(current: Node, new: Node) -> Node:
+    """``new`` with the identity of ``current``."""
+    return evolve(new, uid=current.uid, creation_timestamp=current.creation_timestamp)
+
+
+def merged(current: ClusterObject, new: ClusterObject) -> ClusterObject:
+    """What applying a manifest to a known object makes of it."""
+    if isinstance(current, Pod) and isinstance(new, Pod):
+        return updated_pod(current, new)
+    if isinstance(current, Node) and isinstance(new, Node):
+        return updated_node(current, new)
+    if isinstance(current, PodGroup | CompositePodGroup) and isinstance(new, PodGroup | CompositePodGroup):
+        return updated_group(current, new)
+    if isinstance(current, ResourceClaim) and isinstance(new, ResourceClaim):
+        status = current if current.allocation else new
+        return evolve(new, uid=current.uid, allocation=status.allocation, reserved_for=status.reserved_for)
+    if isinstance(current, PersistentVolumeClaim) and isinstance(new, PersistentVolumeClaim):
+        binding = current if current.bound else new
+        return evolve(new, uid=current.uid, volume_name=binding.volume_name, bound=binding.bound)
+    if isinstance(current, PersistentVolume) and isinstance(new, PersistentVolume) and current.phase == "Bound":
+        return evolve(new, uid=current.uid, claim=current.claim, claim_uid=current.claim_uid, phase=current.phase)
+    return new
+
+
+def _refuse_changes(current: Pod | Group, fixed: Mapping[str, tuple[object, object]]) -> None:
+    for path, (old, new) in fixed.items():
+        if old != new:
+            raise _at(
+                current,
+                InputError(
+                    f"cannot change from {describe(old)} to {describe(new)}; delete the object and add it again",
+                    *path.split("."),
+                ),
+            )
+
+
+def _at(current: Pod | Group, problem: InputError) -> InputError:
+    problem.label = f"{type(current).__name__}/{current.name}"
+    return problem.under("spec")

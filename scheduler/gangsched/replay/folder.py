@@ -1,0 +1,152 @@
+"""The folder a run leaves (docs/replay.md). It is published whole or not at all.
+
+Nothing in it depends on the machine or the hour, so equal runs leave equal folders.
+"""
+
+from __future__ import annotations
+
+import csv
+import ctypes
+import json
+import os
+import shutil
+import sys
+import tempfile
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from typing import Any, TextIO
+
+from gangsched.documents.errors import InputError, found
+from gangsched_framework.errors import on_one_line
+
+DECISIONS = "decisions.jsonl"
+
+_MARKERS = ("summary.json", "run.json")
+"""A folder with these two holds a finished run."""
+_FILES = (DECISIONS, "config.json", "pods.csv", "groups.csv", "queues.csv", *_MARKERS)
+_STAGING = ".gangsched-"
+
+CsvTable = tuple[Sequence[str], Iterable[Mapping[str, Any]]]
+
+
+class RunFolder:
+    """A run being written. The folder may be new or empty, or hold an earlier run, whose other files are kept.
+
+    Until ``publish`` nothing is visible on disk: ``decisions`` is a file without a name. Raises InputError.
+    """
+
+    def __init__(self, path: str | os.PathLike[str]) -> None:
+        self._name = os.fspath(path)
+        with self._reporting():
+            self._path = Path(os.path.realpath(path))
+            nearest = next(folder for folder in (self._path, *self._path.parents) if folder.exists())
+            names = [name for name in os.listdir(nearest) if not name.startswith(_STAGING)]
+            if nearest == self._path and names and DECISIONS not in names:
+                raise found(f"a folder with other files: {path}", "a new folder or one of an earlier run", "--out")
+            self.decisions: TextIO = tempfile.TemporaryFile("w+", encoding="utf-8", newline="", dir=nearest)  # noqa: SIM115
+
+    def close(self) -> None:
+        with suppress(OSError):  # after a full disk, the rest of the buffer fails again
+            self.decisions.close()
+
+    def publish(self, documents: Mapping[str, Any], tables: Mapping[str, CsvTable]) -> None:
+        """Write the JSON documents and CSV tables, by file name, to a staging folder, and put that in place."""
+        path = self._path
+        with self._reporting():
+            path.parent.mkdir(parents=True, exist_ok=True)
+            movable = not path.exists() or _is_movable(path)
+            staging = Path(tempfile.mkdtemp(prefix=_STAGING, dir=path.parent if movable else path))
+            new = staging / "run"
+            try:
+                new.mkdir()
+                self._write(new, documents, tables)
+                swapped = movable and _swap_in(new, path)
+            except BaseException:
+                shutil.rmtree(staging, ignore_errors=True)
+                raise
+            if not swapped:
+                _replace_files(new, path)  # if this fails, the staging folder stays with the whole new run
+            shutil.rmtree(staging, ignore_errors=True)
+
+    def _write(self, folder: Path, documents: Mapping[str, Any], tables: Mapping[str, CsvTable]) -> None:
+        with _synced(folder / DECISIONS) as stream:
+            self.decisions.seek(0)
+            shutil.copyfileobj(self.decisions, stream)
+        for name, (header, rows) in tables.items():
+            with _synced(folder / name) as stream:
+                write_csv(stream, header, rows)
+        for name, document in documents.items():
+            with _synced(folder / name) as stream:
+                stream.write(json.dumps(document, indent=2, ensure_ascii=False) + "\n")
+
+    @contextmanager
+    def _reporting(self) -> Iterator[None]:
+        try:
+            yield
+        except OSError as problem:
+            raise InputError(f"cannot write to {self._name}: {problem.strerror or problem}", "--out") from None
+
+
+def write_csv(stream: TextIO, header: Sequence[str], rows: Iterable[Mapping[str, Any]]) -> None:
+    """Write the columns ``header`` of ``rows``. Text stays text: no cell is a formula or holds a control character."""
+    writer = csv.writer(stream, lineterminator="\n")
+    writer.writerow(header)
+    writer.writerows([_cell(row[column]) for column in header] for row in rows)
+
+
+def _cell(value: object) -> object:
+    if not isinstance(value, str):
+        return value
+    text = on_one_line(value)
+    return f"'{text}" if text.lstrip().startswith(("=", "+", "-", "@")) else text
+
+
+@contextmanager
+def _synced(path: Path) -> Iterator[TextIO]:
+    with path.open("w", encoding="utf-8", errors="backslashreplace", newline="") as stream:
+        yield stream
+        stream.flush()
+        os.fsync(stream.fileno())
+
+
+def _is_movable(path: Path) -> bool:
+    """A mount point cannot be renamed, and a shell whose working directory is replaced sees an empty folder."""
+    return not os.path.ismount(path) and not Path.cwd().is_relative_to(path) and os.access(path.parent, os.W_OK)
+
+
+def _swap_in(new: Path, path: Path) -> bool:
+    """Put ``new`` at ``path`` in one step, with links to the user's own files. False if the system cannot."""
+    if not path.exists():
+        new.rename(path)
+        return True
+
+    def earlier_run(folder: str, _names: list[str]) -> Sequence[str]:
+        return _FILES if Path(folder) == path else ()
+
+    try:
+        shutil.copytree(path, new, symlinks=True, ignore=earlier_run, copy_function=os.link, dirs_exist_ok=True)
+    except OSError:
+        return False
+    os.utime(new)
+    return _exchange(os.fsencode(new), os.fsencode(path))
+
+
+def _exchange(one: bytes, other: bytes) -> bool:
+    """Linux's ``renameat2`` with RENAME_EXCHANGE, which the standard library does not wrap."""
+    rename = getattr(ctypes.CDLL(None), "renameat2", None) if sys.platform == "linux" else None
+    at_fdcwd, rename_exchange = -100, 2
+    return rename is not None and rename(at_fdcwd, one, at_fdcwd, other, rename_exchange) == 0
+
+
+def _replace_files(new: Path, path: Path) -> None:
+    """Replace a run file by file. The markers go first and come back last, so a mixed folder never looks finished."""
+    names = [name for name in _FILES if (new / name).exists()]
+    with tempfile.TemporaryDirectory(prefix=_STAGING, dir=path) as ready:
+        for name in names:  # all that needs disk space comes before the earlier run is touched
+            shutil.copyfile(new / name, Path(ready, name))
+        for name in reversed(_FILES):
+            if name in _MARKERS or name not in names:
+                (path / name).unlink(missing_ok=True)
+        for name in names:
+            Path(ready, name).replace(path / name)

@@ -1,0 +1,65 @@
+"""What a replay tells its user about input that had no effect, and about plugins that make it slow."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+
+from gangsched.api import Engine
+from gangsched.engine.model.report import CycleReport
+from gangsched.engine.slow_paths import unrepeatable
+from gangsched.manifests import Decoder
+from gangsched.traces.events import TraceEvent
+from gangsched.why.input_notes import unheeded_by_volcano, unheeded_queues
+from gangsched_framework.objects import ClusterObject, Pod, PodGroup, Queue
+
+_MANY_ATTEMPTS = 100
+_MOST_CHECKED = 20_000
+"""Pods and groups that are kept for the warnings, so that a long trace costs no more memory."""
+
+
+class Notes:
+    """Watches the events of a replay, and then gives the lines for stderr."""
+
+    def __init__(self, engine: Engine, decoder: Decoder, present: Sequence[ClusterObject]) -> None:
+        self._engine, self._decoder = engine, decoder
+        self._queues = {obj.name: obj for obj in present if isinstance(obj, Queue)}
+        self._work: list[Pod | PodGroup] = []
+        self._schedulers: dict[str, Pod] = {}
+
+    def watch_retries(self, tell: Callable[[str], None]) -> None:
+        """Name the plugins that make retries run, once, when those begin to add up."""
+        engine = self._engine
+        names = {name for each in engine.core.frameworks.values() for name in unrepeatable(each, engine.registry)}
+
+        def on_report(report: CycleReport) -> None:
+            if names and report.attempt >= _MANY_ATTEMPTS:
+                tell(f"note: backoff retries may have to run one by one because of {', '.join(sorted(names))}")
+                tell('  (if that is slow, use --retry on-release or see "Make it fast" in docs/plugins.md)')
+                names.clear()
+
+        if names and engine.config.retry == "backoff":
+            engine.on_report.append(on_report)
+
+    def watching(self, events: Iterator[TraceEvent]) -> Iterator[TraceEvent]:
+        for event in events:
+            obj = event.obj
+            if isinstance(obj, Pod):
+                self._schedulers.setdefault(obj.scheduler_name, obj)
+            elif isinstance(obj, Queue):
+                self._queues[obj.name] = obj
+            if len(self._work) < _MOST_CHECKED and isinstance(obj, Pod | PodGroup):
+                self._work.append(obj)
+            yield event
+
+    def lines(self) -> Iterator[str]:
+        engine, decoder = self._engine, self._decoder
+        if engine.volcano_note:
+            yield engine.volcano_note
+        # A weight has an effect under every policy: the reported shares are measured against it.
+        limited = [queue for queue in self._queues.values() if queue.capability or queue.guarantee or queue.deserved]
+        objects = [*limited, *self._work, *self._schedulers.values()]
+        for warning in (*decoder.warnings, *unheeded_queues(engine, objects), *unheeded_by_volcano(engine, objects)):
+            yield f"warning: {warning}"
+        if decoder.skipped:
+            kinds = ", ".join(f"{kind} ({count})" for kind, count in sorted(decoder.skipped.items()))
+            yield f"skipped objects of other kinds: {kinds}"

@@ -1,1 +1,0 @@
-"""Whole replays: ``replay_trace``, the tables of its result, and the run folder."""

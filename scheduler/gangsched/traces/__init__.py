@@ -1,0 +1,1 @@
+"""Reads traces and node lists of every format into one stream of events (docs/traces.md)."""

@@ -1,0 +1,63 @@
+"""What the annotations of a trace's objects say about the replay; whatever is wrong is named by its object."""
+
+from __future__ import annotations
+
+from gangsched.documents.errors import InputError, describe, found
+from gangsched.manifests.own_annotations import DELETE_WHEN_FINISHED, DURATION, PREFIX
+from gangsched.traces.events import Identity
+from gangsched.traces.times import parse_duration
+from gangsched_framework.durations import TIME_LIMIT
+from gangsched_framework.objects import Group, Pod
+
+JOB_NAME = f"{PREFIX}job-name"
+"""A job's name in its table. It may be any text and may repeat, so it cannot name the PodGroup."""
+
+ROW = f"{PREFIX}row"
+"""A job's position among the rows of its table, from 0."""
+
+
+def source_of(obj: Pod | Group) -> tuple[str, int | None]:
+    """The name and row that an object has in its job table; its own name and None if it comes from no table."""
+    row = obj.annotations.get(ROW, "")
+    return obj.annotations.get(JOB_NAME, obj.name), int(row) if row.isdecimal() and len(row) < 20 else None
+
+
+def at(identity: Identity, problem: InputError) -> InputError:
+    """``problem``, naming the object it was found in."""
+    problem.label = str(identity)
+    return problem
+
+
+def check_group(identity: Identity, group: Group) -> None:
+    """Raise InputError for a ``delete-when-finished`` that is neither true nor false."""
+    text = group.annotations.get(DELETE_WHEN_FINISHED, "false")
+    if text not in ("true", "false"):
+        fault = found(describe(text), '"true" or "false"', "metadata", "annotations", DELETE_WHEN_FINISHED)
+        raise at(identity, fault)
+
+
+def tidied(group: Group) -> bool:
+    """Whether the group and its pods are deleted when all of them have succeeded."""
+    return group.annotations.get(DELETE_WHEN_FINISHED) == "true"
+
+
+def duration_of(identity: Identity, pod: Pod) -> int | None:
+    """How long the pod runs, in nanoseconds; None = for ever. Raises InputError."""
+    time_limit_of(identity, pod)  # only checked here: a Backfill plugin reads it
+    return _annotated(identity, pod, DURATION)
+
+
+def time_limit_of(identity: Identity, pod: Pod) -> int | None:
+    """The user's estimate of the duration. Raises InputError."""
+    return _annotated(identity, pod, TIME_LIMIT)
+
+
+def _annotated(identity: Identity, pod: Pod, annotation: str) -> int | None:
+    text = pod.annotations.get(annotation)
+    if text is None:
+        return None
+    try:
+        return parse_duration(text)
+    except ValueError as problem:
+        fault = found(describe(text), f"a duration such as 300s ({problem})", "metadata", "annotations", annotation)
+        raise at(identity, fault) from None

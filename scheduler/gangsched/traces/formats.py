@@ -1,0 +1,115 @@
+"""Open a trace of any format. The content tells which one it is."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import re
+from collections.abc import Iterator, Mapping
+from itertools import chain, islice
+
+from attrs import evolve
+
+from gangsched.documents.errors import InputError, describe, found, not_one_of
+from gangsched.traces.complaints import Complaints
+from gangsched.traces.events import EventSource
+from gangsched.traces.native import NativeTrace
+from gangsched.traces.reading import TraceText
+from gangsched.traces.tables import json_records, philly_log, swf
+from gangsched.traces.tables.columns import count_known, normal, parse_columns
+from gangsched.traces.tables.layouts import LAYOUTS, Layout, detect_layout
+from gangsched.traces.tables.node_list import is_node_list
+from gangsched.traces.tables.rows import Row, Table, from_lines, from_objects
+from gangsched.traces.tables.trace import TableTrace
+
+Format = str
+FORMATS: tuple[Format, ...] = ("native", *LAYOUTS)
+
+_JSON_LIST = re.compile(r"\[\s*($|[{\]])")
+_A_TABLE = "a job table with a header such as submit,duration,gpus (--columns maps other names)"
+
+
+def open_trace(
+    complaints: Complaints,
+    known: Format | None = None,
+    *,
+    pod_per_gpu: bool = False,
+    columns: str | Mapping[str, str] | None = None,
+    rows: object = None,
+) -> EventSource:
+    """Open the trace ``complaints.path`` (``-``: standard input), or else ``rows``, and read its header.
+
+    ``known`` None = detect the format. Raises InputError.
+    """
+    allowed = FORMATS if rows is None else tuple(LAYOUTS)
+    if known is not None and known not in allowed:
+        raise not_one_of(known, allowed, "format")
+    given = parse_columns(columns)
+    if rows is not None:
+        return _open_rows(from_objects(rows, complaints), known, complaints, given, pod_per_gpu)
+    text = TraceText(complaints)
+    if known not in ("native", "swf", "philly-log") and json_records.is_job(text.beginning, given):
+        table = json_records.table(json_records.line_items(text.table_lines(), complaints), complaints)
+        layout = LAYOUTS[known] if known else detect_layout(table.header)
+        return TableTrace(table, layout, complaints, text.sha256, columns=given, pod_per_gpu=pod_per_gpu)
+    if known == "native" or (known is None and text.beginning.startswith("{")):
+        if pod_per_gpu or given:
+            raise InputError(
+                "applies to job tables only; leave it out for a native trace",
+                "--pod-per-gpu" if pod_per_gpu else "--columns",
+            )
+        return NativeTrace(text)
+    table, layout = _table(text, known, given)
+    return TableTrace(table, layout, complaints, text.sha256, columns=given, pod_per_gpu=pod_per_gpu)
+
+
+def _table(text: TraceText, known: Format | None, given: Mapping[str, str]) -> tuple[Table, Layout]:
+    complaints, lines = text.complaints, text.table_lines()
+    if known == "philly-log" or (known != "swf" and _JSON_LIST.match(text.beginning)):
+        return _json_list(json_records.list_items(lines, complaints), known, complaints)
+    head = swf.read_head(lines)
+    if known == "swf" or (known is None and swf.is_swf(head)):
+        layout = LAYOUTS["swf"]
+        return swf.table(head, lines, complaints), evolve(layout, nodes=swf.machine(head) or layout.nodes)
+    table = from_lines(chain(head, lines), lambda header: count_known(header, given), complaints)
+    # JSON and YAML have keys such as "name" too.
+    if table is None or table.header[0].startswith("{") or (table.separator == " " and ":" in "".join(table.header)):
+        number, line = text.first
+        if known is not None:
+            raise complaints.at(number, found(f"the header {describe(line)}", _A_TABLE))
+        either = f'a native trace ({{"gangsched_trace": 1, …}}) or {_A_TABLE}'
+        raise complaints.at(number, found(f"the first line {describe(line)}", either))
+    if is_node_list(table.header) and {"sn", "gpucapacitynum"} & set(map(normal, table.header)):
+        raise complaints.at(table.line, found("a list of nodes", "a trace of jobs; give this file to --nodes"))
+    layout = LAYOUTS[known] if known else detect_layout(table.header)
+    if layout.name == "sacct" and table.separator == " ":
+        raise complaints.at(
+            table.line, found("sacct's aligned output, which cuts long values", "the output of sacct -P")
+        )
+    return table, layout
+
+
+def _json_list(items: json_records.Items, known: Format | None, complaints: Complaints) -> tuple[Table, Layout]:
+    first = list(islice(items, 1))
+    if known == "philly-log" or (known in (None, "philly") and any(philly_log.is_job(job) for _, job in first)):
+        return philly_log.table(chain(first, items), complaints), LAYOUTS["philly-log"]
+    if not first:
+        raise complaints.at(1, found("an empty list", "a list of jobs"))
+    table = json_records.table(chain(first, items), complaints)
+    return table, LAYOUTS[known] if known else detect_layout(table.header)
+
+
+def _open_rows(
+    table: Table, known: Format | None, complaints: Complaints, given: Mapping[str, str], pod_per_gpu: bool
+) -> TableTrace:
+    """Rows have no bytes to digest, so their SHA-256 is that of their cells."""
+    digest = hashlib.sha256(json.dumps(table.header).encode())
+
+    def digested() -> Iterator[Row]:
+        for row in table.rows:
+            digest.update(json.dumps(row[1]).encode())
+            yield row
+
+    layout = LAYOUTS[known] if known else detect_layout(table.header)
+    hashed = evolve(table, rows=digested())
+    return TableTrace(hashed, layout, complaints, digest.hexdigest, columns=given, pod_per_gpu=pod_per_gpu)

@@ -1,0 +1,148 @@
+"""Nodes that a trace does not bring itself: from manifests, a table, or ``COUNTxSHAPE``."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Callable
+from typing import TypeVar
+
+from attrs import evolve
+
+from gangsched.documents.errors import InputError, closest, describe, found
+from gangsched.manifests import Decoder, read_files
+from gangsched.manifests.amounts import amount_of
+from gangsched.manifests.names import require_qualified
+from gangsched.manifests.sources import STDIN
+from gangsched.traces.complaints import Complaints
+from gangsched.traces.events import Identity
+from gangsched.traces.tables.node_list import ListedNode, is_table, open_node_list, read_node_list
+from gangsched.traces.tables.rows import from_objects
+from gangsched_framework.gpus import GPU as GPU
+from gangsched_framework.gpus import GPU_MILLI, WHOLE_GPU
+from gangsched_framework.objects import Node, Queue
+from gangsched_framework.pod_requests import resources_from_amounts
+from gangsched_framework.quantity import UNIT, round_up_to_milli
+from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, MEMORY, PODS, Resources
+
+Present = TypeVar("Present", Node, Queue)
+
+GPU_MODEL = "nvidia.com/gpu.product"
+"""The label that holds the model of a node's GPUs."""
+AMPLE = {CPU: "96", MEMORY: "768Gi", PODS: "110"}
+"""What a node of a shape has unless the shape says otherwise."""
+
+_COUNT = re.compile(r"([0-9]{1,20})x(.+)")
+_GPUS = re.compile(r"([0-9]{1,4})gpu")
+MOST_NODES = 200_000
+_PLAIN = (CPU, MEMORY, PODS, EPHEMERAL_STORAGE)
+
+
+def nodes_of(text: str) -> list[Node] | None:
+    """The nodes of ``COUNTxSHAPE``, None when the text has not this form (then it names a file).
+
+    SHAPE is a list ``NAME=QUANTITY,…``; ``8gpu`` stands for ``nvidia.com/gpu=8``; what is not named is ``AMPLE``.
+    Examples: ``80x8gpu``, ``10xcpu=32,memory=128Gi,nvidia.com/gpu=8``. Nodes are named ``node-01`` … so that the
+    order of names is the order of numbers. Raises InputError.
+    """
+    match = _COUNT.fullmatch(text)
+    if match is None:
+        return None
+    count = int(match[1])
+    if not 1 <= count <= MOST_NODES:
+        raise found(f"{count} nodes", f"1 to {MOST_NODES}", "--nodes")
+    try:
+        allocatable = shape_of(match[2])
+    except InputError as problem:
+        raise problem.under("--nodes") from None
+    width = len(str(count))
+    return [_node(f"node-{number:0{width}d}", allocatable) for number in range(1, count + 1)]
+
+
+def named_nodes(text: str, decoder: Decoder, tell: Callable[[str], None] = lambda _: None) -> list[Node]:
+    """The nodes that ``--nodes`` names: a file or folder that is there, else ``COUNTxSHAPE``. Raises InputError."""
+    if os.path.exists(text):
+        return read_nodes(text, decoder, tell)
+    made = nodes_of(text)
+    if made is None:
+        raise found(describe(text), "a file or folder that exists, or COUNTxSHAPE such as 80x8gpu", "--nodes")
+    return made
+
+
+def read_nodes(path: str, decoder: Decoder, tell: Callable[[str], None] = lambda _: None) -> list[Node]:
+    """The nodes of a table, or of a file or folder of manifests that holds nothing else. Raises InputError."""
+    if is_table(path):
+        complaints = Complaints(path, tell=tell)
+        return list(map(_listed_node, read_node_list(open_node_list(complaints), complaints, MOST_NODES)))
+    return _read_only(Node, path, decoder, "--nodes")
+
+
+def nodes_from_rows(rows: object, tell: Callable[[str], None]) -> list[Node]:
+    """The nodes of a DataFrame or of rows. Raises InputError."""
+    complaints = Complaints("<nodes>", tell=tell)
+    return list(map(_listed_node, read_node_list(from_objects(rows, complaints, "nodes"), complaints, MOST_NODES)))
+
+
+def read_queues(path: str, decoder: Decoder) -> list[Queue]:
+    """The queues of a file or folder of manifests, which holds nothing else. Raises InputError."""
+    return _read_only(Queue, path, decoder, "--queues")
+
+
+def _read_only(kind: type[Present], path: str, decoder: Decoder, option: str) -> list[Present]:
+    if path == STDIN:
+        raise found("standard input", "a file or folder", option)
+    loaded = read_files([path], decoder=decoder)
+    others = [obj for obj in loaded.objects if not isinstance(obj, kind)]
+    if others:
+        what = f"{kind.__name__.lower()}s"
+        raise InputError(f"found {Identity.of(others[0])}, allowed {what} only", option, where=path)
+    return [obj for obj in loaded.objects if isinstance(obj, kind)]
+
+
+def with_shared_gpus(node: Node) -> Node:
+    """The node, offering its GPUs in thousandths too, unless it already says how many of those it has."""
+    scalars = node.allocatable.scalars
+    offered = {GPU_MILLI: scalars.get(GPU, 0) * WHOLE_GPU, **scalars}
+    return evolve(node, allocatable=evolve(node.allocatable, scalars=offered))
+
+
+def shape_of(text: str) -> Resources:
+    """Allocatable amounts of one node of a shape, as strict as the manifest of a node."""
+    named: dict[str, int] = {}
+    for item in text.split(","):
+        name, equals, quantity = item.partition("=")
+        if gpus := _GPUS.fullmatch(item):
+            name, quantity = GPU, gpus[1]
+        elif not equals:
+            raise found(describe(item), "NAME=QUANTITY or a number of GPUs such as 8gpu")
+        if name in named:
+            raise InputError(f"found {name} twice; give each resource once")
+        named[name] = _amount(name, quantity)
+    return resources_from_amounts({name: amount_of(quantity) for name, quantity in AMPLE.items()} | named)
+
+
+def _amount(name: str, quantity: str) -> int:
+    """Nano-units; parts of a milli-CPU count as a whole one (spec node-plugins.md §3.1.3)."""
+    if "/" not in name and name not in _PLAIN:
+        raise found(f"resource {describe(name)}", ", ".join((*_PLAIN, GPU)), hint=closest(name, _PLAIN))
+    require_qualified(name)
+    try:
+        amount = amount_of(quantity)
+    except InputError as problem:
+        raise problem.under(name) from None
+    if name != CPU and amount % UNIT:
+        raise found(describe(quantity), "a whole amount", name)
+    return round_up_to_milli(amount)
+
+
+def _listed_node(listed: ListedNode) -> Node:
+    amounts = {name: amount_of(quantity) for name, quantity in AMPLE.items()}
+    for field, name, unit in (("gpus", GPU, UNIT), ("cpu", CPU, UNIT // 1000), ("memory", MEMORY, UNIT)):
+        if field in listed.amounts:
+            amounts[name] = listed.amounts[field] * unit
+    return _node(listed.name, resources_from_amounts(amounts), listed.model)
+
+
+def _node(name: str, allocatable: Resources, model: str = "") -> Node:
+    labels = {"kubernetes.io/hostname": name, **({GPU_MODEL: model} if model else {})}
+    return Node(name, f"Node|{name}#1", labels=labels, allocatable=allocatable)

@@ -1,0 +1,192 @@
+"""Read the lines of a trace: plain or gzip, once and in bounded memory, every failure with its line."""
+
+from __future__ import annotations
+
+import gzip
+import hashlib
+import io
+import zlib
+from collections.abc import Iterator
+from itertools import chain
+from pathlib import Path
+from typing import TYPE_CHECKING, BinaryIO, TextIO, cast
+
+from gangsched.documents.errors import InputError, found
+from gangsched.manifests.sources import STDIN, standard_input
+from gangsched.traces.complaints import Complaints
+from gangsched_framework.errors import unreadable
+
+if TYPE_CHECKING:
+    from _typeshed import WriteableBuffer
+
+LONGEST_LINE = 16 * 2**20
+"""Bytes of one line; a longer one is refused before it fills the memory."""
+
+MOST_BLANK = 2**20
+"""Characters in blank lines that follow each other."""
+
+LARGEST_TABLE = 2**30
+"""Bytes of a job table. Its jobs are held in memory to sort them; a native trace streams and may have any size."""
+
+_GZIP = b"\x1f\x8b"
+_BLOCK = 2**16
+_MARK = 8  # bytes that tell the kind of a file
+_WIDE = {b"\xff\xfe\0\0": "utf-32", b"\0\0\xfe\xff": "utf-32", b"\xff\xfe": "utf-16", b"\xfe\xff": "utf-16"}
+_BINARY = {
+    b"PK\x03\x04": "a spreadsheet workbook or zip archive",
+    b"\xd0\xcf\x11\xe0": "an Excel workbook",
+    b"PAR1\x15": "a Parquet file",
+    b"BZh9": "a bzip2 file",
+    b"\xfd7zXZ": "an xz file",
+    b"\x28\xb5\x2f\xfd": "a zstd file",
+}
+
+
+class TraceText:
+    """The text of one trace, read once from its beginning, so that it may come through a pipe.
+
+    A native trace is read with ``first`` and ``rest``, a table with ``table_lines``. ``beginning`` is the first line
+    that is not blank, for telling them apart. Raises InputError when the trace cannot be opened and, with and without
+    leniency, when it is empty or the lines up to its first cannot be read.
+    """
+
+    def __init__(self, complaints: Complaints) -> None:
+        self.complaints = complaints
+        try:
+            self._bytes = _Digested(_open(complaints.path))
+        except (OSError, ValueError) as problem:  # ValueError: a path with a null character
+            raise InputError(unreadable(problem), where=complaints.name) from None
+        self._lines = self._read()
+        first = next(self._lines, None)
+        if first is None:
+            raise complaints.at(1, found("an empty file", "a trace with its header line"))
+        self._first = first
+        self.beginning = first[1].strip()
+
+    @property
+    def first(self) -> tuple[int, str]:
+        """(number from 1, text) of the first line that is not blank. Raises InputError if it is not UTF-8."""
+        number, text = self._first
+        if problem := _not_utf8(text):
+            raise self.complaints.at(number, problem)
+        return number, self.beginning
+
+    def rest(self) -> Iterator[tuple[int, str]]:
+        """(number, text without its end) of every line after the first that is not blank; once only.
+
+        A line that is no UTF-8 or too long is a complaint; so is a gzip file that is damaged or cut, which ends the
+        reading.
+        """
+        for number, text in self._lines:
+            if problem := _not_utf8(text):
+                self.complaints.add(number, problem)
+            else:
+                yield number, text.strip()
+
+    def table_lines(self) -> Iterator[tuple[int, str]]:
+        """Every line that is not blank, with its outer tabs. One that is not UTF-8 is read as Excel's Windows-1252."""
+        path, size = Path(self.complaints.path), 0
+        too_large = self.complaints.path != STDIN and path.is_file() and path.stat().st_size > LARGEST_TABLE
+        for number, text in chain([self._first], self._lines):
+            size += len(text)
+            if too_large or size > LARGEST_TABLE:
+                raise InputError(
+                    f"a table may have at most {LARGEST_TABLE // 2**20} MiB; split it or drop columns",
+                    where=self.complaints.name,
+                )
+            if _not_utf8(text):
+                text = text.encode(errors="surrogateescape").decode("cp1252", errors="backslashreplace")
+            yield number, text
+
+    def sha256(self) -> str:
+        """SHA-256 of all bytes of the trace as they came; what is still unread is read for it."""
+        return self._bytes.sha256()
+
+    def _read(self) -> Iterator[tuple[int, str]]:
+        complaints = Complaints(self.complaints.path)  # a bad header is never skipped
+        number = blank = 0
+        try:
+            self._stream = _as_text(self._bytes, complaints.name)  # kept, as dropping it would close the bytes
+            for number, text in enumerate(_raw_lines(self._stream), start=1):
+                if len(text) > LONGEST_LINE:
+                    complaints.add(
+                        number, InputError(f"found a line of more than {LONGEST_LINE} bytes; write one record per line")
+                    )
+                elif not text.isspace():
+                    complaints, blank = self.complaints, 0
+                    yield number, text.removesuffix("\n")
+                elif (blank := blank + len(text)) > MOST_BLANK:
+                    raise complaints.at(number, found("too many blank lines", f"{MOST_BLANK // 2**20} MiB in a row"))
+        except (OSError, EOFError, zlib.error, UnicodeError) as problem:
+            if number == 0 and isinstance(problem, OSError) and problem.errno is not None:
+                raise InputError(unreadable(problem), where=complaints.name) from None
+            complaints.add(number + 1, InputError(f"cannot be read on: {problem}"))
+
+
+class _Digested(io.RawIOBase):
+    """The bytes of ``stream`` and their SHA-256 so far; ``zipped`` tells whether they begin as gzip does."""
+
+    def __init__(self, stream: BinaryIO) -> None:
+        self._stream = stream
+        self._sum = hashlib.sha256()
+        self._ahead = stream.read(_MARK)
+        self.zipped = self._ahead.startswith(_GZIP)
+
+    def readable(self) -> bool:
+        return True
+
+    def readinto(self, buffer: WriteableBuffer) -> int:
+        view = memoryview(buffer).cast("B")
+        block = self._ahead[: len(view)] or cast("io.BufferedIOBase", self._stream).read1(len(view))
+        self._ahead = self._ahead[len(block) :]
+        self._sum.update(block)
+        view[: len(block)] = block
+        return len(block)
+
+    def sha256(self) -> str:
+        """The digest of everything, read to its end for it."""
+        while self.read(_BLOCK):
+            pass
+        return self._sum.hexdigest()
+
+    def close(self) -> None:
+        """Also of ``stream``."""
+        self._stream.close()
+        super().close()
+
+
+def sha256_of(path: str | Path) -> str:
+    """SHA-256 of the bytes of a file as it lies there."""
+    with Path(path).open("rb") as stream:
+        return hashlib.file_digest(stream, "sha256").hexdigest()
+
+
+def _open(path: str) -> BinaryIO:
+    return standard_input() if path == STDIN else Path(path).open("rb")
+
+
+def _as_text(raw: _Digested, name: str) -> TextIO:
+    """Unpacked and decoded, with any kind of line end. Bytes that are not UTF-8 become surrogates."""
+    plain = io.BufferedReader(raw, _BLOCK)
+    stream = gzip.GzipFile(fileobj=plain) if raw.zipped else plain
+    start = stream.peek(_MARK)
+    for mark, kind in _BINARY.items():
+        if start.startswith(mark):
+            raise found(kind, "text, plain or gzip; unpack it or save it as CSV", where=name)
+    encoding = next((encoding for mark, encoding in _WIDE.items() if start.startswith(mark)), "utf-8-sig")
+    return io.TextIOWrapper(stream, encoding, errors="surrogateescape")
+
+
+def _raw_lines(stream: TextIO) -> Iterator[str]:
+    while text := stream.readline(LONGEST_LINE + 1):
+        yield text
+        while len(text) > LONGEST_LINE and not text.endswith("\n"):
+            text = stream.readline(LONGEST_LINE + 1)
+
+
+def _not_utf8(text: str) -> InputError | None:
+    try:
+        text.encode()
+    except UnicodeEncodeError as problem:
+        return found(f"bytes that are not UTF-8 at byte {len(text[: problem.start].encode()) + 1} of the line", "UTF-8")
+    return None

@@ -1,0 +1,224 @@
+"""Parse the cells of a table as people and spreadsheets write them. Every parser raises ValueError with the reason."""
+
+from __future__ import annotations
+
+import re
+from contextlib import suppress
+from datetime import UTC, datetime, timedelta
+from fractions import Fraction
+from math import ceil
+
+from attrs import define
+
+from gangsched.traces.times import DAY, LATEST, SECOND, parse_span
+
+Number = int | Fraction
+
+TIME_UNITS = {
+    **dict.fromkeys(("ns", "nanoseconds"), 1),
+    **dict.fromkeys(("us", "microseconds"), 1000),
+    **dict.fromkeys(("ms", "millis", "milliseconds"), 10**6),
+    **dict.fromkeys(("s", "sec", "secs", "seconds"), SECOND),
+    **dict.fromkeys(("m", "min", "mins", "minutes"), 60 * SECOND),
+    **dict.fromkeys(("h", "hr", "hrs", "hours"), 3600 * SECOND),
+    **dict.fromkeys(("d", "days"), DAY),
+}
+"""Nanoseconds per unit."""
+
+CPU_UNITS = {"cores": 1000, "m": 1, "milli": 1, "millicores": 1}
+
+MEMORY_UNITS: dict[str, int] = {
+    "b": 1,
+    "bytes": 1,
+    **{letter: 1000**power for power, letter in enumerate("kmgtp", 1)},
+    **{letter + rest: 1024**power for power, letter in enumerate("kmgtp", 1) for rest in ("i", "ib", "b")},
+}
+"""Bytes per unit. ``G`` and ``Gi`` mean what they do in Kubernetes; ``GB`` means GiB, as it does on a memory module."""
+
+UNIX_FROM = 300_000_000
+"""Seconds from which a time is a Unix time (1979). No trace waits nine years for its first job."""
+
+_MISSING = frozenset(("", "nan", "nat", "na", "n/a", "<na>", "none", "null", "unknown"))
+_LONGEST = 60
+_EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
+_PLAIN = re.compile(r"[-+]?(\d+\.?\d*|\.\d+)([eE][-+]?\d{1,3})?", re.ASCII)
+_GROUPED = re.compile(r"[-+]?[1-9]\d{0,2}([, '’\xa0\u202f])\d{3}(\1\d{3})*(\.\d*)?", re.ASCII)
+_SWAP_MARKS = str.maketrans(".,", ",.")
+_WITH_UNIT = re.compile(r"(.*[0-9]) ?([A-Za-z]+)")
+_CLOCK = re.compile(r"(?:(\d+)(?:-| days?,? ))?(\d+):([0-5]\d):([0-5]\d(?:[.,]\d+)?)", re.ASCII)
+_ISO_SPAN = re.compile(r"P(?=.)(?:(\d+)D)?(?:T(?=.)(?:(\d+)H)?(?:(\d+)M)?(?:(\d+(?:\.\d+)?)S)?)?", re.ASCII)
+_DATE = re.compile(r"(\d{1,4}|[A-Za-z]{3,9})([-/. ])(\d\d?|[A-Za-z]{3,9}),?\2(\d{1,4})(?:,?[ T]+(.*))?", re.ASCII)
+_TIME = re.compile(r"(\d\d?)(:[\d:.,]+)\s?([AP]M)? ?(Z|UTC|GMT|[-+][\d:]+)?")
+_PACKED_DATE = re.compile(r"(19|20)\d\d(0[1-9]|1[0-2])(0[1-9]|[12]\d|3[01])", re.ASCII)
+_ROUNDED = re.compile(r"\d([.,]\d{1,5})?E\+(09|1\d)", re.ASCII)
+"""A Unix time as a spreadsheet shows and saves it in a narrow column."""
+_MONTHS = ("jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec")
+
+
+class Ambiguous(ValueError):
+    """The cell has two readings, and no cell so far has shown which one the table uses."""
+
+
+def is_missing(text: str) -> bool:
+    """Whether a cell says that it has no value."""
+    return text.lower() in _MISSING
+
+
+def is_date(text: str) -> bool:
+    return not text.isdigit() and _DATE.fullmatch(text) is not None and _GROUPED.fullmatch(text) is None
+
+
+def is_time_of_day(text: str) -> bool:
+    return _TIME.fullmatch(text.upper()) is not None
+
+
+def may_be_packed_date(text: str) -> bool:
+    """Whether a number also reads as a date without separators, such as 20240131."""
+    return _PACKED_DATE.fullmatch(text) is not None
+
+
+@define
+class Notation:
+    """How one table writes numbers and dates. The first cell with a single reading settles it for all others.
+
+    ``decimal`` is ``point`` or ``comma``, ``dates`` is ``dmy``, ``mdy`` or ``ymd``; empty while unknown.
+    ``prefer_point`` reads ``1.234`` as a decimal although nothing has settled it.
+    """
+
+    decimal: str = ""
+    dates: str = ""
+    prefer_point: bool = False
+
+    def number(self, text: str) -> Number:
+        """The exact value; it never passes through a float."""
+        if len(text) > _LONGEST:
+            raise ValueError(f"more than {_LONGEST} characters")
+        if text.isdigit() and text.isascii():
+            return int(text)
+        point, comma = _with_point(text), _with_point(text.translate(_SWAP_MARKS))
+        if point is None and comma is None:
+            raise ValueError("not a number")
+        if point is None or comma is None:
+            self.decimal = self.decimal or ("comma" if point is None else "point")
+        elif point != comma and not self.decimal and not (self.prefer_point and "." in text):
+            raise Ambiguous("ambiguous: decimals or thousands; add --columns decimal=point or decimal=comma")
+        value = comma if self.decimal == "comma" else point
+        if value is None:
+            raise ValueError(f"other numbers of this table have a decimal {self.decimal}")
+        return value
+
+    def whole(self, text: str, least: int, most: int) -> int:
+        value = self.number(text)
+        if value % 1 or not least <= value <= most:
+            raise ValueError(f"a whole number from {least} to {most}")
+        return int(value)
+
+    def milli_cpu(self, text: str, unit: int | None) -> int:
+        return ceil(self._scaled(text, CPU_UNITS, unit or 1000, 10**12))
+
+    def memory(self, text: str, unit: int | None) -> int:
+        """Bytes. A small number without a unit may be MB or GB, so it is refused."""
+        value = self._scaled(text, MEMORY_UNITS, unit or 1, 2**60)
+        if unit is None and 0 < value < 2**24 and text[-1].isdigit():
+            raise ValueError("no unit; write 16Gi, or call the column memory_gib or memory_mib")
+        return ceil(value)
+
+    def duration(self, text: str, unit: int | None) -> int:
+        """Nanoseconds of a number, ``[D-]H:MM:SS``, ``2 days 01:00:00``, ``1h30m`` or ISO 8601's ``PT1H30M``."""
+        if ":" in text:
+            clock = _CLOCK.fullmatch(text) if len(text) <= _LONGEST else None
+            if clock is None:
+                raise ValueError("write hours, minutes and seconds, as in 1:30:00")
+            minutes = (int(clock[1] or 0) * 24 + int(clock[2])) * 60 + int(clock[3])
+            return round(_within((minutes * 60 + Fraction(clock[4].replace(",", "."))) * SECOND, LATEST))
+        if text[-1:].isalpha():
+            if len(text) <= _LONGEST and (span := _ISO_SPAN.fullmatch(text)):
+                parts = zip(span.groups("0"), "dhms", strict=True)
+                return round(_within(sum(Fraction(part) * TIME_UNITS[name] for part, name in parts), LATEST))
+            with suppress(ValueError):
+                return parse_span(text)
+        return round(self._scaled(text, TIME_UNITS, unit or SECOND, LATEST))
+
+    def moment(self, text: str, unit: int | None) -> int:
+        """Nanoseconds since the start of the trace or, for dates and Unix times, since 1970."""
+        if is_date(text) or (self.dates == "ymd" and may_be_packed_date(text)):
+            return round(_within((self._date(text) - _EPOCH) // timedelta(microseconds=1) * 1000, LATEST))
+        if ":" in text or text[-1:].isalpha():
+            return self.duration(text, unit)
+        value = self.number(text)
+        if unit == DAY:  # a spreadsheet's day number is a rounded fraction
+            value, unit = round(value * 86_400), SECOND
+        if unit is None:  # a Unix time shows its unit by its size
+            if _ROUNDED.fullmatch(text):
+                raise ValueError("a spreadsheet has rounded this Unix time; format the column as a number and save it")
+            if len(text) in (12, 14) and text.isdigit() and may_be_packed_date(text[:8]):
+                return self.moment(f"{text[:4]}-{text[4:6]}-{text[6:8]}T{text[8:]}", None)
+            unit = SECOND
+            while unit > 1 and value * unit >= 1000 * UNIX_FROM * SECOND:
+                unit //= 1000
+        return round(_within(value * unit, LATEST))
+
+    def _scaled(self, text: str, units: dict[str, int], unit: int, most: int) -> Number:
+        """A unit in the cell overrides that of the column."""
+        if text[-1:].isalpha() and (match := _WITH_UNIT.fullmatch(text)) and match[2].lower() in units:
+            text, unit = match[1], units[match[2].lower()]
+        return _within(self.number(text) * unit, most)
+
+    def _date(self, text: str) -> datetime:
+        """A time without a zone is UTC, so that the machine's zone never changes a replay."""
+        try:
+            moment = datetime.fromisoformat(text)
+        except ValueError:
+            parts = _DATE.fullmatch(text)
+            if parts is None:
+                raise
+            year, month, day = self._day(parts[1], parts[3], parts[4], parts[2])
+            year += 0 if year >= 100 else 1900 if year >= 70 else 2000
+            moment = datetime.fromisoformat(f"{year:04}-{month:02}-{day:02}T{_iso_time(parts[5] or '0:00')}")
+        return moment if moment.tzinfo else moment.replace(tzinfo=UTC)
+
+    def _day(self, first: str, second: str, third: str, separator: str) -> tuple[int, int, int]:
+        """Year, month and day of the three parts of a date."""
+        if first.isalpha():
+            return int(third), _month(first), int(second)
+        if len(first) == 4 or self.dates == "ymd":
+            return int(first), _month(second), int(third)
+        if separator == "-" and len(first) == len(third) == 2 and second.isdigit() and not self.dates:
+            raise Ambiguous("ambiguous date: year first or last; add --columns dates=ymd, dates=dmy or dates=mdy")
+        if second.isalpha() or int(first) == int(second) or (separator == "." and not self.dates):
+            return int(third), _month(second), int(first)
+        if not self.dates:
+            if max(int(first), int(second)) <= 12:
+                raise Ambiguous("ambiguous date: day or month first; add --columns dates=dmy or dates=mdy")
+            self.dates = "dmy" if int(first) > 12 else "mdy"
+        day, month = (first, second) if self.dates == "dmy" else (second, first)
+        return int(third), int(month), int(day)
+
+
+def _with_point(text: str) -> Fraction | None:
+    """The value if the point is the decimal mark, None if the text is then no number."""
+    if grouped := _GROUPED.fullmatch(text):
+        text = text.replace(grouped[1], "")
+    return Fraction(text) if _PLAIN.fullmatch(text) else None
+
+
+def _within(value: Number, most: int) -> Number:
+    if not 0 <= value <= most:
+        raise ValueError("must not be negative" if value < 0 else "too large")
+    return value
+
+
+def _month(text: str) -> int:
+    if text.isdigit():
+        return int(text)
+    if text[:3].lower() not in _MONTHS:
+        raise ValueError("not the English name of a month")
+    return _MONTHS.index(text[:3].lower()) + 1
+
+
+def _iso_time(text: str) -> str:
+    match = _TIME.fullmatch(text.upper())
+    if match is None:
+        raise ValueError("write the time as 14:30:00, and a zone as +01:00")
+    hour = int(match[1]) % 12 + 12 * (match[3] == "PM") if match[3] else int(match[1])
+    return f"{hour:02}{match[2]}{match[4] if match[4] and not match[4].isalpha() else ''}"

@@ -1,0 +1,186 @@
+"""Find the fields of a job among the columns of a table."""
+
+from __future__ import annotations
+
+import unicodedata
+from collections.abc import Mapping, Sequence
+
+from attrs import evolve, frozen
+
+from gangsched.documents.errors import InputError, closest, describe, found, not_one_of
+from gangsched.traces.tables.cells import CPU_UNITS, MEMORY_UNITS, TIME_UNITS
+
+ALIASES = {
+    "submit": "submit submit_time submitted submitted_time submitted_at submission submission_time submit_date arrival "
+    "arrival_time arrived created created_at creation_time creation_timestamp timestamp time",
+    "duration": "duration runtime running_time elapsed elapsed_time execution_time exec_time job_duration length",
+    "start": "start start_time started started_at scheduled_time",
+    "end": "end end_time ended ended_at finish finish_time finished finished_at completion_time deletion_time",
+    "gpus": "gpus num_gpus num_gpu gpu_num n_gpus n_gpu gpu_count total_gpus number_of_gpus gpu_request "
+    "req_gpus requested_gpus gpus_requested nvidia.com/gpu gpu",
+    "cpu": "cpu cpus num_cpus num_cpu cpu_num n_cpus cpu_count cpu_request vcpus cores num_cores processors procs",
+    "memory": "memory mem ram memory_request",
+    "gpus_per_pod": "gpus_per_pod gpu_per_pod gpus_per_node gpus_per_worker gpus_per_replica",
+    "cpu_per_pod": "cpu_per_pod cpus_per_pod cpus_per_node cpus_per_worker cpus_per_replica",
+    "memory_per_pod": "memory_per_pod mem_per_pod memory_per_node mem_per_node memory_per_worker",
+    "pods": "pods num_pods replicas num_replicas workers num_workers worker_num nodes num_nodes node_num n_nodes",
+    "minimum": "minimum min min_pods min_count min_member min_available min_replicas",
+    "name": "name job_id job_name job id",
+    "queue": "vc queue queue_name virtual_cluster tenant team account project partition",
+    "priority": "priority prio",
+    "time_limit": "time_limit limit walltime requested_time estimate estimated_duration max_runtime",
+    "gpu_model": "gpu_model gpu_type gpu_spec",
+    "gpu_milli": "gpu_milli",
+}
+"""Field -> the column names that mean it. Of several such columns, the one named first here is read."""
+
+RESOURCES = ("gpus", "cpu", "memory")
+
+_SETTINGS = {"dates": ("dmy", "mdy", "ymd"), "decimal": ("point", "comma")}
+_UNITS = {
+    **dict.fromkeys(("submit", "duration", "start", "end", "time_limit"), TIME_UNITS),
+    **dict.fromkeys(("cpu", "cpu_per_pod"), CPU_UNITS),
+    **dict.fromkeys(("memory", "memory_per_pod"), MEMORY_UNITS),
+}
+
+
+@frozen
+class Column:
+    """``unit`` is what a bare number is multiplied by; None if neither the header nor the user named one."""
+
+    index: int
+    name: str
+    unit: int | None = None
+
+
+def normal(name: str) -> str:
+    """A column name without case, spaces and punctuation: ``Submit Time`` equals ``submit_time``.
+
+    A percent sign counts, because ``GPU %`` is a utilisation and no request.
+    """
+    return "".join(filter(str.isalnum, unicodedata.normalize("NFKC", name).casefold().replace("%", "percent")))
+
+
+_KNOWN = {
+    normal(alias) + suffix: (field, rank, unit)
+    for field, aliases in ALIASES.items()
+    for rank, alias in enumerate(aliases.split())
+    for suffix, unit in (*_UNITS.get(field, {}).items(), ("", None))
+}
+
+
+def parse_columns(given: str | Mapping[str, str] | None) -> dict[str, str]:
+    """``--columns FIELD=COLUMN[:UNIT],…`` as a mapping. Raises InputError."""
+    if isinstance(given, str):
+        items = [item.partition("=") for item in given.split(",") if item.strip()]
+        if not all(equals for _, equals, _ in items):
+            raise found(describe(given), "FIELD=COLUMN,… such as submit=arrival,duration=hours:h", "--columns")
+        given = {key: value for key, _, value in items}
+    fields = {normal(field): field for field in (*ALIASES, *_SETTINGS)}
+    result = {}
+    for key, value in (given or {}).items():
+        field = fields.get(normal(key))
+        if field is None:
+            raise not_one_of(key, fields.values(), "--columns")
+        result[field] = str(value).strip()
+        if field in _SETTINGS and result[field] not in _SETTINGS[field]:
+            raise not_one_of(value, _SETTINGS[field], "--columns", field)
+    return result
+
+
+def meaning_of(name: str) -> tuple[str, int | None]:
+    """The field and unit that a column name stands for; the field is empty for an unknown name."""
+    field, _, unit = _KNOWN.get(normal(name), ("", 0, None))
+    return field, unit
+
+
+def rank_of(name: str) -> int:
+    """The place of a known column name among the aliases of its field."""
+    return _KNOWN[normal(name)][1]
+
+
+def count_known(header: Sequence[str], given: Mapping[str, str]) -> int:
+    """How many different cells of a line are names of columns that could be read."""
+    named = {normal(name) for text in given.values() for name in (text, text.rpartition(":")[0])}
+    return sum(name in _KNOWN or name in named for name in set(map(normal, header)) if name)
+
+
+def find_columns(header: Sequence[str], preset: Mapping[str, str], given: Mapping[str, str]) -> dict[str, Column]:
+    """Field -> column. The user's choice overrides the format's ``preset``; without a preset the aliases apply.
+
+    Raises InputError when a job could not be read from these columns.
+    """
+    names = [normal(name) for name in header]
+    chosen = {}
+    for field, text in given.items():
+        if text and field not in _SETTINGS:
+            column = _named(header, field, text)
+            if column is None:
+                hint = closest(text, header)
+                raise found(f"no column {describe(text)}", ", ".join(header), "--columns", field, hint=hint)
+            chosen[field] = column
+    taken = {column.index for column in chosen.values()}
+    decided = {field.removesuffix("_per_pod") for field in given} | ({"duration"} if "end" in chosen else set())
+    for field, column in _candidates(header, preset):
+        if column is not None and column.index not in taken and field.removesuffix("_per_pod") not in decided:
+            chosen.setdefault(field, column)
+    unused = {"start", "end"} if "duration" in chosen else set()
+    unused |= {f"{name}_per_pod" for name in RESOURCES if name in chosen}
+    columns = {field: chosen[field] for field in ALIASES if field in chosen and field not in unused}
+    for field, column in columns.items():
+        if names.count(names[column.index]) > 1:
+            raise found(f'two columns "{column.name}"', f"one column for {field}")
+    _require_fields(columns, header)
+    for field in ("start", "end"):  # the three times of a job are on one clock
+        if field in columns and columns[field].unit is None:
+            columns[field] = evolve(columns[field], unit=columns["submit"].unit)
+    return columns
+
+
+def date_columns(header: Sequence[str], columns: Mapping[str, Column]) -> dict[str, Column]:
+    """Field -> the column that holds its day, as ``submit_date`` or ``date`` does beside ``submit_time``."""
+    names, dates = [normal(name) for name in header], {}
+    for field in ("submit", "start", "end"):
+        if field in columns:
+            own = names[columns[field].index]
+            for name in ("date", own.removesuffix("time") + "date"):
+                if name in names and name != own:
+                    dates[field] = Column(names.index(name), header[names.index(name)])
+    return dates
+
+
+def _candidates(header: Sequence[str], preset: Mapping[str, str]) -> list[tuple[str, Column | None]]:
+    if preset:
+        return [(field, _named(header, field, text)) for field, texts in preset.items() for text in texts.split()]
+    known = [(_KNOWN[normal(name)], index) for index, name in enumerate(header) if normal(name) in _KNOWN]
+    known.sort(key=lambda each: each[0][1])
+    return [(field, Column(index, header[index], unit)) for (field, _, unit), index in known]
+
+
+def _named(header: Sequence[str], field: str, text: str) -> Column | None:
+    """The column ``NAME`` or ``NAME:UNIT``. Without a unit, the last word of the name may be one: ``took_min``."""
+    units = _UNITS.get(field, {})
+    name, colon, unit = text.rpartition(":")
+    if not colon or text in header:
+        name, unit = text, "".join(c if c.isalnum() else " " for c in text).strip().rpartition(" ")[2]
+    elif unit.lower() not in units:
+        raise found(f"the unit {describe(unit)}", ", ".join(units) or "no unit", "--columns", field)
+    meant, implied = meaning_of(name)
+    factor = units.get(unit.lower(), implied if _UNITS.get(meant) is units else None)
+    return next((Column(at, each, factor) for at, each in enumerate(header) if normal(each) == normal(name)), None)
+
+
+def _require_fields(columns: Mapping[str, Column], header: Sequence[str]) -> None:
+    lacking = {}
+    if "submit" not in columns:
+        lacking["submit"] = "submit times"
+    if "duration" not in columns and not ("start" in columns and "end" in columns):
+        lacking["duration"] = "durations (or start and end times)"
+    if not lacking and not any(field.removesuffix("_per_pod") in RESOURCES for field in columns):
+        lacking["gpus"] = "GPU, CPU or memory requests"
+    if lacking:
+        raise InputError(
+            f"the table has no {' and no '.join(lacking.values())}, which a replay needs; "
+            f"its columns are {', '.join(filter(None, header))}; "
+            f"if they are there under another name, add --columns {','.join(f'{field}=NAME' for field in lacking)}"
+        )

@@ -1,0 +1,96 @@
+"""A job table as JSON, a list or JSON Lines: one object per job, whose keys are the columns."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterator, Mapping
+from io import StringIO
+from typing import Any
+
+from gangsched.documents.errors import InputError, describe, found
+from gangsched.traces.complaints import Complaints
+from gangsched.traces.native import parse_line, without_twins
+from gangsched.traces.tables.columns import count_known
+from gangsched.traces.tables.reader import MOST_ROWS
+from gangsched.traces.tables.rows import Line, Row, Table
+
+MOST_KEYS = 200
+MOST_TEXT = 256 * 2**20
+
+_GAP = re.compile(r"[\s,]*")
+_A_JOB = 'one JSON object per job, as from to_json(orient="records")'
+
+Items = Iterator[tuple[int, Any]]
+"""JSON values, each with its line."""
+
+
+def is_job(line: str, given: Mapping[str, str]) -> bool:
+    """Whether a file's first line is a job, rather than the header of a native trace."""
+    try:
+        value = parse_line(line)
+    except InputError:
+        return False
+    # pandas' orients split, table and index hold jobs too. The error of ``table`` tells how to save them.
+    whole_frame = any(isinstance(value.get(key), dict | list) for key in ("data", "0"))
+    keys = list(value)
+    return {"gangsched_trace", "apiVersion"}.isdisjoint(keys) and (whole_frame or count_known(keys, given) >= 2)
+
+
+def table(items: Items, complaints: Complaints) -> Table:
+    """Read all jobs at once, because any job may bring a key that the earlier ones lack."""
+    header: dict[str, None] = {}
+    rows: list[Row] = []
+    for count, (number, job) in enumerate(items, start=1):
+        if count > MOST_ROWS:
+            raise complaints.at(number, found("too many jobs", f"at most {MOST_ROWS:,}; split the file"))
+        if not isinstance(job, dict) or (job and all(isinstance(value, dict | list) for value in job.values())):
+            complaints.add(number, found("whole columns" if isinstance(job, dict) else describe(job), _A_JOB))
+            continue
+        header |= dict.fromkeys(job)
+        if len(header) > MOST_KEYS:
+            raise complaints.at(number, found(f"{len(header)} different keys", f"at most {MOST_KEYS}; drop some"))
+        cells = ["" if job.get(key) is None else str(job[key]).strip() for key in header]
+        if any(cells):
+            rows.append((number, cells))
+    padded = ((number, cells + [""] * (len(header) - len(cells))) for number, cells in rows)
+    return Table(1, list(header), padded, is_json=True)
+
+
+def line_items(lines: Iterator[Line], complaints: Complaints) -> Items:
+    for number, text in lines:
+        try:
+            yield number, parse_line(text)
+        except InputError as error:
+            complaints.add(number, error)
+
+
+def _joined(lines: Iterator[Line], complaints: Complaints) -> str:
+    text, last = StringIO(), 1
+    for number, line in lines:
+        text.write("\n" * (number - last) + line.strip())
+        last = number
+        if text.tell() > MOST_TEXT:
+            raise complaints.at(number, found("too large a list", f"{MOST_TEXT // 2**20} MiB of JSON; split it"))
+    return text.getvalue()
+
+
+def list_items(lines: Iterator[Line], complaints: Complaints) -> Items:
+    """(line, value) of each item of a JSON list. One item at a time is decoded, to save memory and to know its line."""
+    # Python's json module writes an empty cell of a DataFrame as NaN.
+    constants = {"Infinity": "inf", "-Infinity": "-inf", "NaN": None}
+    decoder = json.JSONDecoder(parse_constant=constants.get, object_pairs_hook=without_twins)
+    text = _joined(lines, complaints)
+    line, start, end = 1, 0, text.find("[") + 1
+    while gap := _GAP.match(text, end):
+        line += text.count("\n", start, gap.end())
+        start = gap.end()
+        if start == len(text) - 1 and text[start] == "]":
+            return
+        try:
+            item, end = decoder.raw_decode(text, start)
+        except InputError as problem:
+            raise complaints.at(line, problem) from None
+        except (ValueError, RecursionError) as problem:
+            raise complaints.at(line, InputError(f"found broken or cut JSON ({problem})")) from None
+        yield line, item

@@ -1,0 +1,103 @@
+"""The named table formats. Each is a column mapping for the one reader; docs/traces.md names their sources."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+
+from attrs import frozen
+
+from gangsched.traces.tables import slurm, swf
+from gangsched.traces.tables.columns import normal, parse_columns
+
+PHILLY_HEADER = "submit_s,duration_s,num_gpus,vc"
+
+
+@frozen
+class Layout:
+    """One format.
+
+    ``signature``: the column names that identify it. ``columns``: as for ``--columns``, with alternatives separated
+    by spaces; empty = by the common aliases. ``adapt`` gets a row by normalised column name and the cells by field; it
+    may rewrite those, and returns why the row cannot run, if so. ``nodes``: the default of ``--nodes``.
+    """
+
+    name: str
+    signature: str = ""
+    columns: str = ""
+    adapt: Callable[[Mapping[str, str], dict[str, str]], str | None] | None = None
+    nodes: str = "80x8gpu"
+    shares_gpus: bool = False
+    """A pod may ask for a fraction of a GPU."""
+    window: bool = False
+    """A missing time lies outside the recorded period: the job was there before it, or is still there after it."""
+
+    @property
+    def preset(self) -> dict[str, str]:
+        return parse_columns(self.columns)
+
+
+def _spot_priority(_row: Mapping[str, str], cells: dict[str, str]) -> None:
+    if "priority" in cells:
+        cells["priority"] = {"hp": "1", "spot": "0"}.get(cells["priority"].lower(), cells["priority"])
+
+
+def _philly_state(row: Mapping[str, str], _cells: dict[str, str]) -> str | None:
+    return row.get("cannotrun")
+
+
+# In Helios and Acme the column `queue` is a waiting time. Acme's Kalos table counts that wait into `duration`.
+_SENSETIME = "submit=submit_time,start=start_time,end=end_time,gpus=gpu_num,cpu=cpu_num,pods=node_num,name=job_id"
+_ALIBABA_TIMES = "submit=creation_time:s,start=scheduled_time:s,end=deletion_time:s"
+_LARGE_NODES = "80x8gpu,cpu=192,memory=2Ti"
+
+_ALL = (
+    Layout("philly", PHILLY_HEADER),
+    Layout(
+        "philly-log",
+        columns="submit=submitted_time,duration=attempts:ns,gpus=gpus,pods=detail,name=jobid,queue=vc",
+        adapt=_philly_state,
+    ),
+    Layout("helios", "vc,gpu_num,cpu_num,node_num,submit_time,start_time,end_time,queue", f"{_SENSETIME},queue=vc"),
+    Layout(
+        "acme",
+        "gpu_num,cpu_num,node_num,submit_time,start_time,end_time,queue,type",
+        f"{_SENSETIME},memory_per_pod=mem_per_pod_GB,queue=type",
+        nodes=_LARGE_NODES,
+    ),
+    Layout(
+        "openb",
+        "cpu_milli,memory_mib,num_gpu,gpu_milli,creation_time",
+        f"{_ALIBABA_TIMES},gpus_per_pod=num_gpu,cpu_per_pod=cpu_milli,memory_per_pod=memory_mib,name=name,"
+        "gpu_model=gpu_spec,gpu_milli=gpu_milli",
+        nodes=_LARGE_NODES,
+    ),
+    Layout(
+        "dlrm",
+        "instance_sn,app_name,gpu_request",
+        f"{_ALIBABA_TIMES},gpus_per_pod=gpu_request,cpu_per_pod=cpu_request,memory_per_pod=memory_request:GiB,"
+        "name=instance_sn,queue=app_name",
+        nodes="4000x8gpu,cpu=192,memory=2Ti",
+        window=True,
+    ),
+    Layout(
+        "spot-gpu",
+        "organization,gpu_request,worker_num,job_type",
+        "submit=submit_time:s,duration=duration,gpus_per_pod=gpu_request,cpu_per_pod=cpu_request,pods=worker_num,"
+        "name=job_name,queue=organization,priority=job_type,gpu_model=gpu_model",
+        _spot_priority,
+        _LARGE_NODES,
+        shares_gpus=True,
+    ),
+    Layout("sacct", columns=slurm.COLUMNS, adapt=slurm.adapt),
+    Layout("swf", columns=swf.COLUMNS, adapt=swf.adapt),
+    Layout("table"),
+)
+LAYOUTS = {layout.name: layout for layout in _ALL}
+
+
+def detect_layout(header: Sequence[str]) -> Layout:
+    names = set(map(normal, header))
+    for layout in _ALL:
+        if layout.signature and names.issuperset(map(normal, layout.signature.split(","))):
+            return layout
+    return LAYOUTS["sacct" if slurm.is_sacct(names) else "table"]

@@ -1,0 +1,133 @@
+"""Node lists as tables, such as those of Alibaba's openb and spot-GPU traces."""
+
+from __future__ import annotations
+
+import math
+import os
+import re
+from collections.abc import Iterator, Sequence
+
+from attrs import define, evolve, field
+
+from gangsched.documents.errors import describe, found
+from gangsched.manifests.names import DNS_SUBDOMAIN
+from gangsched.traces.complaints import Complaints
+from gangsched.traces.reading import TraceText
+from gangsched.traces.tables.cells import Ambiguous, Notation, is_missing
+from gangsched.traces.tables.columns import meaning_of, normal, rank_of
+from gangsched.traces.tables.rows import Table, from_lines, is_totals
+
+_NODE_ALIASES = {
+    **dict.fromkeys(("sn", "nodename", "node", "hostname", "machineid"), "name"),
+    "gpucapacitynum": "gpus",
+    "model": "gpu_model",
+    **dict.fromkeys(("count", "nodecount", "nodes", "numnodes", "quantity"), "count"),
+}
+"""Column names of node lists, besides those that job tables have too."""
+
+
+@define
+class ListedNode:
+    """``amounts`` holds those of ``gpus``, ``cpu`` (milli) and ``memory`` (bytes) that the table gives."""
+
+    name: str = ""
+    model: str = ""
+    count: int | None = None
+    """How many nodes the row stands for, if it describes a pool."""
+    amounts: dict[str, int] = field(factory=dict)
+
+
+def is_table(path: str) -> bool:
+    """Whether a file of nodes is a table and not manifests: by its ending or, without a usual one, its first line."""
+    name = path.lower().removesuffix(".gz")
+    if name.endswith((".yaml", ".yml", ".json")) or not os.path.isfile(path):
+        return False
+    if name.endswith((".csv", ".tsv")):
+        return True
+    first = TraceText(Complaints(path)).beginning
+    return ":" not in first and is_node_list(re.split("[,;|\t]", first))
+
+
+def is_node_list(header: Sequence[str]) -> bool:
+    fields = _fields(header)
+    return "name" in fields and bool(fields & {"gpus", "cpu"}) and not fields & {"submit", "duration", "gpu_milli"}
+
+
+def open_node_list(complaints: Complaints) -> Table | None:
+    """The table in the file ``complaints.path``, None if it has no known column."""
+    return from_lines(TraceText(complaints).table_lines(), lambda header: len(_fields(header)), complaints)
+
+
+def read_node_list(table: Table | None, complaints: Complaints, most: int) -> Iterator[ListedNode]:
+    """The nodes of a table. Raises InputError."""
+    if table is None or not is_node_list(table.header):
+        allowed = "a table with the columns name, gpus, cpu, memory and model"
+        raise complaints.at(1 if table is None else table.line, found("no node list", allowed))
+    columns = _columns(table, complaints)
+    notation, seen = Notation(prefer_point=table.separator == ","), set[str]()
+    for line, cells in table.rows:
+        if is_totals(cells):
+            continue
+        node = ListedNode()
+        for column in columns.values():
+            text = cells[table.header.index(column)]
+            try:
+                _fill(node, column, text, notation)
+            except ValueError as problem:
+                why = "ambiguous: write it without thousands separators" if isinstance(problem, Ambiguous) else problem
+                raise complaints.at(line, found(describe(text), f"an amount ({why})", column)) from None
+        if len(seen) + (1 if node.count is None else node.count) > most:
+            raise complaints.at(line, found("too many nodes", f"at most {most:,}"))
+        for name in [node.name] if node.count is None else (f"{node.name}-{number}" for number in range(node.count)):
+            if name in seen or not DNS_SUBDOMAIN.accepts(name):
+                raise complaints.at(line, found(describe(name), f"a unique node name of {DNS_SUBDOMAIN.allowed}"))
+            seen.add(name)
+            yield evolve(node, name=name, count=None)
+    complaints.tell(f"{complaints.name}: {len(seen):,} node{'s' * (len(seen) != 1)}")
+    complaints.tell(f"  columns: {', '.join(f'{meaning}={column}' for meaning, column in columns.items())}")
+    if unread := [column for column in table.header if column and column not in columns.values()]:
+        complaints.tell(f"  not read: {', '.join(unread)}")
+
+
+def _columns(table: Table, complaints: Complaints) -> dict[str, str]:
+    """Field -> the one column that is read for it."""
+    columns = {}
+    for meaning in ("name", "count", "gpus", "cpu", "memory", "gpu_model"):
+        if named := sorted((column for column in table.header if _meaning(column)[0] == meaning), key=_rank):
+            if normal(named[0]) in map(normal, named[1:]):
+                raise complaints.at(table.line, found(f'two columns "{named[0]}"', f"one column for {meaning}"))
+            columns[meaning] = named[0]
+    if "count" in columns and normal(columns.get("gpus", "")).startswith("total"):
+        raise complaints.at(table.line, found("the GPUs of a whole pool", "a column gpus_per_node", columns["gpus"]))
+    return columns
+
+
+def _rank(column: str) -> float:
+    """The most specific name wins: gpus_per_node over gpus, hostname over id, gpu_type over model."""
+    if normal(column) == "model":
+        return math.inf
+    return -1 if normal(column) in _NODE_ALIASES or meaning_of(column)[0].endswith("_per_pod") else rank_of(column)
+
+
+def _meaning(column: str) -> tuple[str, int | None]:
+    own = _NODE_ALIASES.get(normal(column))
+    meaning, unit = (own, None) if own else meaning_of(column)
+    return meaning.removesuffix("_per_pod"), unit  # gpus_per_node
+
+
+def _fields(header: Sequence[str]) -> set[str]:
+    return {_meaning(column)[0] for column in header} - {""}
+
+
+def _fill(node: ListedNode, column: str, text: str, notation: Notation) -> None:
+    meaning, unit = _meaning(column)
+    if meaning == "name":
+        node.name = text.lower()
+    elif meaning == "gpu_model":
+        node.model = "" if is_missing(text) else text
+    elif meaning == "count":
+        node.count = notation.whole(text, 0, 2**31)
+    elif meaning == "gpus":
+        node.amounts[meaning] = notation.whole("0" if is_missing(text) else text, 0, 9999)
+    elif meaning in ("cpu", "memory"):
+        node.amounts[meaning] = (notation.milli_cpu if meaning == "cpu" else notation.memory)(text, unit)

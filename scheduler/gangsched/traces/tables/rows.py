@@ -1,0 +1,203 @@
+"""Split a table into a header and rows of cells, whether it comes as text or as Python objects."""
+
+from __future__ import annotations
+
+import csv
+import re
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from itertools import chain, islice
+from typing import Any
+
+from attrs import frozen
+
+from gangsched.documents.errors import InputError, describe, found
+from gangsched.traces.complaints import Complaints
+
+HEADER_WITHIN = 100
+"""Lines among which the header is looked for; those above it are titles."""
+
+MOST_EMPTY_ROWS = 2**20
+"""A spreadsheet has no more rows than this to pad a table with."""
+
+_SEPARATORS = (",", ";", "\t", "|", " ")
+_TOTALS = re.compile(r"(grand )?(totals?|sum)\W*", re.IGNORECASE)
+_STATISTIC = re.compile(r"(average|avg|mean|median|min(imum)?|max(imum)?|count)\W*", re.IGNORECASE)
+_REMARK = re.compile(r"#|```|\(\d+ rows?\)")
+_ROW_NAME = re.compile(r'"\d+"')
+_SACCT_TEXTS = ("JobName", "Comment", "AdminComment", "SystemComment", "Constraints", "SubmitLine", "WorkDir", "Extra")
+_LONGEST_HEADER = 2**16
+_MOST_LINES_PER_ROW = 100
+
+Line = tuple[int, str]
+Row = tuple[int, list[str]]
+
+
+@frozen
+class Table:
+    """``line`` is that of the header. ``rows`` yields (line, one cell per column), once; none of them is empty."""
+
+    line: int
+    header: Sequence[str]
+    rows: Iterator[Row]
+    separator: str = ","
+    is_json: bool = False
+
+
+def from_lines(lines: Iterator[Line], score: Callable[[Sequence[str]], int], complaints: Complaints) -> Table | None:
+    """The table under the first line with the best ``score``, the number of known column names. None if all score 0."""
+    head: list[Line] = []
+    for line in islice(lines, HEADER_WITHIN):
+        head.append(line)
+        if len(line[1]) > _LONGEST_HEADER:
+            break
+    # The words of a title can be column names too, so spaces count as separators only when nothing else does.
+    for separators, least in ((_SEPARATORS[:-1], 2), (_SEPARATORS, 1)):
+        candidates = (
+            (score(cells), at, separator, cells)
+            for at, (_, text) in enumerate(head)
+            for separator in separators
+            if len(text) <= _LONGEST_HEADER and (cells := _split(text, separator))
+        )
+        known, at, separator, header = max(candidates, key=lambda each: each[0], default=(0, 0, "", []))
+        if known >= least:
+            records = _records(chain(head[at + 1 :], lines), separator, complaints)
+            if separator == "|":
+                records = _with_bars_in_text(records, tuple(header), complaints)
+            elif _has_row_names(head[at:], separator, len(header)):
+                header.insert(0, "")
+            while not header[-1]:
+                header.pop()
+            return Table(head[at][0], header, _checked(records, header, complaints), separator)
+    return None
+
+
+def from_objects(source: Any, complaints: Complaints, argument: str = "trace") -> Table:
+    """A DataFrame, a mapping of columns, or rows: mappings, named tuples, or sequences below a row of names."""
+    rows: Iterable[Any]
+    if hasattr(source, "itertuples"):
+        named = [name for name in source.index.names if name is not None and name not in source.columns]
+        frame = source.reset_index(named) if named else source
+        names, rows = list(frame.columns), frame.itertuples(index=False, name=None)
+    elif fields := getattr(getattr(source, "dtype", None), "names", None):  # numpy's records
+        names, rows = list(fields), source
+    elif isinstance(source, Mapping):
+        if not all(map(_is_sequence, source.values())) or len({len(each) for each in source.values()}) != 1:
+            raise found("a mapping that is no table", "column names with lists of one length", argument)
+        names, rows = list(source), zip(*source.values(), strict=True)
+    elif isinstance(source, Iterable):
+        names, rows = _named_rows([row._asdict() if hasattr(row, "_asdict") else row for row in source], argument)
+    else:
+        raise found(describe(source), "a path, a DataFrame or rows", argument)
+    header = [str(name) for name in names]
+    records = ((number, [_text(value) for value in row]) for number, row in enumerate(rows, start=1))
+    return Table(0, header, _checked(records, header, complaints))
+
+
+def is_totals(cells: Sequence[str]) -> bool:
+    """Whether a row begins like the sums that people put below a table."""
+    return _TOTALS.fullmatch(next(filter(None, cells), "")) is not None
+
+
+def is_statistic(cells: Sequence[str]) -> bool:
+    """Whether a row begins like the figures that follow a row of totals."""
+    return _STATISTIC.fullmatch(next(filter(None, cells), "")) is not None
+
+
+def _named_rows(rows: list[Any], argument: str) -> tuple[list[Any], Iterable[Any]]:
+    if rows and all(isinstance(row, Mapping) for row in rows):
+        names = list(dict.fromkeys(chain.from_iterable(rows)))
+        return names, ([row.get(name) for name in names] for row in rows)
+    if rows and all(map(_is_sequence, rows)):
+        return list(rows[0]), rows[1:]
+    raise found("other objects" if rows else "no rows", "rows as dicts, or as lists below a list of names", argument)
+
+
+def _is_sequence(value: object) -> bool:
+    return hasattr(value, "__len__") and not isinstance(value, str | bytes | Mapping)
+
+
+def _text(value: object) -> str:
+    text = str(value).strip()
+    return "" if not isinstance(value, str) and text in ("None", "nan", "NaT", "<NA>") else text
+
+
+def _split(text: str, separator: str) -> list[str] | None:
+    """The cells of one row, None while a quote is open."""
+    if '"' not in text:
+        return text.split() if separator == " " else [cell.strip() for cell in text.split(separator)]
+    reader = csv.reader([text, ""], delimiter=separator, skipinitialspace=True)
+    try:
+        cells = next(reader)
+    except csv.Error:
+        return None
+    if reader.line_num > 1:
+        if separator != "|":
+            return None
+        cells = text.split(separator)  # sacct quotes nothing, so this quote is part of a name
+    return [cell.strip() for cell in cells]
+
+
+def _records(lines: Iterator[Line], separator: str, complaints: Complaints) -> Iterator[Row]:
+    """A quoted cell may span lines. A quote that never closes costs its own line and none of those below."""
+    ahead: deque[Line] = deque()
+    while line := ahead.popleft() if ahead else next(lines, None):
+        number, text = line
+        taken: list[Line] = []
+        while (cells := _split(text, separator)) is None and len(taken) < _MOST_LINES_PER_ROW:
+            more = ahead.popleft() if ahead else next(lines, None)
+            if more is None:
+                break
+            taken.append(more)
+            text += "\n" + more[1]
+            if len(text) > csv.field_size_limit():
+                break
+        if cells is None:
+            complaints.add(number, InputError("a quote is left open; close it or remove it"))
+            ahead.extendleft(reversed(taken))
+        else:
+            yield number, cells
+
+
+def _has_row_names(head: list[Line], separator: str, width: int) -> bool:
+    """R's write.table puts a quoted number before each row, and no name for it in the quoted header."""
+    return head[0][1].startswith('"') and all(
+        _ROW_NAME.match(text) and len(cells := _split(text, separator) or [""]) == width + 1 and cells[-1]
+        for _, text in head[1:]
+    )
+
+
+def _with_bars_in_text(records: Iterator[Row], header: Sequence[str], complaints: Complaints) -> Iterator[Row]:
+    """Slurm does not escape a bar in users' text. If only one column holds such text, surplus cells are part of it."""
+    texts = [at for at, name in enumerate(header) if name in _SACCT_TEXTS]
+    first = list(islice(records, HEADER_WITHIN if texts else 0))
+    padded = all(len(cells) > len(header) for _, cells in first)  # then empty surplus cells mean nothing
+    for number, cells in chain(first, records):
+        surplus = len(cells) - len(header)
+        if texts and surplus > 0 and (not padded or any(cells[len(header) - (not header[-1]) :])):
+            if len(texts) > 1:
+                names = ", ".join(header[at] for at in texts)
+                fix = "run sacct without these fields, or skip such rows with --lenient"
+                complaints.add(number, InputError(f"found too many columns, as after a | in one of {names}; {fix}"))
+                continue
+            span = slice(texts[0], texts[0] + surplus + 1)
+            cells[span] = ["|".join(cells[span])]
+        yield number, cells
+
+
+def _checked(records: Iterator[Row], header: list[str], complaints: Complaints) -> Iterator[Row]:
+    """Leave out empty rows, comments, rules and repeated headers; complain about rows of another width."""
+    width, empty = len(header), 0
+    for number, cells in records:
+        if (
+            not "".join(cells).strip("-:+")
+            or cells[:width] == header
+            or (len(cells) != width and _REMARK.match(cells[0]))
+        ):
+            empty += 1
+            if empty > MOST_EMPTY_ROWS:
+                raise complaints.at(number, found("too many empty rows", f"at most {MOST_EMPTY_ROWS:,}"))
+        elif len(cells) < width or any(cells[width:]):
+            complaints.add(number, found(f"{len(cells)} columns", f"{width}: {','.join(header)}"))
+        else:
+            yield number, cells[:width]

@@ -1,0 +1,117 @@
+"""The output of Slurm's ``sacct -P``, as its manual page describes the fields."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Set
+
+from gangsched.traces.tables.cells import is_missing
+from gangsched.traces.tables.columns import ALIASES, meaning_of, normal, parse_columns
+
+COLUMNS = (
+    "submit=Submit,duration=ElapsedRaw Elapsed,start=Start,end=End,"
+    f"gpus=AllocTRES ReqTRES AllocGRES ReqGRES {ALIASES['gpus']},"
+    "cpu=AllocCPUS NCPUS AllocTRES ReqCPUS ReqTRES,memory=AllocTRES ReqTRES ReqMem:MiB,"
+    "pods=NNodes AllocNodes AllocTRES ReqNodes ReqTRES,name=JobID JobIDRaw JobName,queue=Account Partition,"
+    "time_limit=TimelimitRaw:min Timelimit"
+)
+"""Priority is left out: in Slurm it changes while a job waits and evicts nobody."""
+
+_OWN_NAMES = {"alloctres", "reqtres", "allocgres", "reqgres", "alloccpus", "elapsedraw", "jobidraw"}
+_FIELD_NAMES = {"priority", *map(normal, " ".join(parse_columns(COLUMNS).values()).split())}
+_TRES_NAMES = {"gpus": "gres/gpu", "cpu": "cpu", "memory": "mem", "pods": "node"}
+_SOURCES = {
+    field: [normal(name.partition(":")[0]) for name in parse_columns(COLUMNS)[field].split()] for field in _TRES_NAMES
+}
+_GRES = re.compile(r"(?:PER_NODE:|PER_JOB:)?(?:gres[/:])?(?:gpu|7696487)(:[^=:]+)??(?:[=:]([0-9]{1,9}))?")
+"""Some old accounting databases hold the numeric id 7696487 in place of the name gpu."""
+_EMPTY_FOR_STEPS = ("user", "uid", "group", "partition", "qos")
+_MEMORY = re.compile(r"([0-9]{1,18}(?:\.[0-9]+)?)([KMGTP]?)([cn?]?)")
+
+
+def is_sacct(names: Set[str]) -> bool:
+    """Whether normalised column names are those of sacct."""
+    if not names.isdisjoint(_OWN_NAMES):
+        return True
+    usual = (("submit",), ("elapsed", "end"), ("ncpus", "reqcpus", "nnodes"))
+    if any(map(names.isdisjoint, usual)):
+        return False
+    if "jobid" in names and not any("gpu" in name for name in names - {"gpus"}):
+        return True
+    # Other tables have such columns too. They stay plain tables if this format would leave one of their fields unread.
+    fits = all(name in _FIELD_NAMES for name in names if meaning_of(name)[0])
+    return fits and not names.isdisjoint(("jobid", *_EMPTY_FOR_STEPS))
+
+
+def adapt(row: Mapping[str, str], cells: dict[str, str]) -> str | None:
+    """Rewrite Slurm's notations as plain cells. Returns why the row cannot run, if so."""
+    if _is_step(row):
+        return "job steps"
+    state = row.get("state", "")
+    unallocated = row.get("alloctres") == "" and not cells.get("duration", "").strip("0:")
+    if state == "PENDING" or is_missing(row.get("start", "0")) or unallocated or row.get("nodelist") == "None assigned":
+        return "never started"
+    if state in ("RUNNING", "SUSPENDED") or is_missing(row.get("end", "0")):
+        return "still running"
+    sources = {field: _source(field, row, cells[field]) for field in _SOURCES if field in cells}
+    for field, (_, amount) in sources.items():
+        cells[field] = amount or ("0" if field == "gpus" and cells[field] else "")
+    for field in ("cpu", "pods"):
+        if thousands := re.fullmatch(r"([0-9]{1,4}(?:\.[0-9]+)?)K", cells.get(field, "")):
+            cells[field] = str(round(float(thousands[1]) * 1024))
+    if "gpus" in sources and sources["gpus"][0] == "reqgres" and "PER_JOB:" not in row["reqgres"]:
+        cells["gpus"] = _times(cells["gpus"], cells.get("pods", ""))  # --gres counts per node
+    if memory := _MEMORY.fullmatch(cells.get("memory", "")):
+        # Older versions mark ReqMem as per CPU (c) or per node (n). Slurm's units are binary.
+        count = {"c": cells.get("cpu", ""), "n": cells.get("pods", "")}.get(memory[3], "")
+        size = round(float(memory[1]) * 1024 ** " KMGTP".index(memory[2] or "M"))
+        cells["memory"] = f"{_times(str(size), count)}B"
+    for field in ("duration", "time_limit"):
+        if cells.get(field, "").count(":") == 1:  # MM:SS
+            cells[field] = f"0:{cells[field]}"
+    return None
+
+
+def _is_step(row: Mapping[str, str]) -> bool:
+    job = row.get("jobid") or row.get("jobidraw", "")
+    if job and not job.endswith(".0"):
+        return "." in job
+    of_job = [not is_missing(row[name]) for name in _EMPTY_FOR_STEPS if name in row]
+    if job:  # step 0, or a job whose id pandas has made a float
+        return not (of_job and all(of_job))
+    return not any(of_job) if of_job else row.get("jobname") in ("batch", "extern")
+
+
+def _source(field: str, row: Mapping[str, str], cell: str) -> tuple[str, str]:
+    """The column that gives ``field`` in this row, and the amount.
+
+    A site chooses what AllocTRES tracks, and old records leave it empty, so a row may need another column.
+    """
+    texts = [(name, row[name]) for name in _SOURCES[field] if name in row]
+    chosen = [each for each in texts if each[1] == cell]
+    amounts = ((name, _amount(field, text)) for name, text in (chosen + texts if chosen else [("", cell)]))
+    return next((each for each in amounts if each[1]), ("", ""))
+
+
+def _times(amount: str, count: str) -> str:
+    """The product of two cells. Anything but whole numbers is left to the reader, which names the fault."""
+    each, times = (re.fullmatch(r"([0-9]{1,40})(?:[.,]0)?", text) for text in (amount, count))
+    return str(int(each[1]) * int(times[1])) if each and times else amount
+
+
+def _amount(field: str, text: str) -> str:
+    """What a list of resources or a single value says about ``field``; empty if nothing."""
+    if field == "gpus":
+        if re.search("PER_(TASK|SOCKET):gpu", text):
+            return text  # the total is unknown, so the reader refuses the cell
+        return str(_gpus(text) or "") if re.search("[=:]|gpu", text) else text
+    if "=" not in text:
+        return text
+    pairs = (item.partition("=") for item in text.split(","))
+    return {key: amount for key, _, amount in pairs}.get(_TRES_NAMES[field], "")
+
+
+def _gpus(resources: str) -> int:
+    """``gres/gpu=4,gres/gpu:a100=4`` lists the same four GPUs twice: in total and by type."""
+    entries = [match for item in resources.split(",") if (match := _GRES.fullmatch(item))]
+    return sum(int(entry[2] or 1) for entry in [entry for entry in entries if not entry[1]] or entries)

@@ -1,0 +1,55 @@
+"""``explain`` for a pod that Volcano schedules: every node's verdict and scores in a session held now."""
+
+from __future__ import annotations
+
+from gangsched.engine.volcano.cache import job_key
+from gangsched.engine.volcano.scheduler import VolcanoScheduler
+from gangsched.engine.volcano.search import Search, node_refusal
+from gangsched.why.explain import Explanation, NodeExplanation, PluginScore
+from gangsched.why.waiting import Waiting
+from gangsched_framework.accounting.vectors import plus
+from gangsched_framework.objects import Pod
+from gangsched_framework.volcano import Diagnosis, Session, TaskInfo
+from gangsched_framework.volcano.infos import RELEASING
+
+
+def explain_in_session(volcano: VolcanoScheduler, pod: Pod) -> Explanation:
+    """Changes nothing. Scores are rounded to whole numbers for display; the choice uses the exact ones."""
+    key, node = job_key(pod), pod.node_name or volcano.handle.world.assumed_node(pod)
+    with volcano.dry_run() as session:
+        task = session.tasks.get(pod.key)
+        nodes, chosen, message = ((), "", "sessions do not see its job") if task is None else _look(session, task)
+    by_nodes = "a third-party session plugin may judge nodes" if volcano.plugins.guards else ""
+    if node:
+        return Explanation(pod.key, key, node, nodes, chosen, message, by_nodes, None)
+    diagnosis, condition = volcano.diagnose().get(key, Diagnosis()), pod.condition("PodScheduled")
+    waiting = Waiting(
+        volcano.phase_of(key),
+        gated_by="SchedulingGates" if pod.scheduling_gates else "",
+        reason=", ".join(pod.scheduling_gates) or diagnosis.message,
+        rejected_by=tuple(sorted({refusal.plugin for refusal in diagnosis.refusals.values() if refusal.plugin})),
+        message="" if condition is None else condition.message,
+    )
+    return Explanation(pod.key, key, "", nodes, chosen, message, by_nodes, waiting, volcano.steps_of(key))
+
+
+def _look(session: Session, task: TaskInfo) -> tuple[tuple[NodeExplanation, ...], str, str]:
+    """The nodes, best first, the chosen one, and the reason if there is none."""
+    if (own := session.node(task.node_name)) is not None:  # a placed pod is explained as if it were not there
+        session.snapshot.remove(task.pod, own.name)
+        own.idle = plus(own.idle, task.request)
+        own.future_idle = own.future_idle if task.status == RELEASING else plus(own.future_idle, task.request)
+    early = session.pre_predicate(task)
+    verdicts = {node: early or node_refusal(session, task, node) for node in session.nodes}
+    feasible = [node for node, status in verdicts.items() if status is None]
+    table = session.node_scores(task, feasible) if feasible else {}
+    nodes = []
+    for at, node in enumerate(feasible):
+        scores = tuple(PluginScore(name, round(each[at]), round(each[at]), 1) for name, each in table.items())
+        nodes.append(NodeExplanation(node.name, scores=scores, total=sum(score.raw for score in scores)))
+    nodes.sort(key=lambda node: -(node.total or 0))
+    nodes += [NodeExplanation(n.name, s.code, s.plugin or "allocate", s.message) for n, s in verdicts.items() if s]
+    search = Search()
+    search.begin_action(session)
+    best = search.best_node(task, None)
+    return (tuple(nodes), "", str(search.fit_errors(task, None))) if best is None else (tuple(nodes), best.name, "")

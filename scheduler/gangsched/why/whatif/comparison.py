@@ -1,0 +1,99 @@
+"""What a change does to each job, compared with no change."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from attrs import frozen
+
+from gangsched.api import Engine
+from gangsched.documents.columns import fitted_columns
+from gangsched.why.ask import groups_with_pods, waiting_jobs
+from gangsched.why.cluster import Cluster
+from gangsched.why.jobs import Job, Jobs
+from gangsched.why.model import Answer
+from gangsched.why.wording import listed
+
+_EFFECTS = {
+    "starts": "starts",
+    "evicted": "evicted",
+    "spared": "not evicted",
+    "displaced": "no longer starts",
+    "waiting": "waits",
+    "deleted": "deleted",
+}
+"""The key in JSON and the word in the table."""
+
+
+@frozen
+class Effect:
+    """``before`` and ``after`` count the job's bound pods. ``answer`` says why pods of it wait after the change."""
+
+    job: str
+    kind: str
+    before: int
+    after: int
+    pods: int
+    evicted: Mapping[str, str]
+    answer: Answer | None
+
+    def document(self) -> dict[str, Any]:
+        counts = {"boundBefore": self.before, "bound": self.after, "pods": self.pods}
+        why = {"cause": self.answer.cause, "summary": self.answer.summary} if self.answer else {}
+        return {"job": self.job, **counts, **why, **({"evictedPods": dict(self.evicted)} if self.evicted else {})}
+
+    def row(self) -> tuple[str, ...]:
+        notes = [f"by {listed(dict.fromkeys(self.evicted.values()))}"] if self.evicted else []
+        if self.answer is not None:
+            notes.append(self.answer.brief)
+        elif self.evicted and self.after >= self.before:
+            notes.append("restarts on other nodes")
+        effect = "gets fewer pods" if self.kind == "displaced" and self.after else _EFFECTS[self.kind]
+        return self.job, effect, f"{self.before} → {self.after}/{self.pods}", "; ".join(notes)
+
+
+def compare(unchanged: Engine, changed: Engine, drained: Mapping[str, str]) -> list[Effect]:
+    """Run both engines. Jobs that run alike in both are left out. ``drained`` are the pods that the change evicted."""
+    old, new = Jobs(unchanged.core).by_name, Jobs(changed.core).by_name
+    had_pods = groups_with_pods(unchanged) | groups_with_pods(changed)
+    unchanged.run()
+    changed.run()
+    answers = {job.name: answer for job, answer in waiting_jobs(Cluster(changed), had_pods).items()}
+    victims = {key: str(by) for key, by in changed.evicted.items() if key not in unchanged.evicted} | dict(drained)
+    effects = []
+    for name in sorted(old | new):
+        keys = dict.fromkeys(pod.key for jobs in (old, new) if name in jobs for pod in jobs[name].pods)
+        before, after = _bound(unchanged, old.get(name)), _bound(changed, new.get(name))
+        evicted = {key: victims[key] for key in keys if key in victims}
+        if evicted:
+            kind = "evicted"
+        elif after > before:
+            kind = "starts" if unchanged.evicted.keys().isdisjoint(keys) else "spared"
+        elif name not in new or (keys and not new[name].pods) or (after < before and name not in answers):
+            kind = "deleted"
+        elif name in answers:
+            kind = "displaced" if after < before else "waiting"
+        else:
+            continue
+        effects.append(
+            Effect(name, kind, before, after, len((new.get(name) or old[name]).pods), evicted, answers.get(name))
+        )
+    return sorted(effects, key=lambda effect: list(_EFFECTS).index(effect.kind))
+
+
+def _bound(engine: Engine, job: Job | None) -> int:
+    pods = (engine.core.pod(pod.key) for pod in (job.pods if job else ()))
+    return sum(pod is not None and bool(pod.node_name) for pod in pods)
+
+
+def effects_document(effects: list[Effect]) -> dict[str, Any]:
+    return {kind: [effect.document() for effect in effects if effect.kind == kind] for kind in _EFFECTS}
+
+
+def effects_text(effects: list[Effect], width: int) -> str:
+    starts, evicted = (sum(effect.kind == kind for effect in effects) for kind in ("starts", "evicted"))
+    waiting = sum(effect.answer is not None for effect in effects)
+    head = f"Jobs, compared with no change: {starts:,} started, {evicted:,} evicted, {waiting:,} waiting."
+    rows = [("JOB", "EFFECT", "BOUND", "WHY"), *(effect.row() for effect in effects)]
+    return f"{head}\n\n{fitted_columns(rows, width)}" if effects else head

@@ -1,0 +1,42 @@
+"""The heap of entities."""
+
+from __future__ import annotations
+
+from hypothesis import given
+from hypothesis import strategies as st
+
+from gangsched_framework.infos import QueuedPodInfo
+from gangsched_queue.stores.entity_heap import EntityHeap
+from tests.queue.cluster import pod
+
+
+@given(st.lists(st.tuples(st.sampled_from("abcdefgh"), st.integers(0, 3), st.sampled_from(["add", "remove", "pop"]))))
+def test_the_heap_agrees_with_a_sorted_list(steps: list[tuple[str, int, str]]) -> None:
+    orders: dict[str, int] = {}
+    heap = EntityHeap(lambda entity: (orders[entity.key],))
+    model: dict[str, int] = {}
+    for name, order, step in steps:
+        info = QueuedPodInfo(pod(name), 0)
+        if step == "add" and info.key not in heap:
+            model[info.key] = orders[info.key] = order
+            heap.enter(info)
+        elif step == "remove":
+            assert (heap.remove(info.key) is not None) == (model.pop(info.key, None) is not None)
+        elif step == "pop":
+            least = min(model, key=lambda key: (model[key], key), default=None)
+            head, popped = heap.head(), heap.pop()
+            assert (popped.key if popped else None) == least
+            assert (head[1] if head else None) is popped
+            model.pop(least or "", None)
+        heap._check()
+        assert [entity.key for entity in heap.in_order()] == sorted(model, key=lambda key: (model[key], key))
+        assert len(heap) == len(model)
+
+
+def test_many_removals_do_not_leave_the_heap_full_of_the_dead() -> None:
+    heap = EntityHeap(lambda entity: (entity.timestamp,))
+    for i in range(1000):
+        heap.enter(QueuedPodInfo(pod(f"p{i}"), i * 37 % 1000))
+    for i in range(990):
+        heap.remove(pod(f"p{i}").entity_key)
+        heap._check()

@@ -1,0 +1,102 @@
+"""A client whose answers a test scripts, and a host without threads. They open no socket."""
+
+import json
+from itertools import count
+
+import httpx2 as httpx
+
+from gangsched import default_config
+from gangsched.documents.patch import apply_merge_patch
+from gangsched.live.client import Client
+from gangsched.live.clock import Clock
+from gangsched.live.host import LiveHost, Setup
+from gangsched.live.inbox import Inbox
+from gangsched.live.informer import Change
+from gangsched.live.profile import live_config
+from gangsched.live.resources import Ref
+from gangsched.live.writer import Writer
+from gangsched.traces.events import CLUSTER_WIDE
+
+_versions = count(1)
+
+
+def stored(manifest, **patch):
+    """The next version of an object, as a server would hold it."""
+    manifest = apply_merge_patch(manifest, patch)
+    version = str(next(_versions))
+    defaults = {"uid": f"uid-{version}"} | ({} if manifest["kind"] in CLUSTER_WIDE else {"namespace": "default"})
+    return manifest | {"metadata": defaults | manifest["metadata"] | {"resourceVersion": version}}
+
+
+def changed(manifest):
+    return Change(Ref.of(manifest), manifest)
+
+
+def deleted(manifest):
+    return Change(Ref.of(manifest), None)
+
+
+class ScriptedClient(Client):
+    """Gives ``answers`` in order, then asks ``fallback``. An answer is a body, a status, a Response or an exception."""
+
+    def __init__(self, *answers, fallback=None):
+        super().__init__("test", {"base_url": "https://api.invalid", "transport": httpx.MockTransport(self._answer)})
+        self.answers, self.fallback, self.requests = list(answers), fallback, []
+
+    def _answer(self, request):
+        self.requests.append(request)
+        answer = self.answers.pop(0) if self.answers else self.fallback(request)
+        if isinstance(answer, Exception):
+            raise answer
+        if isinstance(answer, int):
+            return httpx.Response(answer, json={"message": "refused"})
+        return httpx.Response(200, json=answer) if isinstance(answer, dict) else answer
+
+    def sent(self, ending):
+        """The bodies of the writes to paths with that ending."""
+        return [json.loads(each.content) for each in self.requests if each.url.path.endswith(ending) and each.content]
+
+
+class SteppedHost(Clock):
+    """The test decides when time passes, when writes are sent, and when the watch shows them."""
+
+    def __init__(self, *manifests, config=None, name=None, preempt=False):
+        super().__init__()
+        self.seconds, self.events, self.warnings, self.unshown, self.leads = 0, [], [], [], True
+        self.server = {Ref.of(each).path: each for each in map(stored, manifests)}
+        self.client, self.inbox = ScriptedClient(fallback=self._serve), Inbox()
+        self.writer = Writer(self.client, self.inbox, lambda: self.leads)
+        config = live_config(config or default_config(), name, preempt)
+        setup = Setup(config, self.events.append, self.warnings.append, allow_preemption=preempt)
+        self.host = LiveHost(setup, self.writer, self)
+        self.host.load(map(changed, self.server.values()))
+
+    def now(self):
+        return self.seconds * 10**9
+
+    def _serve(self, request):
+        path = request.url.path.removesuffix("/status")
+        if request.method == "PATCH":
+            self.server[path] = stored(self.server[path], **json.loads(request.content))
+            self.unshown.append(changed(self.server[path]))
+        return {} if request.method == "POST" else self.server.get(path, 404)
+
+    def get(self, name):
+        return next(each for path, each in self.server.items() if path.endswith(f"/{name}"))
+
+    def put(self, manifest, **patch):
+        change = changed(stored(manifest, **patch))
+        self.server[change.ref.path] = change.manifest
+        self.host.apply(change)
+
+    def run(self, seconds=0, watch=True):
+        """Returns every binding sent so far."""
+        self.seconds += seconds
+        self.host.schedule()
+        while self.writer.send_next(0) or (watch and self.unshown):
+            assert len(self.client.requests) < 500, "the host floods the server"
+            self.inbox.run(0)
+            while watch and self.unshown:
+                self.host.apply(self.unshown.pop(0))
+            self.host.schedule()
+        return {each["metadata"]["name"]: each["target"]["name"] for each in self.client.sent("/binding")}

@@ -1,0 +1,162 @@
+"""Kubeconfigs, paging, watches and redaction."""
+
+import json
+import os
+import signal
+import threading
+import time
+
+import httpx2 as httpx
+import pytest
+import yaml
+from click.testing import CliRunner
+
+from gangsched import GangschedError
+from gangsched.cli.main import main
+from gangsched.live import kubeconfig
+from gangsched.live.client import Client
+from gangsched.live.inbox import Inbox
+from gangsched.live.informer import Informer, Reflector
+from gangsched.live.redact import redacted
+from gangsched.live.resources import SNAPSHOT, WATCHED
+from tests import claim_manifests
+from tests.claim_manifests import manifest, pv, storage_class
+from tests.scheduler.live.control_plane import DEPLOY
+from tests.scheduler.live.objects import COSCHEDULING, job, nodes, pod
+from tests.scheduler.live.scripted import ScriptedClient, stored
+
+CONFIG = """current-context: prod
+contexts: [{name: prod, context: {cluster: c, user: u}}]
+clusters: [{name: c, cluster: {server: "https://api.invalid", insecure-skip-tls-verify: true}}]
+users: [{name: u, user: {token: hunter2}}]
+"""
+
+
+@pytest.fixture(autouse=True)
+def config(tmp_path, monkeypatch):
+    """The only kubeconfig to be found. Its client has no socket, and answers with the request's headers."""
+    echo = httpx.MockTransport(lambda request: httpx.Response(200, json=dict(request.headers)))
+    monkeypatch.setattr(kubeconfig, "Client", lambda name, options, _: Client(name, options | {"transport": echo}))
+    monkeypatch.setenv("HOME", str(tmp_path))
+    monkeypatch.setenv("KUBECONFIG", str(tmp_path / "config"))
+    (tmp_path / "config").write_text(CONFIG)
+    return tmp_path / "config"
+
+
+def page(*items, version="9", **meta):
+    return {"metadata": {"resourceVersion": version, **meta}, "items": list(items)}
+
+
+def stream(*events, tail=""):
+    lines = (json.dumps({"type": kind, "object": obj}, ensure_ascii=False) + "\n" for kind, obj in events)
+    return httpx.Response(200, text="".join(lines) + tail)
+
+
+def names(changes):
+    return [("+" if manifest else "-") + ref.name for ref, manifest in changes]
+
+
+@pytest.mark.parametrize("args", [["run"], ["why"], ["schedule"], ["record", "--out", "t"], ["schedule", "--context="]])
+def test_no_cluster_is_used_unless_an_option_names_it(args):
+    result = CliRunner().invoke(main, args)
+    assert result.exit_code == 2
+    assert "--kubeconfig" in result.stderr
+
+
+@pytest.mark.parametrize(
+    "old, new, message",
+    [
+        ('server: "https://api.invalid", ', "", "needs a server"),
+        ("current-context: prod", "", "has no current-context"),
+        ("current-context: prod", "current-context: prodd", "did you mean"),
+        ("token: hunter2", "token: 'hunter2", "is not valid YAML"),
+        ("token: hunter2", "tokenFile: gone", "gone does not exist"),
+        ("token: hunter2", "token: [hunter2]", "token"),
+        ("token: hunter2", "token: hunter2, as: viewer", "impersonation"),
+        (CONFIG, "- hunter2", "is no kubeconfig"),
+    ],
+)
+def test_a_bad_kubeconfig_is_named_without_its_token(config, old, new, message):
+    config.write_text(CONFIG.replace(old, new))
+    with pytest.raises(GangschedError, match=message) as caught:
+        kubeconfig.connect(str(config))
+    assert "hunter2" not in str(caught.value).replace(str(config.parent), "")
+
+
+def test_a_context_is_found_in_merged_files_and_logs_in_with_a_v1_plugin(config, tmp_path, monkeypatch):
+    login, first = tmp_path / "login", tmp_path / "first"
+    login.write_text("""#!/bin/sh\ncase $KUBERNETES_EXEC_INFO in */v1\\"*) echo '{"status": {"token": "new"}}'; esac""")
+    login.chmod(0o700)
+    first.write_text(
+        "users: [{name: u, user: {exec: {apiVersion: client.authentication.k8s.io/v1, command: ./login}}}]"
+    )
+    monkeypatch.setenv("KUBECONFIG", os.pathsep.join(map(str, (tmp_path / "absent", first, config))))
+    assert kubeconfig.connect(None, "prod").get("/")["authorization"] == "Bearer new"
+
+
+def test_a_list_follows_pages_obeys_429_and_starts_again_when_its_token_expires(monkeypatch):
+    waited = []
+    monkeypatch.setattr(time, "sleep", waited.append)
+    one, two, three = map(stored, nodes(3))
+    first, busy = page(one, **{"continue": "next"}), httpx.Response(429, headers={"Retry-After": "7"}, text="busy")
+    client = ScriptedClient(first, busy, page(two), first, 410, page(two, three))
+    reflector = Reflector(client, WATCHED[0])
+    assert (names(reflector.relist()), waited) == (["+n1", "+n2"], [7])
+    assert dict(client.requests[2].url.params) == {"limit": "500", "continue": "next"}
+    assert names(reflector.relist()) == ["-n1", "+n3"]
+
+
+@pytest.mark.parametrize("gone", [410, stream(("ERROR", {"code": 410}))], ids=["status", "event"])
+def test_a_watch_resumes_where_it_ended_and_finds_missed_deletions_after_410(gone):
+    one, two, three = (stored(each, metadata={"annotations": {"a": "\x85"}}) for each in nodes(3))
+    cut = stream(("ADDED", three), ("BOOKMARK", {"metadata": {"resourceVersion": "77"}}), tail='{"type": "ADD')
+    client = ScriptedClient(page(one, two), cut, gone, page(stored(nodes(2)[1]), three, version="90"), stream())
+    reflector = Reflector(client, WATCHED[0])
+    seen = [names(changes) for _ in range(3) for changes in reflector.watch()]
+    assert seen == [["+n1", "+n2"], ["+n3"], ["-n1", "-n2", "+n2"]]
+    assert [each.url.params.get("resourceVersion") for each in client.requests] == [None, "9", "77", None, "90"]
+
+
+def test_a_native_pod_group_hides_another_apis_group_of_its_name():
+    native = stored(claim_manifests.gang("a", 1), apiVersion="scheduling.k8s.io/v1alpha3")
+    client = ScriptedClient(404, page(native), page(stored(job("a", 2)[0]), stored(job("b", 2)[0])), 404)
+    listed = Informer(client, [each for each in WATCHED if each.kind == "PodGroup"], pytest.fail).listed()
+    assert [(ref.name, ref.api_version) for ref, _ in listed] == [("a", native["apiVersion"]), ("b", COSCHEDULING)]
+
+
+def test_nothing_that_may_hold_a_credential_survives_reading():
+    hidden = {"exec": {"command": ["hunter2"]}}
+    container = {"name": "c", "args": ["hunter2"], "env": [{"value": "hunter2"}], "livenessProbe": hidden}
+    spec = {field: [container] for field in ("containers", "initContainers", "ephemeralContainers")}
+    meta = {"annotations": {"kapp.k14s.io/original": "hunter2", "job": '{"env": "hunter2"}', "team": "vision"}}
+    meta["annotations"]["kubernetes.io/change-cause"] = "kubectl set env deploy/web PASSWORD=hunter2 --record=true"
+    status = {"containerStatuses": [{"name": "c", "state": {"terminated": {"message": "hunter2"}}}]}
+    for each in (
+        stored(pod("p"), metadata=meta, spec=spec, status=status),
+        stored(manifest("apps/v1", "ReplicaSet", "r"), spec={"template": {"metadata": meta, "spec": spec}}),
+        pv("vision", csi={"volumeAttributes": {"key": "hunter2"}}, mountOptions=["password=hunter2"]),
+        storage_class("vision", parameters={"key": "hunter2"}),
+    ):
+        text = json.dumps(redacted(each))
+        assert ("hunter2" in text, "vision" in text) == (False, True)
+
+
+def test_the_reader_role_grants_exactly_what_is_read():
+    role = next(each for each in yaml.safe_load_all((DEPLOY / "rbac.yaml").read_text()) if "rules" in each)
+    granted = {(verb, *r["apiGroups"], name) for r in role["rules"] for verb in r["verbs"] for name in r["resources"]}
+    read = {"list": SNAPSHOT, "watch": WATCHED}
+    assert granted == {(verb, each.group, each.plural) for verb in read for each in read[verb]}
+    assert not {"secrets", "configmaps"} & {name for *_, name in granted}
+
+
+def test_the_main_loop_wakes_when_a_signal_handler_outlasts_its_timeout():
+    inbox = Inbox()
+    rescue = threading.Timer(10, inbox.post, (pytest.fail, "it never woke"))
+    before = signal.signal(signal.SIGALRM, lambda *_: time.sleep(0.1))
+    try:
+        rescue.start()
+        signal.setitimer(signal.ITIMER_REAL, 0.02)
+        inbox.run(0.1)
+    finally:
+        rescue.cancel()
+        signal.signal(signal.SIGALRM, before)

@@ -1,0 +1,259 @@
+"""The commands against a real API server, as the shipped ServiceAccount."""
+
+import json
+from collections import Counter
+
+import pytest
+import yaml
+from click.testing import CliRunner
+
+from gangsched import replay_trace
+from gangsched.cli.main import main
+from gangsched.config.policies import POLICIES
+from tests.claim_manifests import RESOURCE, claim, claim_template, gpus, manifest, pv, pvc, storage_class
+from tests.scheduler.live.control_plane import ABSENT, DEPLOY, INSTALLED, ControlPlane, eventually, path_of
+from tests.scheduler.live.objects import COSCHEDULING, VOLCANO, gang, job, nodes, pod
+
+pytestmark = pytest.mark.skipif(not INSTALLED, reason=ABSENT)
+
+PODS, EVENTS = "/api/v1/namespaces/default/pods", "/apis/events.k8s.io/v1/namespaces/default/events"
+LEASES = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases"
+GROUPS = [f"/apis/{api}/namespaces/default/podgroups" for api in (COSCHEDULING, VOLCANO)]
+READY = "scheduling pods with"
+
+
+def pod_group_crd(api):
+    group, version = api.split("/")
+    schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
+    spec = {"group": group, "scope": "Namespaced", "names": {"kind": "PodGroup", "plural": "podgroups"}}
+    spec["versions"] = [{"name": version, "served": True, "storage": True, "schema": schema}]
+    return manifest("apiextensions.k8s.io/v1", "CustomResourceDefinition", f"podgroups.{group}", spec=spec)
+
+
+@pytest.fixture(scope="module")
+def servers(tmp_path_factory):
+    plane = ControlPlane(tmp_path_factory.mktemp("cluster"))
+    try:
+        plane.start()
+        plane.create(*nodes(2), pod_group_crd(COSCHEDULING), pod_group_crd(VOLCANO))
+        plane.create(manifest("scheduling.k8s.io/v1", "PriorityClass", "high", value=100))
+        for path in GROUPS:
+            plane.wait_for(path)
+        yield plane
+    finally:
+        plane.close()
+
+
+@pytest.fixture
+def plane(servers):
+    """Two empty nodes."""
+    before = len(servers.processes)
+    yield servers
+    logs = ""
+    for process in servers.processes[before:]:
+        if process is not servers.api_server:
+            process.crash()
+            logs += process.log.read_text()
+            print(process.log.read_text()[-3000:])
+    for path in (PODS, EVENTS, LEASES, *GROUPS):
+        servers.delete(path)
+    assert "Traceback" not in logs
+
+
+def bound(plane, count):
+    return eventually(lambda: len(bindings := plane.bindings()) >= count and bindings)
+
+
+def conditions(plane, name):
+    return {each["type"]: each for each in plane.admin.get(f"{PODS}/{name}")["status"].get("conditions", ())}
+
+
+def finish(plane, *names):
+    for name in names:
+        plane.admin.request("PATCH", f"{PODS}/{name}/status", {"status": {"phase": "Succeeded"}})
+
+
+def command(plane, *args, user="gangsched"):
+    return CliRunner().invoke(main, [*args, "--kubeconfig", plane.kubeconfig(user)], catch_exceptions=False)
+
+
+def test_a_gang_that_fits_is_bound_and_one_that_does_not_waits_whole(plane):
+    others = [pod(name, schedulerName=name) for name in ("default-scheduler", "volcano")]
+    plane.create(*others, *job("fits", 5))
+    scheduler = plane.gangsched("schedule").says(READY)
+    bound(plane, 5)
+    plane.create(*job("waits", 4, VOLCANO))
+    refusal = eventually(lambda: conditions(plane, "waits-3").get("PodScheduled"))
+    assert (refusal["status"], refusal["reason"]) == ("False", "Unschedulable")
+    assert sorted(plane.bindings()) == [f"fits-{index}" for index in range(5)]
+    finish(plane, "fits-0")
+    bound(plane, 9)
+    assert scheduler.stop() == 0
+    events = {(each["regarding"]["name"], each["reason"]) for each in plane.items(EVENTS).values()}
+    assert Counter(reason for _, reason in events) == {"Scheduled": 9, "FailedScheduling": 4}
+    assert conditions(plane, "waits-3")["PodScheduled"]["status"] == "True"
+    assert conditions(plane, "default-scheduler") == conditions(plane, "volcano") == {}
+    assert "warning" not in scheduler.log.read_text()
+
+
+def test_after_a_kill_a_restart_completes_the_gang_before_a_rival_can_take_its_nodes(plane):
+    plane.create(*job("big", 160, cpu="50m"))
+    version = plane.admin.get(PODS, limit=1)["metadata"]["resourceVersion"]
+    first = plane.gangsched("schedule", "--lease-seconds", "4")
+    next(event for event, _ in plane.admin.watch(PODS, version) if event == "MODIFIED")
+    first.crash()
+    assert 0 < len(plane.bindings()) < 160
+    plane.create(pod("rival", cpu="50m", priorityClassName="high"))
+    plane.gangsched("schedule").says("standing by").says("FailedScheduling default/rival")
+    bindings = bound(plane, 160)
+    assert "rival" not in bindings
+    assert Counter(bindings.values()) == {"n1": 80, "n2": 80}
+
+
+def test_a_second_copy_is_idle_until_the_first_one_stops(plane):
+    first = plane.gangsched("schedule").says(READY)
+    second = plane.gangsched("schedule").says("standing by")
+    plane.create(pod("a"))
+    first.says("Scheduled default/a")
+    assert READY not in second.log.read_text()
+    assert first.stop() == 0
+    plane.create(pod("b"))
+    second.says("Scheduled default/b")
+
+
+def test_a_dry_run_and_snapshots_write_nothing(plane, tmp_path):
+    plane.create(pod("low", cpu=4, nodeName="n1"), *job("fits", 2), *job("huge", 9))
+    plane.create(pod("urgent", priorityClassName="high", nodeSelector={"kubernetes.io/hostname": "n1"}))
+    before = plane.items(PODS)
+    dry = plane.gangsched("schedule", "--dry-run", "--allow-preemption", "-o", "json")
+    assert dry.says("assigned default/fits-1 to n2").says('"Preempted", "pod": "default/low"').stop() == 0
+    extra = tmp_path / "extra.json"
+    extra.write_text(json.dumps(pod("extra", schedulerName="default-scheduler")))
+    bindings = json.loads(command(plane, "run", "-f", str(extra), "-o", "json").stdout)["bindings"]
+    assert sorted(bindings) == ["default/extra", "default/fits-0", "default/fits-1", "default/urgent"]
+    assert "cpu" in command(plane, "why", "podgroup/huge").stdout.lower()
+    assert "n2" in command(plane, "explain", "pod/fits-0").stdout
+    assert "huge" in command(plane, "top", "jobs").stdout
+    assert "huge" in command(plane, "whatif", "--add-nodes", "2x8gpu").stdout
+    assert plane.items(PODS) == before
+    assert not plane.items(EVENTS)
+    assert "gangsched" not in plane.items(LEASES)
+
+
+def test_forbidden_nodes_are_an_error_and_other_forbidden_kinds_a_warning(plane):
+    for verb, kind in (("run", "nodes"), ("schedule", "leases")):
+        refused = command(plane, verb, user="guest")
+        assert (refused.exit_code, refused.stderr.count("\n")) == (2, 1)
+        assert f'resource "{kind}"' in refused.stderr
+    api, rule = "rbac.authorization.k8s.io/v1", {"apiGroups": [""], "resources": ["nodes", "pods"], "verbs": ["list"]}
+    grant = {"roleRef": {"kind": "ClusterRole", "name": "guest"}, "subjects": [{"kind": "User", "name": "guest"}]}
+    plane.create(manifest(api, "ClusterRole", "guest", rules=[rule]), manifest(api, "ClusterRoleBinding", "g", **grant))
+    result = eventually(lambda: (result := command(plane, "run", user="guest")).exit_code == 0 and result)
+    assert "forbidden to list namespaces, " in result.stderr
+    assert "compositepodgroups" not in result.stderr  # the server has none
+
+
+def test_preemption_needs_the_flag_and_recovers_from_a_refused_eviction(plane):
+    plane.create(pod("low-1", cpu=4, nodeName="n1"), pod("low-2", cpu=4, nodeName="n2"))
+    plane.create(*job("urgent", 2, cpu=2, priorityClassName="high"), pod("kept", cpu=0, nodeName="n1"))
+    assert plane.gangsched("schedule").says("FailedScheduling default/urgent-1").stop() == 0
+    assert conditions(plane, "low-1") == conditions(plane, "low-2") == {}
+    scheduler = plane.gangsched("schedule", "--allow-preemption").says("cannot evict default/low-")
+    assert conditions(plane, "low-1") == conditions(plane, "low-2") == {}
+    plane.create(*yaml.safe_load_all((DEPLOY / "rbac-preemption.yaml").read_text()))
+    for name in ("urgent-0", "urgent-1"):
+        node = eventually(lambda name=name: plane.items(PODS)[name]["status"].get("nominatedNodeName"))
+        scheduler.says(f"Preempted default/low-{node[1]}")
+    assert "urgent-0" not in plane.bindings()  # the victims are still terminating
+    for name, each in plane.items(PODS).items():
+        if "deletionTimestamp" in each["metadata"]:
+            assert conditions(plane, name)["DisruptionTarget"]["reason"] == "PreemptionByScheduler"
+            plane.delete(f"{PODS}/{name}")
+    eventually(lambda: {"urgent-0", "urgent-1", "kept"} <= set(plane.bindings()))
+
+
+def test_a_plugin_that_raises_costs_only_its_pod(plane):
+    source = "class Odd:\n name = 'Odd'\n def filter(self, state, pod, node):\n  assert pod.name != 'bad'\n"
+    (plane.folder / "odd.py").write_text(source)
+    plane.create(pod("bad"), pod("good"))
+    plane.gangsched("schedule", "--plugin", "odd.py:Odd").says("pod/default/bad made a plugin fail")
+    assert list(bound(plane, 1)) == ["good"]
+
+
+def test_no_pod_of_a_gang_is_bound_before_all_its_claims_are(plane):
+    trace = plane.folder / "claims.jsonl"
+    recorder = plane.gangsched("record", "--out", trace)
+    controllers = "--controllers persistentvolume-binder,resourceclaim-controller --pvclaimbinder-sync-period 1s"
+    plane.component(f"kube-controller-manager --flex-volume-plugin-dir flex {controllers}")
+    scheduler = plane.gangsched("schedule").says(READY)
+    recorder.says("recording to")
+    plane.create(storage_class("local", "kubernetes.io/no-provisioner"), storage_class("cloud", "disk.example.com"))
+    plane.create(pv("disk", "n2", local={"path": "/data"}), pvc("static"), pvc("dynamic", "cloud"))
+    plane.create(manifest(RESOURCE, "DeviceClass", "gpu"), gpus("n2", 0, 0), claim("shared"), claim_template("own"))
+    members = [pod("a", pvcs=["static"], claims=["shared"]), pod("b", pvcs=["dynamic"], claims=["shared"])]
+    plane.create(*gang("train", [*members, pod("c", template="own")]))
+
+    def metadata(name):
+        return plane.admin.get(path_of(pvc(name)))["metadata"]
+
+    eventually(lambda: metadata("dynamic").get("annotations", {}).get("volume.kubernetes.io/selected-node") == "n2")
+    eventually(lambda: "pv.kubernetes.io/bind-completed" in metadata("static").get("annotations", {}))
+    assert plane.bindings() == {}
+    reference = {field: metadata("dynamic")[field] for field in ("namespace", "name", "uid")}
+    plane.create(pv("made", "n2", storageClassName="cloud", local={"path": "/made"}, claimRef=reference))
+    assert bound(plane, 3) == dict.fromkeys("abc", "n2")
+    claims = plane.items(f"/apis/{RESOURCE}/resourceclaims").values()
+    statuses = [each["status"] for each in claims]
+    assert sorted(each["allocation"]["devices"]["results"][0]["device"] for each in statuses) == ["g0", "g1"]
+    assert sorted(sorted(user["name"] for user in each["reservedFor"]) for each in statuses) == [["a", "b"], ["c"]]
+    assert all(each["metadata"]["finalizers"] == ["resource.kubernetes.io/delete-protection"] for each in claims)
+    assert (recorder.stop(), scheduler.stop()) == (0, 0)
+    assert "warning" not in recorder.log.read_text() + scheduler.log.read_text()
+    assert replay_trace(trace, check=True).bindings == {f"default/{name}": "n2" for name in "abc"}
+
+
+def test_a_recording_holds_no_secret_and_replays_under_every_policy_also_after_a_kill(plane):
+    private = pod("private", cpu=4, nodeName="n1")
+    private["metadata"]["annotations"] = {"kubectl.kubernetes.io/last-applied-configuration": "hunter2"}
+    private["spec"]["containers"][0] |= {"command": ["hunter2"], "env": [{"name": "A", "value": "hunter2"}]}
+    plane.create(private)
+    traces = [plane.folder / name for name in ("whole.jsonl", "killed.jsonl")]
+    whole, killed = (plane.gangsched("record", "--out", trace).says("recording to") for trace in traces)
+    plane.gangsched("schedule")
+    plane.create(*job("a", 2, cpu=2))
+    bound(plane, 3)
+    plane.create(*job("b", 2, VOLCANO, cpu=2))
+    finish(plane, "a-0", "a-1")
+    plane.delete(GROUPS[0])
+    bound(plane, 5)
+    finish(plane, "b-0", "b-1")
+    eventually(lambda: all(trace.read_text().count("gangsched.dev/duration") == 4 for trace in traces))
+    assert whole.stop() == 0
+    killed.crash()
+    for trace in traces:
+        assert "hunter2" not in trace.read_text()
+        for policy in POLICIES:
+            bindings = replay_trace(trace, policy=policy, check=True).bindings
+            assert Counter(bindings.values()) == {"n1": 1, "n2": 4}, policy
+
+
+def test_scheduling_and_recording_go_on_after_the_api_server_restarts(plane):
+    trace = plane.folder / "restart.jsonl"
+    plane.create(pod("old", cpu=4, nodeName="n1"), *job("waits", 2, cpu=4))
+    recorder = plane.gangsched("record", "--out", trace).says("recording to")
+    keeps_lease = plane.gangsched("schedule", "--lease-seconds", "600").says("FailedScheduling default/waits-1")
+    lease_role = "/apis/rbac.authorization.k8s.io/v1/namespaces/kube-system/roles/gangsched-lease"
+    role = plane.admin.get(lease_role)
+    role["rules"][1]["resourceNames"].append("other")
+    plane.admin.request("PUT", lease_role, role)
+    loses_lease = plane.gangsched("schedule", "--lease-seconds", "4", "--scheduler-name", "other").says(READY)
+    plane.api_server.crash()
+    loses_lease.says("the Lease could not be renewed")
+    plane.start_api_server()
+    plane.delete(f"{PODS}/old")
+    plane.create(pod("new", cpu=0, schedulerName="other"))
+    assert sorted(bound(plane, 3)) == ["new", "waits-0", "waits-1"]
+    assert keeps_lease.log.read_text().count(READY) == 1
+    eventually(lambda: '"name":"new"' in trace.read_text())
+    assert recorder.stop() == 0
+    assert len(replay_trace(trace, check=True).bindings) == 4

@@ -1,0 +1,105 @@
+"""A run folder holds the earlier run or the new one, whole."""
+
+import csv
+import errno
+import itertools
+import os
+import shutil
+import signal
+import sys
+
+import pytest
+
+from gangsched import GangschedError, replay_trace
+from gangsched.replay import folder
+
+
+def run(out, name="old", **options):
+    replay_trace([{"name": name, "submit": 0, "duration": len(name), "gpus": 1}], "1x8gpu", out=out, **options)
+
+
+def contents(path):
+    return {str(file.relative_to(path)): file.is_file() and file.read_bytes() for file in path.rglob("*")}
+
+
+@pytest.fixture(params=["exchange", "no exchange", "working directory"])
+def out(request, tmp_path, monkeypatch):
+    """A folder with an earlier run, for each way of replacing it."""
+    run(tmp_path / "out", queues=[])
+    if request.param == "no exchange":
+        monkeypatch.setattr(folder, "_exchange", lambda *_: False)
+    elif request.param == "working directory":
+        monkeypatch.chdir(tmp_path / "out")
+    return tmp_path / "out"
+
+
+def test_a_new_run_replaces_the_old_one_and_keeps_other_files(out, tmp_path):
+    (out / "plots").mkdir()
+    (out / "plots" / "pods.csv").write_text("mine")
+    run(out, "newer")
+    run(tmp_path / "fresh", "newer")
+    assert contents(out) == contents(tmp_path / "fresh") | {"plots": False, "plots/pods.csv": b"mine"}
+    assert sorted(os.listdir(tmp_path)) == ["fresh", "out"]
+    assert os.listdir()
+
+
+@pytest.mark.parametrize("written", [0, 2, 5])
+def test_a_full_disk_leaves_the_old_run(out, tmp_path, monkeypatch, written):
+    before, calls = contents(tmp_path), iter(range(9))
+
+    def fsync(_):
+        if next(calls) == written:
+            raise OSError(errno.ENOSPC, "No space left on device")
+
+    monkeypatch.setattr(os, "fsync", fsync)
+    with pytest.raises(GangschedError, match="No space left"):
+        run(out, "newer")
+    assert contents(tmp_path) == before
+
+
+def test_nothing_changes_on_disk_while_the_trace_plays(out, tmp_path):
+    before, seen = contents(tmp_path), []
+    run(out, "newer", on_instant=lambda _: seen.append(contents(tmp_path)))
+    assert seen[0] == seen[-1] == before
+
+
+@pytest.mark.parametrize("name, cell", [("=1+1", "'=1+1"), ("@x", "'@x"), ("-2+3", "'-2+3"), ("a\x1bb", "a\\x1bb")])
+def test_a_name_stays_text_in_a_spreadsheet(tmp_path, name, cell):
+    run(tmp_path, name)
+    (row,) = csv.DictReader((tmp_path / "groups.csv").read_text().splitlines())
+    assert row["name"] == cell
+
+
+def run_and_die(out, step):
+    """In a child process: SIGKILL before the file operation number ``step`` of publishing."""
+    seen = []
+
+    def count(event, _arguments):
+        if event == "tempfile.mkdtemp" or (seen and event.startswith(("open", "os.", "ctypes."))):
+            seen.append(event)
+            if len(seen) == step:
+                signal.raise_signal(signal.SIGKILL)
+
+    try:
+        sys.addaudithook(count)
+        run(out, "newer")
+    finally:
+        os._exit(0)
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux swaps two folders in one step")
+@pytest.mark.filterwarnings("ignore:.*fork.*:DeprecationWarning")
+def test_a_kill_at_any_step_leaves_a_whole_run(tmp_path):
+    for name in ("old", "newer"):
+        run(tmp_path / name, name)
+    whole, left = [contents(tmp_path / "old"), contents(tmp_path / "newer")], []
+    for step in itertools.count(1):
+        out = shutil.copytree(tmp_path / "old", tmp_path / str(step))
+        if not (child := os.fork()):
+            run_and_die(out, step)
+        if not os.WIFSIGNALED(os.waitpid(child, 0)[1]):
+            break
+        left.append(whole.index(contents(out)))
+    assert left == sorted(left)
+    assert set(left) == {0, 1}
