@@ -1,4 +1,4 @@
-"""The core: takes objects and time, gives decisions (architecture.md §3)."""
+"""The core: takes objects and time, gives decisions."""
 
 from __future__ import annotations
 
@@ -20,16 +20,7 @@ from gangsched.engine.model.trace import TraceStep
 from gangsched.engine.wiring import wire
 from gangsched_framework.errors import ConfigurationError, GangschedError, whole
 from gangsched_framework.events import Action, ClusterEvent, Resource
-from gangsched_framework.objects import (
-    ClusterObject,
-    CompositePodGroup,
-    Condition,
-    EntityKey,
-    Node,
-    Pod,
-    PodGroup,
-    PodStatus,
-)
+from gangsched_framework.objects import ClusterObject, Condition, EntityKey, Node, Pod, PodStatus
 from gangsched_framework.profile import Profile
 from gangsched_framework.queue_state import QueueState
 from gangsched_framework.registry import Registry
@@ -85,8 +76,7 @@ class Scheduler:
         self._events = parts.events
         self._outbox = tools.outbox
         self._submitter = tools.submitter
-        self._skipper = None if accelerators is None else accelerators.skipper
-        self._repeats = None if accelerators is None else accelerators.repeats
+        self._retries = parts.retries
         self._hears_of_bindings = any(each.capabilities.hears_of_bindings for each in self.frameworks.values())
         self._registry = registry
         self._popped = 0
@@ -111,8 +101,7 @@ class Scheduler:
 
     def add(self, obj: ClusterObject) -> None:
         """An object appears; one that is known already is updated."""
-        if self._repeats is not None:
-            self._repeats.changed()
+        self._retries.changed()
         if self.volcano is not None or (isinstance(obj, Pod) and obj.scheduler_name == VOLCANO):
             if (volcano := self._start_volcano()) is not None:
                 volcano.observe(obj)
@@ -147,8 +136,7 @@ class Scheduler:
 
     def delete(self, obj: ClusterObject) -> None:
         """An object vanishes; an unknown one is ignored. Only its identity is looked at."""
-        if self._repeats is not None:
-            self._repeats.changed()
+        self._retries.changed()
         if self.volcano is not None:
             self.volcano.observe(obj, deleted=True)
         self._events.delete(obj)
@@ -178,11 +166,11 @@ class Scheduler:
             if self._hears_of_bindings:
                 pod = outcome.info.pod
                 self.frameworks[pod.scheduler_name].run_post_bind(pod, node)
-        # names have 253 characters at most: this note is never cut (spec §7.4)
+        # names have 253 characters at most: this note is never cut
         return RecordEvent("Normal", "Scheduled", key, f"Successfully assigned {key} to {node}")
 
     def bind_failed(self, key: str, message: str, uid: str = "") -> tuple[Decision, ...]:
-        """The binding of pod ``key`` failed: its reservation is returned and it waits again (spec §2.12).
+        """The binding of pod ``key`` failed: its reservation is returned and it waits again.
 
         Returns what it adds itself, event and condition.
         """
@@ -216,9 +204,8 @@ class Scheduler:
         return of_sessions + tuple(each.info.pod.key for each in self._submitter.binding.values())
 
     def activate(self, pods: Sequence[Pod]) -> None:
-        """Force waiting pods to the active queue (spec §2.11 Activate)."""
-        if self._repeats is not None:
-            self._repeats.changed()
+        """Force waiting pods to the active queue, as upstream's Activate does."""
+        self._retries.changed()
         self.queue.activate(pods)
 
     # --- time ---------------------------------------------------------------------------------------------------------
@@ -237,10 +224,7 @@ class Scheduler:
 
         The caller jumps over no instant of ``next_due``.
         """
-        if self._skipper is not None:
-            self._skipper.pass_time(time)
-        if self._repeats is not None:
-            self._repeats.pass_time(time)
+        self._retries.pass_time(time)
         self.clock.time = time
 
     def flush(self) -> None:
@@ -251,49 +235,39 @@ class Scheduler:
 
     def next_due(self) -> int | None:
         """Engine time at which waiting alone would move something, None when nothing waits for time."""
-        due = (self._repeats or self.queue).next_due()
+        due = self._retries.next_due()
         if self.volcano is not None and (session := self.volcano.next_due()) is not None:
             due = session if due is None else min(due, session)
-        idle = self._skipper.next_due() if self._skipper is not None else None
-        return due if idle is None else idle if due is None else min(due, idle)
+        return due
 
     def next_skipped(self, earliest: int) -> int | None:
         """The first time from ``earliest`` on when the timer of a skipped retry expires, if nothing changes."""
-        times = (each.next_expiry(earliest) for each in (self._skipper, self._repeats) if each is not None)
-        return min((time for time in times if time is not None), default=None)
+        return self._retries.next_skipped(earliest)
 
     @property
     def has_retry_to_run(self) -> bool:
         """Whether the next retry of some suspended tree is not known to fail."""
-        return self._skipper is not None and self._skipper.next_due() is not None
+        return self._retries.has_retry_to_run()
 
     @property
     def idle_retries(self) -> int:
         """Attempts that passed without being carried out, because they would have been refused again."""
-        return 0 if self._skipper is None else self._skipper.skipped
+        return self._retries.skipped
 
     def take_skipped(self) -> list[SkippedRetries]:
         """The skipped retries that were written to the queue since the last call, for the host's records."""
-        return [] if self._skipper is None else self._skipper.take_skipped()
+        return self._retries.take_skipped()
 
     take_made_up = take_skipped  # its name in 0.1.0
 
     def settle(self) -> tuple[Decision, ...]:
         """The conditions that skipped retries would have written, for the trees that have resumed since."""
-        if self._skipper is not None:
-            self._skipper.settle()
+        self._retries.settle()
         return self._outbox.take()
 
     def before_update(self, obj: ClusterObject) -> tuple[Decision, ...]:
         """Resume the tree of a known pod or group, and ``settle``: its skipped retries came before the update."""
-        if self._skipper is None or not isinstance(known := self.known(obj), Pod | PodGroup | CompositePodGroup):
-            return ()
-        group = known.group_key if isinstance(known, Pod) else known.key
-        if group is not None and (root := self.world.forest.root(group)) is not None:
-            self.queue.resume(root)
-        earlier = self._outbox.waiting()  # an open cycle keeps its own decisions
-        self._skipper.settle()
-        return self._outbox.take_after(earlier)
+        return self._retries.before_update(self.known(obj))
 
     # --- cycles -------------------------------------------------------------------------------------------------------
 
@@ -301,14 +275,11 @@ class Scheduler:
         """Key of the entity ``step`` would take, or ``SESSION``; None when nothing is ready."""
         if self.volcano is not None and self.volcano.is_due():
             return SESSION
-        if self._skipper is not None:
-            self._skipper.before_pop()
-        return self.queue.peek()
+        return self._retries.peek()
 
     def pop(self) -> Cycle | None:
         """The next entity's cycle; None when nothing is ready. Raises GangschedError while another is open."""
-        if self._repeats is not None:
-            self._repeats.changed()
+        self._retries.changed()
         cycle = self._next()
         self._open = None if cycle is None else Cycle(cycle, self.world, self._handle.give_up)
         return self._open
@@ -321,15 +292,11 @@ class Scheduler:
     def _next(self) -> AnyCycle | None:
         if self._open is not None:
             self.require_closed("pop")
-        if self._skipper is not None:
-            self._skipper.before_pop()
-        entity = self.queue.pop()
+        entity = self._retries.pop()
         if entity is None:
             return None
-        if self._skipper is not None:
-            self._skipper.settle(entity.key)
         self._popped += 1
-        number = self._popped if self._skipper is None else self._popped + self._skipper.skipped
+        number = self._popped + self._retries.skipped
         if self.tracer.on:
             self.tracer.add("pop", entity.key, f"attempt {entity.attempts}")
         if self._tools.log.on:
@@ -343,15 +310,13 @@ class Scheduler:
         cycle = self._next()
         if cycle is None:
             return None
-        start = self.algorithm.next_start
         try:
             cycle.decide()
             report = cycle.submit()
         except BaseException as problem:
             give_up(self, problem)
             raise
-        if self._repeats is not None:
-            self._repeats.attempted(report, self.algorithm.next_start != start)
+        self._retries.attempted(report)
         return report
 
     def _session(self, volcano: VolcanoScheduler) -> CycleReport:
@@ -386,8 +351,7 @@ class Scheduler:
 
     def queue_state(self) -> QueueState:
         """Every waiting entity and where it stands."""
-        if self._repeats is not None:
-            self._repeats.run_next()
+        self._retries.queue_read()
         return self.queue.state()
 
     # --- fork and checkpoint ------------------------------------------------------------------------------------------
@@ -396,8 +360,7 @@ class Scheduler:
         """All that later decisions depend on (``gangsched_framework.saved_state``). Refused while a cycle is open."""
         self.require_closed("export_state")
         self.queue.resume_all()
-        if self._skipper is not None:
-            self._skipper.settle()
+        self._retries.settle()
         return {
             "time": self.clock.time,
             "cycles": self._popped,
@@ -415,8 +378,7 @@ class Scheduler:
         """Take over an exported state. This core must be new, and built with the same profiles, settings and gates."""
         self.clock.time = state["time"]
         self._popped = state["cycles"]
-        if self._skipper is not None:
-            self._skipper.skipped = state["skipped_retries"]
+        self._retries.skipped = state["skipped_retries"]
         self.algorithm.next_start = state["next_start"]
         self.world.restore_state(state["world"], self.snapshot)
         for name, saved in state["plugins"].items():

@@ -16,10 +16,12 @@ from gangsched.engine.accel.retries.no_space import NoSpace
 from gangsched.engine.accel.retries.order import RetryOrder
 from gangsched.engine.accel.retries.repeats import RepeatedFailures
 from gangsched.engine.accel.retries.skipper import RetrySkipper
+from gangsched.engine.accel.retries.skipping import SkippingRetries
 from gangsched.engine.cluster.handle import EngineClock, EngineHandle
 from gangsched.engine.cluster.world import World
 from gangsched.engine.kube.event_handlers import EventHandlers
 from gangsched.engine.kube.requeue import Submitter
+from gangsched.engine.kube.retries import Retries
 from gangsched.engine.kube.tools import Tools
 from gangsched.engine.model.outbox import Outbox
 from gangsched.engine.model.settings import BASE_GATES, Settings
@@ -54,6 +56,7 @@ class Parts:
     events: EventHandlers
     tools: Tools
     accelerators: Accelerators | None
+    retries: Retries
     sessions: Callable[[VolcanoConfig], VolcanoScheduler] | None
     """Builds Volcano. None if it is not wanted, a kube profile has its name, or its plugins are missing."""
 
@@ -80,7 +83,7 @@ def wire(
         handle.frameworks[profile.scheduler_name] = Framework(profile, registry, handle)
     queue = _queue(handle, settings)
     algorithm = PodAlgorithm(snapshot, world.nominator, upstream)
-    accelerators = None if settings.oracle else _accelerators(handle, registry, algorithm, settings, queue, outbox)
+    accelerators = None if settings.oracle else _accelerators(handle, algorithm, settings, queue, outbox)
     committer = Committer(world, clock, outbox)
     tools = Tools(
         world,
@@ -98,7 +101,8 @@ def wire(
         policy_gate=gates.get("PodGroupPreemptionPolicy", False),
     )
     sessions = partial(_volcano, registry, handle) if has_sessions else None
-    return Parts(clock, handle, EventHandlers(world, queue, handle.frameworks), tools, accelerators, sessions)
+    retries = _retries(tools, registry, None if accelerators is None else accelerators.skipper)
+    return Parts(clock, handle, EventHandlers(world, queue, handle.frameworks), tools, accelerators, retries, sessions)
 
 
 def _volcano(registry: Registry, handle: EngineHandle, config: VolcanoConfig) -> VolcanoScheduler:
@@ -145,7 +149,6 @@ def _queue(handle: EngineHandle, settings: Settings) -> SchedulingQueue:
 
 def _accelerators(
     handle: EngineHandle,
-    registry: Registry,
     algorithm: PodAlgorithm,
     settings: Settings,
     queue: SchedulingQueue,
@@ -158,11 +161,17 @@ def _accelerators(
     answers = None if search.scanner is None else search.scanner.answers
     memo = Memo(world, world.nominator, search.cache, algorithm, answers) if settings.memo else None
     skipper = _retry_skipper(handle, settings, queue, memo, outbox) if settings.idle and not settings.tracing else None
+    return Accelerators(handle.tracer, search, boards, memo, skipper)
+
+
+def _retries(tools: Tools, registry: Registry, skipper: RetrySkipper | None) -> Retries:
+    queue = tools.queue
+    if skipper is None:
+        return Retries(queue)
     repeats = None
-    if skipper is not None and queue.settings.pop_from_backoff:
-        if not any(unrepeatable(framework, registry) for framework in handle.frameworks.values()):
-            repeats = RepeatedFailures(queue, skipper)
-    return Accelerators(handle.tracer, search, boards, memo, skipper, repeats)
+    if queue.settings.pop_from_backoff and not any(unrepeatable(each, registry) for each in tools.frameworks.values()):
+        repeats = RepeatedFailures(queue, skipper)
+    return SkippingRetries(queue, tools.algorithm, tools.outbox, skipper, repeats)
 
 
 def _retry_skipper(

@@ -6,7 +6,6 @@ from gangsched.engine.accel.columns.column_search import ColumnSearch
 from gangsched.engine.accel.placements.board_search import BoardSearch
 from gangsched.engine.accel.placements.placement_board import PlacementBoards
 from gangsched.engine.accel.retries.memo import Memo, MemoKey
-from gangsched.engine.accel.retries.repeats import RepeatedFailures
 from gangsched.engine.accel.retries.skipper import RetrySkipper
 from gangsched.engine.model.results import Leaves, Refusal
 from gangsched.engine.model.trace import Tracer
@@ -29,13 +28,11 @@ class Accelerators:
         boards: PlacementBoards | None,
         memo: Memo | None,
         skipper: RetrySkipper | None,
-        repeats: RepeatedFailures | None,
     ) -> None:
         self.search = search
         self.boards = boards
         self.memo = memo
         self.skipper = skipper
-        self.repeats = repeats
         self.nodes_for = search.nodes_for
         self._trace = trace
         # Of the current group cycle: the world's version and next_start as it began, its key and its cached failure.

@@ -1,0 +1,100 @@
+"""Implements the seam's ``Retries`` with the two accelerators that skip retries."""
+
+from __future__ import annotations
+
+from gangsched.engine.accel.retries.repeats import RepeatedFailures
+from gangsched.engine.accel.retries.skipper import RetrySkipper
+from gangsched.engine.kube.retries import Retries
+from gangsched.engine.model.decisions import Decision
+from gangsched.engine.model.outbox import Outbox
+from gangsched.engine.model.report import CycleReport, SkippedRetries
+from gangsched.engine.placing.pod_algorithm import PodAlgorithm
+from gangsched_framework.infos import PoppedPodGroupInfo, QueuedPodInfo
+from gangsched_framework.objects import ClusterObject, CompositePodGroup, EntityKey, Pod, PodGroup
+from gangsched_queue.scheduling_queue import SchedulingQueue
+
+
+class SkippingRetries(Retries):
+    """``skipper`` times the suspended trees. ``repeats``, unless it is off, times what stays in the queue."""
+
+    def __init__(
+        self,
+        queue: SchedulingQueue,
+        algorithm: PodAlgorithm,
+        outbox: Outbox,
+        skipper: RetrySkipper,
+        repeats: RepeatedFailures | None,
+    ) -> None:
+        super().__init__(queue)
+        self._algorithm = algorithm
+        self._outbox = outbox
+        self._skipper = skipper
+        self._repeats = repeats
+        self._start = 0  # of the node search, when the last entity was popped
+
+    @property
+    def skipped(self) -> int:
+        return self._skipper.skipped
+
+    @skipped.setter
+    def skipped(self, count: int) -> None:  # pyright: ignore[reportIncompatibleVariableOverride]
+        self._skipper.skipped = count
+
+    def peek(self) -> EntityKey | None:
+        self._skipper.before_pop()
+        return self._queue.peek()
+
+    def pop(self) -> QueuedPodInfo | PoppedPodGroupInfo | None:
+        self._skipper.before_pop()
+        entity = self._queue.pop()
+        if entity is not None:
+            self._skipper.settle(entity.key)
+            self._start = self._algorithm.next_start
+        return entity
+
+    def next_due(self) -> int | None:
+        return _earlier((self._repeats or self._queue).next_due(), self._skipper.next_due())
+
+    def next_skipped(self, earliest: int) -> int | None:
+        suspended = self._skipper.next_expiry(earliest)
+        return suspended if self._repeats is None else _earlier(suspended, self._repeats.next_expiry(earliest))
+
+    def has_retry_to_run(self) -> bool:
+        return self._skipper.next_due() is not None
+
+    def changed(self) -> None:
+        if self._repeats is not None:
+            self._repeats.changed()
+
+    def attempted(self, report: CycleReport) -> None:
+        if self._repeats is not None:
+            self._repeats.attempted(report, self._algorithm.next_start != self._start)
+
+    def pass_time(self, time: int) -> None:
+        self._skipper.pass_time(time)
+        if self._repeats is not None:
+            self._repeats.pass_time(time)
+
+    def queue_read(self) -> None:
+        if self._repeats is not None:
+            self._repeats.run_next()
+
+    def before_update(self, known: ClusterObject | None) -> tuple[Decision, ...]:
+        if not isinstance(known, Pod | PodGroup | CompositePodGroup):
+            return ()
+        group = known.group_key if isinstance(known, Pod) else known.key
+        if group is not None and (root := self._queue.forest.root(group)) is not None:
+            self._queue.resume(root)
+        earlier = self._outbox.waiting()  # an open cycle keeps its own decisions
+        self._skipper.settle()
+        return self._outbox.take_after(earlier)
+
+    def settle(self) -> None:
+        self._skipper.settle()
+
+    def take_skipped(self) -> list[SkippedRetries]:
+        return self._skipper.take_skipped()
+
+
+def _earlier(one: int | None, other: int | None) -> int | None:
+    return other if one is None else one if other is None else min(one, other)
