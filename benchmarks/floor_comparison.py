@@ -7,7 +7,7 @@ hands out for a pod (queued record, verdict, Bind, event, report, the pod as bou
 group) and keeps the stores that any such engine keeps (pods by key, members by group, a heap of entities, pods in
 flight, pods and six amounts of each node, bindings). It asks nothing, checks nothing and chooses nothing: no gates, no
 events, no plugins, no columns, no mark to go back to, no order of decisions, nothing that could fail. No engine of this
-shape can be faster in this interpreter; the skeleton of the prototype is faster only in that it hands nothing out.
+shape can be faster in this interpreter.
 """
 
 from __future__ import annotations
