@@ -66,9 +66,37 @@ class PodKey(click.ParamType[str]):
         return "/".join(names if len(names) == 2 else ("default", *names))
 
 
-@click.command(cls=Reporting)
+_GROUPS = {
+    "Reading the trace": "--format --columns --pod-per-gpu --operator-gangs --lenient --load --seed --resample",
+    "Cluster": "--nodes --queues",
+    "Scheduling": "--policy --retry --config --plugin --feature-gates --group-scheduling",
+    "Time and evictions": "--until --evicted --restart-cost --grace",
+    "Results": "--output --out --report",
+    "Explaining and checking": "--why --explain --trace --verbose --check --full-engine",
+}
+
+
+class Grouped(Reporting):
+    """A command whose help lists the options under the headings of ``_GROUPS``."""
+
+    def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        records = {each.opts[-1]: record for each in self.get_params(ctx) if (record := each.get_help_record(ctx))}
+        for title, flags in _GROUPS.items():
+            with formatter.section(title):
+                formatter.write_dl([records.pop(flag) for flag in flags.split() if flag in records])
+        with formatter.section("Other options"):
+            formatter.write_dl(list(records.values()))
+
+
+@click.command(cls=Grouped)
 @click.argument("trace", metavar="TRACE")
-@click.option("--format", type=Words(("auto", *FORMATS)), default="auto", show_default=True)
+@click.option(
+    "--format",
+    type=Words(("auto", *FORMATS)),
+    default="auto",
+    metavar="NAME",
+    help=f"One of {', '.join(FORMATS)}. By default the content decides.",
+)
 @click.option("--columns", metavar="FIELD=NAME,…", help="Job tables: like submit=arrival,duration=took:min,gpus=cards.")
 @click.option("--nodes", metavar="FILE|COUNTxSHAPE", help="Nodes at time 0, as manifests, a table or like 80x8gpu.")
 @click.option("--queues", metavar="FILE", help="Queues at time 0, as manifests; then shares are reported, too.")
@@ -84,7 +112,14 @@ class PodKey(click.ParamType[str]):
 @plugin_option
 @gates_option
 @groups_option
-@click.option("-o", "--output", type=Words(["table", "json"]), default="table", show_default=True)
+@click.option(
+    "-o",
+    "--output",
+    type=Words(["table", "json"]),
+    default="table",
+    show_default=True,
+    help="How to print the summary.",
+)
 @click.option("--out", type=click.Path(path_type=Path), metavar="DIR", help="Write the run folder to DIR.")
 @report_option
 @click.option("--lenient", is_flag=True, help="Skip and count bad lines instead of stopping at the first.")
@@ -128,13 +163,16 @@ def replay(
     verbose: bool,
     **asked: Any,
 ) -> int:
-    """Replay TRACE, a file or - (standard input), on a virtual clock and sum up what became of it.
+    """Replay a trace of jobs on a virtual clock, and report waiting times and utilisation.
 
     TRACE is a table of jobs (CSV with submit, duration and gpus), the output of sacct -P, SWF, a public GPU trace or
-    a native trace.
+    a native trace. Give - to read standard input.
 
-    Exit code 0 when the trace was read to its end, whatever stayed pending; 1 when --check finds a broken promise or
-    all workloads were skipped; 2 for bad input.
+    The exit code is 0 even if jobs stay pending, 1 if --check fails or all workloads were skipped, and 2 for bad input.
+
+    \b
+    Example:
+    gangsched replay jobs.csv --nodes 64x8gpu --policy easy
     """
     configure_logging(verbose)
     explained: list[Explained] = []

@@ -9,6 +9,7 @@ import click
 
 from gangsched.cli.output import print_text
 from gangsched.cli.progress import Progress
+from gangsched.replay.options import ReplayOptions
 from gangsched.replay.run import Replay, replay_trace
 
 if TYPE_CHECKING:
@@ -46,12 +47,12 @@ def replay_and_report(asked: dict[str, Any], path: str, progress: Progress) -> R
     from gangsched.experiments.policies import listed
     from gangsched.experiments.run import Run
 
-    with rereadable([asked]) as (options,):
-        replay = replay_trace(**{**options, "queues": options["queues"] or []})
+    with rereadable([ReplayOptions(**asked)]) as (options,):
+        replay = replay_trace(options=options, queues=options.queues or [])
         progress.end()
         run = Run.of(asked["policy"] or "+".join(listed(asked["config"])) or "kube", asked, replay)
         print_text("finding the causes of the longest waits", err=True)
-        run.causes = causes_of_longest_waits(run, {**options, "on_start": None})
+        run.causes = causes_of_longest_waits(run, {**options.keywords(), "on_start": None})
     write_report(Comparison([run]), path)
     return replay
 

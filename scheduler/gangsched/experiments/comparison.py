@@ -2,14 +2,11 @@
 
 from __future__ import annotations
 
-import io
 import os
-import sys
-import warnings
-from collections.abc import Iterable, Mapping, Sequence
-from contextlib import closing, redirect_stderr
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import closing
 from functools import cached_property
-from typing import Any
+from typing import Any, Unpack
 
 from gangsched.documents.columns import columns
 from gangsched.documents.errors import found
@@ -28,12 +25,13 @@ from gangsched.experiments.metrics import (
     waits_by_size,
 )
 from gangsched.experiments.page import check_report, report_page
-from gangsched.experiments.policies import Options, Policies, listed, named_policies
+from gangsched.experiments.policies import Policies, listed, named_policies
 from gangsched.experiments.run import Run, read_run
 from gangsched.experiments.workers import in_processes, usable_cpus
+from gangsched.replay.options import File, ReplayKeywords, ReplayOptions, lists_options, merge_options
 from gangsched.replay.result_tables import Row
-from gangsched.replay.run import File, Replay, replay_trace
-from gangsched_framework.errors import GangschedWarning, on_one_line
+from gangsched.replay.run import Replay, replay_trace
+from gangsched_framework.errors import on_one_line
 
 
 class Comparison:
@@ -130,31 +128,34 @@ def _same_arrivals(one: Run, other: Run) -> bool:
     return len(ours) == len(theirs) and all(abs(a - b) < 1 for a, b in zip(ours, theirs, strict=True))
 
 
+@lists_options
 def compare(
     trace: File | Iterable[Any] | None = None,
     nodes: Any = None,
     *,
-    policies: Policies = "kube",
+    policies: Policies | None = None,
     runs: Iterable[File] | Mapping[str, File | Replay] = (),
     causes: bool = False,
     processes: int | None = 1,
-    quiet: bool = False,
-    **options: Any,
+    options: ReplayOptions | None = None,
+    **keywords: Unpack[ReplayKeywords],
 ) -> Comparison:
     """Replay ``trace`` under each policy, and put the results beside the finished ``runs`` (docs/compare.md).
 
-    ``options`` go to ``replay_trace``. ``causes`` replays each policy again to explain its longest waits, for the
-    report. ``processes=None`` uses every CPU. Raises GangschedError.
+    ``options`` and the keywords of ``replay_trace`` apply to every replay. Without ``policies`` there is one replay,
+    under ``policy``. ``causes`` replays each policy again to explain its longest waits, for the report.
+    ``processes=None`` uses every CPU. Raises GangschedError.
     """
+    options = merge_options(compare, options, keywords, trace=trace, nodes=nodes)
     given = runs.items() if isinstance(runs, Mapping) else [(None, each) for each in listed(runs)]
     finished = [_finished(None if name is None else str(name), each) for name, each in given]
-    if trace is not None:
-        if "out" in options:
+    if options.trace is not None:
+        if options.out is not None:
             raise found("one folder for all policies", 'one for each: policies={"a": {"out": …}}', "out")
-        named = named_policies(policies, {"trace": trace, "nodes": nodes, **options})
+        named = named_policies(policies, options)
         if processes is None and len(named) == usable_cpus() + 1 > 2:
             processes = len(named)  # otherwise the last replay would run alone, beside idle CPUs
-        finished += _replay_all(named, causes, process_count(processes), quiet)
+        finished += _replay_all(named, causes, process_count(processes), options.note)
     if not finished:
         raise found("nothing to compare", "a trace, finished runs, or both")
     for number, run in enumerate(finished):
@@ -171,10 +172,11 @@ def _finished(name: str | None, given: object) -> Run:
     return run
 
 
-def _replay_all(named: dict[str, Options], causes: bool, processes: int, quiet: bool) -> list[Run]:
+def _replay_all(
+    named: dict[str, ReplayOptions], causes: bool, processes: int, tell: Callable[[str], None]
+) -> list[Run]:
     done: dict[int, Run] = {}
-    if not quiet:
-        print(on_one_line(f"replaying under {', '.join(named)}"), file=sys.stderr)
+    tell(f"replaying under {', '.join(named)}")
     with rereadable(list(named.values())) as every:
         tasks = [(name, options, causes) for name, options in zip(named, every, strict=True)]
         if min(processes, len(tasks)) > 1:
@@ -187,31 +189,28 @@ def _replay_all(named: dict[str, Options], causes: bool, processes: int, quiet: 
                 if isinstance(outcome, Exception):
                     raise outcome
                 run, notes = outcome
-                done[index], run.options = run, named[run.name]
-                if not quiet:
-                    lines = [*(note for note in notes if note not in told), f"[{len(done)}/{len(tasks)}] {run.name}"]
-                    print(*map(on_one_line, lines), sep="\n", file=sys.stderr)
+                done[index], run.options = run, named[run.name].keywords()
+                for line in (*(note for note in notes if note not in told), f"[{len(done)}/{len(tasks)}] {run.name}"):
+                    tell(line)
                 told.update(notes)
     return [done[index] for index in sorted(done)]
 
 
-def _replay_one(name: str, options: Options, causes: bool) -> tuple[Run, list[str]]:
+def _replay_one(name: str, options: ReplayOptions, causes: bool) -> tuple[Run, list[str]]:
     replay, notes = replay_with_shares(options)
     run = Run.of(name, {}, replay)
     if causes:
-        run.causes = causes_of_longest_waits(run, options)
+        run.causes = causes_of_longest_waits(run, options.keywords())
     return run, notes
 
 
-def replay_with_shares(options: Options) -> tuple[Replay, list[str]]:
+def replay_with_shares(options: ReplayOptions) -> tuple[Replay, list[str]]:
     """Replay, and measure the queues' shares under any policy. Returns what ``replay`` prints on stderr, too."""
-    notes = io.StringIO()
-    with redirect_stderr(notes), warnings.catch_warnings(record=True) as caught:
-        warnings.simplefilter("default", GangschedWarning)
-        replay = replay_trace(**{**options, "queues": options.get("queues") or []})
+    notes: list[str] = []
+    replay = replay_trace(options=options, queues=options.queues or [], on_note=notes.append)
     trace = replay.summary["trace"]
     skipped = [f"skipped lines: {trace['skipped']:,}; the first: {trace['first_skipped']}"] if trace["skipped"] else []
-    return replay, [*notes.getvalue().splitlines(), *(f"warning: {each.message}" for each in caught), *skipped]
+    return replay, notes + skipped
 
 
 def process_count(asked: object) -> int:

@@ -17,13 +17,13 @@ from modulefinder import ModuleFinder
 from pathlib import Path
 from typing import Any
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from gangsched.config.plugin_loading import plugin_registry, plugin_sources
 from gangsched.documents.errors import found
 from gangsched.experiments.policies import Options, listed
 from gangsched.manifests.sources import STDIN, manifests_in, standard_input
-from gangsched.replay.run import nanoseconds
+from gangsched.replay.options import TIMES, ReplayOptions, nanoseconds
 from gangsched.traces.nodes import nodes_of
 from gangsched_framework.errors import InputError, unreadable
 
@@ -33,17 +33,17 @@ _PACKAGES = ("gangsched", "gangsched_framework", "gangsched_plugins", "gangsched
 _HERE = "<inputs>/"
 
 
-def _map_files(options: Options, change: Callable[[str, Any], Any]) -> Options:
-    changed = dict(options)
+def _map_files(options: ReplayOptions, change: Callable[[str, Any], Any]) -> ReplayOptions:
+    changed: Options = {}
     for name in _FILE_OPTIONS:
-        if (value := options.get(name)) is not None:
-            several = name == "config" and isinstance(value, list | tuple)
+        if (value := getattr(options, name)) is not None:
+            several = name in ("config", "nodes") and isinstance(value, list | tuple)
             changed[name] = [change(name, each) for each in value] if several else change(name, value)
-    return changed
+    return evolve(options, **changed)
 
 
 @contextmanager
-def rereadable(runs: Sequence[Options]) -> Iterator[list[Options]]:
+def rereadable(runs: Sequence[ReplayOptions]) -> Iterator[list[ReplayOptions]]:
     """The options of some runs, with a copy in place of each pipe or iterator, which could be read only once."""
     copies: dict[object, Any] = {}
 
@@ -80,14 +80,14 @@ class Packed:
         return _digest(f"{self.code} {self.options}".encode())
 
     @contextmanager
-    def unpacked(self, blobs: Sequence[bytes]) -> Iterator[tuple[Options, str]]:
+    def unpacked(self, blobs: Sequence[bytes]) -> Iterator[tuple[ReplayOptions, str]]:
         """The options, with the files written to a temporary folder, and that folder."""
         with tempfile.TemporaryDirectory(prefix="gangsched-") as folder:
             for name, blob in zip(self.files, blobs, strict=True):
                 Path(folder, name).parent.mkdir(parents=True, exist_ok=True)
                 Path(folder, name).write_bytes(zlib.decompress(blob))
             try:
-                yield json.loads(self.options.replace(_HERE, json.dumps(f"{folder}/")[1:-1])), folder
+                yield ReplayOptions(**json.loads(self.options.replace(_HERE, json.dumps(f"{folder}/")[1:-1]))), folder
             finally:  # a Dask worker lives on, and the next sweep may bring other modules of the same names
                 sys.path[:] = [entry for entry in sys.path if not str(entry).startswith(folder)]
                 for name, module in list(sys.modules.items()):
@@ -104,7 +104,7 @@ class Packer:
         self._code = cache(code_digest)
         self._is_shape = cache(lambda text: not os.path.exists(text) and nodes_of(text) is not None)
 
-    def pack(self, options: Options) -> Packed:
+    def pack(self, options: ReplayOptions) -> Packed:
         """Raises GangschedError for a missing file, and for an option that cannot be sent to a worker."""
         files: dict[str, None] = {}
         origins = {}
@@ -117,14 +117,12 @@ class Packer:
             origins[name] = os.fspath(value)
             return _HERE + name
 
-        sent = _map_files(options, packed)
-        plugins = [_plugin_text(each).rpartition(":") for each in plugin_sources(options.get("plugins"))]
+        sent = _map_files(options, packed).keywords()
+        plugins = [_plugin_text(each).rpartition(":") for each in plugin_sources(options.plugins)]
         sent["plugins"] = [f"{packed('plugins', at) if at.endswith('.py') else at}:{cls}" for at, _, cls in plugins]
-        sent |= {
-            name: f"{nanoseconds(sent[name], name)}ns" for name in ("until", "grace") if sent.get(name) is not None
-        }
+        sent |= {name: f"{nanoseconds(sent[name], name)}ns" for name in TIMES if sent.get(name) is not None}
         text = json.dumps(sent, sort_keys=True, default=_refuse)
-        return Packed(text, tuple(files), origins, self._code(*installed_plugins(sent)))
+        return Packed(text, tuple(files), origins, self._code(*installed_plugins(sent["plugins"])))
 
     def _bundle(self, path: str, option: str) -> tuple[str, list[str]]:
         if path not in self._bundles:
@@ -139,9 +137,9 @@ class Packer:
         return self._bundles[path]
 
 
-def installed_plugins(options: Options) -> list[str]:
+def installed_plugins(plugins: object) -> list[str]:
     """The plugins of packed options that are named by their module, which a worker must have installed."""
-    return [each for each in listed(options["plugins"]) if not each.rpartition(":")[0].endswith(".py")]
+    return [each for each in listed(plugins) if not each.rpartition(":")[0].endswith(".py")]
 
 
 def code_digest(*plugins: str) -> str:

@@ -1,4 +1,4 @@
-"""The policies of a comparison or a sweep, each as a name and the arguments of ``replay_trace``."""
+"""The policies of a comparison or a sweep, each as a name and its ``ReplayOptions``."""
 
 from __future__ import annotations
 
@@ -6,12 +6,16 @@ import os
 from collections.abc import Iterable, Mapping
 from typing import Any
 
+from attrs import evolve
+
 from gangsched.config.plugin_loading import plugin_registry
 from gangsched.config.policies import POLICIES, RETRIES
 from gangsched.documents.errors import closest, describe, found
+from gangsched.replay.options import ReplayOptions
 
 Options = dict[str, Any]
-Policies = str | Iterable[str] | Mapping[str, Mapping[str, Any]]
+"""Keywords of ``replay_trace``."""
+Policies = str | Iterable[str] | Mapping[str, ReplayOptions | Mapping[str, Any]]
 
 
 def listed(given: Any) -> list[Any]:
@@ -21,15 +25,22 @@ def listed(given: Any) -> list[Any]:
     return [given] if isinstance(given, str | Mapping) or not isinstance(given, Iterable) else list(given)
 
 
-def named_policies(policies: Policies, common: Options) -> dict[str, Options]:
-    """Each policy's options on top of the ``common`` ones. Plugins add up. Raises InputError."""
+def named_policies(policies: Policies | None, common: ReplayOptions) -> dict[str, ReplayOptions]:
+    """Each policy's options on top of the ``common`` ones. Plugins add up. Raises InputError.
+
+    The notes of these runs go through ``common``, so that a callback need not be sent to another process.
+    """
+    if policies is None:
+        policies = common.policy or "kube"
     own = policies if isinstance(policies, Mapping) else {str(text): parse_policy(text) for text in listed(policies)}
-    if not own or not all(isinstance(each, Mapping) for each in own.values()):
+    if not own or not all(isinstance(each, Mapping | ReplayOptions) for each in own.values()):
         raise found(describe(policies), "one or more names, or a dict of options for each name", "policies")
-    return {
-        str(name): {**common, **each, "plugins": [*listed(common.get("plugins")), *listed(each.get("plugins"))]}
-        for name, each in own.items()
-    }
+    named = {}
+    for name, each in own.items():
+        changes = each.keywords() if isinstance(each, ReplayOptions) else dict(each)
+        changes["plugins"] = (*listed(common.plugins), *listed(changes.get("plugins")))
+        named[str(name)] = evolve(evolve(common, **changes), on_note=None, quiet=False)
+    return named
 
 
 def parse_policy(given: object) -> Options:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import math
 import os
-import sys
 import tempfile
 import threading
 import time
@@ -14,7 +13,9 @@ from contextlib import closing
 from functools import cached_property
 from itertools import product
 from pathlib import Path
-from typing import Any
+from typing import Any, Unpack
+
+from attrs import evolve
 
 from gangsched.documents.columns import columns
 from gangsched.documents.errors import InputError, found
@@ -25,12 +26,12 @@ from gangsched.experiments.intervals import mean_interval
 from gangsched.experiments.metrics import METRICS, idle_warnings, measure, shown, size_columns, size_unit, waits_by_size
 from gangsched.experiments.policies import Policies, listed, named_policies
 from gangsched.experiments.workers import in_processes, on_dask
+from gangsched.replay.options import File, ReplayKeywords, ReplayOptions, lists_options, merge_options
 from gangsched.replay.result_tables import Row
-from gangsched.replay.run import File
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.formats import open_trace
 from gangsched.traces.tables.variation import Variation
-from gangsched_framework.errors import GangschedError, on_one_line
+from gangsched_framework.errors import GangschedError
 
 MOST_RUNS = 100_000
 AXES = ("trace", "policy", "nodes", "load")
@@ -42,9 +43,10 @@ _HEADLINES = {
     "gpu_utilisation_until_last_arrival": "GPU USE",
     "never_placed": "UNPLACED",
 }
+_VARIED = ("trace", "nodes", "load", "seed")
 _NOT_METRICS = (*AXES, "seed", "error", "decisions_hash")
 _ONE_AT_A_TIME = threading.Lock()
-"""The threads of a Dask worker share sys.modules and sys.stderr, and would gain nothing under the GIL."""
+"""The threads of a Dask worker share sys.modules, and would gain nothing under the GIL."""
 
 
 class Sweep:
@@ -87,32 +89,35 @@ def _with_interval(row: Row | None) -> str:
     return shown(row["mean"], unit) + (f" ± {shown(half, unit)}" if half else "")
 
 
+@lists_options
 def sweep(
     traces: File | Iterable[File],
     nodes: File | Iterable[File] | None = None,
     *,
-    policies: Policies = "kube",
+    policies: Policies | None = None,
     loads: float | Iterable[float] = 1,
     seeds: int | Iterable[int] | None = None,
     processes: int | None = None,
     scheduler: str | None = None,
     cache: File | None = None,
-    quiet: bool = False,
-    **options: Any,
+    options: ReplayOptions | None = None,
+    **keywords: Unpack[ReplayKeywords],
 ) -> Sweep:
-    """Replay every combination (docs/compare.md). ``seeds=5`` means 1 to 5; ``options`` go to ``replay_trace``.
+    """Replay every combination (docs/compare.md). ``seeds=5`` means 1 to 5.
 
+    ``options`` and the keywords of ``replay_trace`` apply to every run. Without ``policies``, ``policy`` runs.
     Raises GangschedError for bad arguments and missing files. A run that fails is listed in ``Sweep.failures``.
     """
-    tell = (lambda _: None) if quiet else _tell
-    named, processes = named_policies(policies, options), process_count(processes)
-    if clash := [name for each in named.values() for name in ("trace", "nodes", "load", "seed", "out") if name in each]:
+    options = merge_options(sweep, options, keywords)
+    tell, clusters = options.note, [options.nodes] if nodes is None and options.nodes is not None else nodes
+    named, processes = named_policies(policies, evolve(options, nodes=None)), process_count(processes)
+    if clash := [name for each in named.values() for name in (*_VARIED, "out") if name in each.keywords()]:
         raise InputError(
             f"remove the option {clash[0]}; use the arguments traces, nodes, loads, seeds and cache", "sweep"
         )
-    grid = _grid(traces, list(named), nodes, loads, seeds)
+    grid = _grid(traces, list(named), clusters, loads, seeds)
     packer = Packer()
-    with rereadable([{**run, "policy": None, **named[run["policy"]]} for run in grid]) as every:
+    with rereadable([evolve(named[run["policy"]], **{name: run[name] for name in _VARIED}) for run in grid]) as every:
         packed = [packer.pack(each) for each in every]
         _check_headers(every)
     store = _Cache(cache)
@@ -161,9 +166,9 @@ def _grid(traces: Any, policies: list[str], nodes: Any, loads: Any, seeds: Any) 
     return [dict(zip((*AXES, "seed"), values, strict=True)) for values in product(*distinct)]
 
 
-def _check_headers(runs: Iterable[Row]) -> None:
+def _check_headers(runs: Iterable[ReplayOptions]) -> None:
     """Read each trace's header once, so that a bad one or wrong ``columns`` stop the sweep before any run."""
-    readings = [(run["trace"], run.get("format"), run.get("columns"), run.get("lenient")) for run in runs]
+    readings = [(str(run.trace), run.format, run.columns, run.lenient) for run in runs]
     for trace, known, names, lenient in {repr(each): each for each in readings}.values():
         complaints = Complaints(trace, lenient=bool(lenient))
         open_trace(complaints, None if known == "auto" else known, columns=names)
@@ -178,7 +183,7 @@ def _run(packed: Packed, *blobs: bytes) -> Row:
                 text = text.replace(f"{folder}/{name}", origin)
             return text
 
-        if code_digest(*installed_plugins(options)) != packed.code:
+        if code_digest(*installed_plugins(options.plugins)) != packed.code:
             raise GangschedError("the worker has another version of gangsched or of an installed plugin")
         try:
             replay, notes = replay_with_shares(options)
@@ -238,7 +243,3 @@ class _Progress:
         name = ", ".join(filter(None, [*parts, "" if run["seed"] is None else f"seed {run['seed']}"]))
         error, rest = result["row"]["error"], f" (about {shown(left, 'seconds')} left)" if left else ""
         self._tell(f"[{self._done}/{self._total}] {name}{rest if error is None else f' FAILED: {error}'}")
-
-
-def _tell(line: str) -> None:
-    print(on_one_line(line), file=sys.stderr)

@@ -3,28 +3,32 @@
 from __future__ import annotations
 
 import os
-import sys
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import ExitStack, closing
-from datetime import timedelta
 from functools import cached_property, partial
 from pathlib import Path
-from typing import Any, get_args
+from typing import Any, Unpack
 
 from attrs import evolve
 
 from gangsched.api import Engine, plugin_registry
 from gangsched.config import FeatureGates, SchedulerConfig, describe, load_config
-from gangsched.config.plugin_loading import PluginSource, plugin_sources
-from gangsched.documents.errors import found, not_one_of
+from gangsched.config.plugin_loading import plugin_sources
+from gangsched.documents.errors import found
 from gangsched.manifests import Decoder, InputError
-from gangsched.manifests.context import OperatorGangs
 from gangsched.manifests.sources import manifests_in
 from gangsched.replay import result_tables as tables
 from gangsched.replay.decision_log import OutcomeLog
-from gangsched.replay.evictions import Fate
 from gangsched.replay.folder import CsvTable, RunFolder
 from gangsched.replay.notes import Notes
+from gangsched.replay.options import File as File
+from gangsched.replay.options import (
+    ReplayKeywords,
+    ReplayOptions,
+    lists_options,
+    merge_options,
+)
+from gangsched.replay.options import nanoseconds as nanoseconds
 from gangsched.replay.player import Player
 from gangsched.replay.recorded import for_engine
 from gangsched.replay.share_series import HEADER, ShareSeries, csv_row
@@ -37,14 +41,11 @@ from gangsched.traces.nodes import Present, named_nodes, nodes_from_rows, read_q
 from gangsched.traces.reading import sha256_of
 from gangsched.traces.tables.trace import TableTrace
 from gangsched.traces.tables.variation import Variation
-from gangsched.traces.times import parse_seconds, parse_span
-from gangsched_framework.errors import ConfigurationError, on_one_line
+from gangsched_framework.errors import ConfigurationError
 from gangsched_framework.objects import Node, Queue
 from gangsched_framework.volcano.tiers import VOLCANO
 
-File = str | os.PathLike[str]
-Config = File | Mapping[str, Any] | Sequence[File | Mapping[str, Any]] | SchedulerConfig | None
-Time = float | str | timedelta
+_ENGINE_OPTIONS = ("policy", "retry", "plugins", "node_order", "group_scheduling", "tracing", "logging", "idle")
 
 
 class Replay:
@@ -90,76 +91,58 @@ class Replay:
         return replay_text(self.figures)
 
 
+@lists_options
 def replay_trace(
-    trace: File | Iterable[Any] | None,
+    trace: File | Iterable[Any] | None = None,
     nodes: File | Iterable[Any] | None = None,
     *,
-    policy: str | None = None,
-    retry: str | None = None,
-    config: Config = None,
-    plugins: Iterable[PluginSource] = (),
-    queues: File | Iterable[Queue | Mapping[str, Any]] | None = None,
-    format: str | None = None,  # noqa: A002
-    columns: str | Mapping[str, str] | None = None,
-    pod_per_gpu: bool = False,
-    operator_gangs: OperatorGangs = "auto",
-    load: float = 1,
-    seed: int | None = None,
-    lenient: bool = False,
-    until: Time | None = None,
-    evicted: Fate = "restart",
-    grace: Time = 0,
-    check: bool = False,
-    out: File | None = None,
-    quiet: bool = False,
-    on_start: Callable[[Engine], None] | None = None,
-    on_instant: Callable[[Player], None] | None = None,
-    **engine_options: Any,
+    options: ReplayOptions | None = None,
+    **keywords: Unpack[ReplayKeywords],
 ) -> Replay:
     """Replay ``trace``, a path, a DataFrame or rows, on a virtual clock.
 
-    ``policy``, ``retry``, ``plugins``, ``feature_gates`` and the other arguments of ``Engine`` go to the engine. The
-    rest are the options of ``gangsched replay`` (docs/replay.md); times are seconds, timedeltas or like ``"1d12h"``.
-    ``quiet`` drops the lines on stderr that say how the trace was read. ``on_start`` gets the engine before the first
-    event, ``on_instant`` the player after each instant. Raises GangschedError.
+    The keywords are the fields of ``ReplayOptions``, and override ``options``. Raises GangschedError for bad input.
     """
-    for name, word, words in (("evicted", evicted, Fate), ("operator_gangs", operator_gangs, OperatorGangs)):
-        if word not in get_args(words):
-            raise not_one_of(word, get_args(words), name)
-    end, grace_period = None if until is None else nanoseconds(until, "until"), nanoseconds(grace, "grace")
-    path, known = _path(trace), None if format == "auto" else format
-    complaints = Complaints("<rows>" if path is None else path, lenient, tell=(lambda _: None) if quiet else _tell)
-    rows = None if path is not None else () if trace is None else trace
-    source = open_trace(complaints, known, pod_per_gpu=pod_per_gpu, columns=columns, rows=rows)
-    source.decoder.context.operator_gangs = operator_gangs
-    _vary(source, Variation(load, seed))
-    engine_options |= {"policy": policy, "retry": retry, "plugins": plugin_sources(plugins)}
-    engine = _engine(config, source.header, complaints, engine_options)
-    present = _cluster(source, engine, nodes, queues, policy, complaints.tell)
-    if on_start is not None:
-        on_start(engine)
-    series = ShareSeries(engine) if queues is not None or engine.shares_fairly else None
+    options = merge_options(replay_trace, options, keywords, trace=trace, nodes=nodes)
+    path = _path(options.trace)
+    complaints = Complaints("<rows>" if path is None else path, options.lenient, tell=options.note)
+    source = _open(options, complaints)
+    engine = _engine(options, source.header, complaints)
+    present = _cluster(source, engine, options.nodes, options.queues, options.policy, complaints.tell)
+    if options.on_start is not None:
+        options.on_start(engine)
+    series = ShareSeries(engine) if options.queues is not None or engine.shares_fairly else None
     with ExitStack() as stack:
-        folder = None if out is None else stack.enter_context(closing(RunFolder(out)))
-        log = None if folder is None else OutcomeLog(folder.decisions)
-        watch, declare = _each(on_instant, series), series is not None and isinstance(source, TableTrace)
-        player = Player(engine, source.header, complaints, check, end, log, watch, evicted, grace_period, declare)
-        replay = Replay(_play(player, source, present, policy, series), series)
+        folder = None if options.out is None else stack.enter_context(closing(RunFolder(options.out)))
+        player = Player(
+            engine,
+            source.header,
+            complaints,
+            check=options.check,
+            until=_until(options),
+            log=None if folder is None else OutcomeLog(folder.decisions),
+            watch=_each(options.on_instant, series),
+            evicted=options.evicted,
+            grace=nanoseconds(options.grace, "grace"),
+            declare_queues=series is not None and isinstance(source, TableTrace),
+        )
+        replay = Replay(_play(player, source, present, options.policy, series), series)
         if folder is not None:
-            configs = [*map(_path, config)] if isinstance(config, list | tuple) else _path(config)
-            files = {"trace": complaints.path, "nodes": _path(nodes), "queues": _path(queues), "config": configs}
-            options = {**files, "format": known, "columns": columns, "pod_per_gpu": pod_per_gpu}
-            _publish(folder, replay, engine, source, options | _recorded(player, engine_options))
+            _publish(folder, replay, engine, source, _recorded(options, complaints.path))
     return replay
 
 
-def nanoseconds(time: Time, name: str) -> int:
-    """Seconds, a timedelta or a duration such as ``1d12h``. Raises InputError about the argument ``name``."""
-    text = str(time.total_seconds() if isinstance(time, timedelta) else time)
-    try:
-        return parse_span(text) if text[-1:].isalpha() else parse_seconds(text)
-    except ValueError as problem:
-        raise found(repr(time), f"seconds or a duration such as 1d12h ({problem})", name) from None
+def _until(options: ReplayOptions) -> int | None:
+    return None if options.until is None else nanoseconds(options.until, "until")
+
+
+def _open(options: ReplayOptions, complaints: Complaints) -> EventSource:
+    trace, known = options.trace, None if options.format == "auto" else options.format
+    rows = None if _path(trace) is not None else () if trace is None else trace
+    source = open_trace(complaints, known, pod_per_gpu=options.pod_per_gpu, columns=options.columns, rows=rows)
+    source.decoder.context.operator_gangs = options.operator_gangs
+    _vary(source, Variation(options.load, options.seed))
+    return source
 
 
 def _play(
@@ -183,18 +166,21 @@ def _vary(source: EventSource, variation: Variation) -> None:
         )
 
 
-def _engine(config: Config, header: TraceHeader, complaints: Complaints, options: dict[str, Any]) -> Engine:
+def _engine(options: ReplayOptions, header: TraceHeader, complaints: Complaints) -> Engine:
     """The engine that the trace's header asks for; the caller's configuration and gates override the header's."""
-    asked = options.get("feature_gates") or {}
+    config, asked, plugins = options.config, options.feature_gates or {}, plugin_sources(options.plugins)
     text, gates = _as_flag(asked), config.gates if isinstance(config, SchedulerConfig) else FeatureGates.BASE
     FeatureGates.parse(text, start=gates)  # what is wrong by itself is no fault of the trace
     try:
         gates = FeatureGates.parse(text, start=FeatureGates(header.feature_gates, start=gates))
         if config is None and header.config is not None:
-            config = load_config(header.config, gates, plugin_registry(options["plugins"]))
+            config = load_config(header.config, gates, plugin_registry(plugins))
     except ConfigurationError as problem:
         raise complaints.at(1, InputError(str(problem))) from None
-    return Engine(config, **{"idle": True, **options, "feature_gates": gates})
+    engine = Engine(config, feature_gates=gates, **{name: getattr(options, name) for name in _ENGINE_OPTIONS})
+    for warning in engine.config.warnings if options.on_note is not None else ():
+        options.note(f"warning: {warning}")
+    return engine
 
 
 def _cluster(
@@ -251,10 +237,6 @@ def _each(*watchers: Callable[[Player], None] | None) -> Callable[[Player], None
     return watch
 
 
-def _tell(line: str) -> None:
-    print(on_one_line(line), file=sys.stderr)
-
-
 # --- the run folder ---------------------------------------------------------------------------------------------------
 
 
@@ -283,16 +265,25 @@ def _publish(folder: RunFolder, replay: Replay, engine: Engine, source: EventSou
     folder.publish({"config.json": config, "summary.json": replay.summary, "run.json": run}, csvs)
 
 
-def _recorded(player: Player, engine_options: Mapping[str, Any]) -> dict[str, Any]:
-    """The options of the player and the engine, for run.json."""
-    plugins = engine_options["plugins"]
+def _recorded(options: ReplayOptions, trace: str) -> dict[str, Any]:
+    """The options as run.json holds them."""
+    config, plugins = options.config, plugin_sources(options.plugins)
     return {
-        "until_nanoseconds": player.until,
-        "lenient": player.complaints.lenient,
-        "evicted": player.evicted,
-        "grace_nanoseconds": player.grace,
-        **{name: _as_flag(engine_options.get(name) or "") for name in ("feature_gates", "group_scheduling")},
-        **{name: engine_options.get(name) for name in ("policy", "retry")},
+        "trace": trace,
+        "nodes": _path(options.nodes),
+        "queues": _path(options.queues),
+        "config": [*map(_path, config)] if isinstance(config, list | tuple) else _path(config),
+        "format": None if options.format == "auto" else options.format,
+        "columns": options.columns,
+        "pod_per_gpu": options.pod_per_gpu,
+        "until_nanoseconds": _until(options),
+        "lenient": options.lenient,
+        "evicted": options.evicted,
+        "grace_nanoseconds": nanoseconds(options.grace, "grace"),
+        "feature_gates": _as_flag(options.feature_gates or ""),
+        "group_scheduling": _as_flag(options.group_scheduling or ""),
+        "policy": options.policy,
+        "retry": options.retry,
         "plugins": [_path(plugin) or getattr(plugin, "__name__", type(plugin).__name__) for plugin in plugins],
     }
 

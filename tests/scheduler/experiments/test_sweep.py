@@ -11,7 +11,6 @@ from pathlib import Path
 import pytest
 
 from gangsched import replay_trace, sweep
-from gangsched.experiments import sweeps
 from gangsched.experiments.intervals import critical_t, mean_interval
 from tests.scheduler.cli.command import gangsched, gangsched_json
 
@@ -79,7 +78,7 @@ def test_an_interrupted_sweep_resumes(monkeypatch):
         if line.startswith("[2/"):
             raise KeyboardInterrupt
 
-    monkeypatch.setattr(sweeps, "_tell", interrupt)
+    monkeypatch.setattr("gangsched.replay.options.ReplayOptions.note", staticmethod(interrupt))
     grid = dict(traces="jobs.csv", nodes="2x8gpu", seeds=3, cache="cache")
     with pytest.raises(KeyboardInterrupt):
         sweep(**grid)

@@ -1,0 +1,194 @@
+"""``ReplayOptions``: everything that describes one replay, for ``replay_trace``, ``compare`` and ``sweep``."""
+
+from __future__ import annotations
+
+import inspect
+import os
+import sys
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from datetime import timedelta
+from typing import Any, Literal, Self, TypedDict, TypeVar, get_args
+
+from attrs import evolve, fields, fields_dict, frozen
+
+from gangsched.api import Engine
+from gangsched.config import SchedulerConfig
+from gangsched.config.plugin_loading import PluginSource
+from gangsched.documents.errors import InputError, closest, found, not_one_of, printable
+from gangsched.manifests.context import OperatorGangs
+from gangsched.replay.evictions import Fate
+from gangsched.replay.player import Player
+from gangsched.traces.times import parse_seconds, parse_span
+from gangsched_framework.errors import on_one_line
+from gangsched_framework.objects import Queue
+
+File = str | os.PathLike[str]
+Config = File | Mapping[str, Any] | Sequence[File | Mapping[str, Any]] | SchedulerConfig | None
+Time = float | str | timedelta
+_Function = TypeVar("_Function", bound=Callable[..., Any])
+
+TIMES = ("until", "grace")
+"""The options that take a ``Time``."""
+
+
+class UnknownOption(InputError, TypeError):
+    """A keyword that is no option. It is a TypeError too, as for any other function."""
+
+
+@frozen(kw_only=True)
+class ReplayOptions:
+    """The options of a replay, as one value that you can keep and reuse.
+
+    Pass it as ``options=`` to ``replay_trace``, ``compare`` or ``sweep``. Those functions also take each option as a
+    keyword, which overrides the value. A time is seconds, a ``timedelta``, or text such as ``"1d12h"``.
+    """
+
+    trace: File | Iterable[Any] | None = None
+    """A path, a DataFrame or rows."""
+    nodes: File | Iterable[Any] | None = None
+    """A path, a shape such as ``"80x8gpu"``, manifests, Node objects, or a node table."""
+    queues: File | Iterable[Queue | Mapping[str, Any]] | None = None
+    """A path, manifests or Queue objects. Any value, even ``[]``, makes the replay measure shares."""
+
+    format: str | None = None
+    """The format of the trace. By default its content decides."""
+    columns: str | Mapping[str, str] | None = None
+    """The column of a job table that holds each field, such as ``{"submit": "arrival"}``."""
+    pod_per_gpu: bool = False
+    """Give the jobs of a table one pod for each GPU."""
+    operator_gangs: OperatorGangs = "auto"
+    """Whether the operators of Kubeflow, Ray and LeaderWorkerSet create gangs."""
+    load: float = 1
+    """The jobs of a table arrive this many times as fast."""
+    seed: int | None = None
+    """Resample the jobs of a table with this seed."""
+    lenient: bool = False
+    """Skip and count bad lines."""
+
+    policy: str | None = None
+    """A preset such as ``"fifo"``. This option and those down to ``idle`` are the arguments of ``Engine``."""
+    retry: str | None = None
+    config: Config = None
+    plugins: Iterable[PluginSource] = ()
+    feature_gates: str | Mapping[str, bool] | None = None
+    node_order: Literal["name", "upstream"] | None = None
+    group_scheduling: Mapping[str, str | bool] | None = None
+    tracing: bool = False
+    logging: bool = False
+    idle: bool = True
+
+    until: Time | None = None
+    """Stop after this time."""
+    evicted: Fate = "restart"
+    """What becomes of an evicted pod."""
+    grace: Time = 0
+    """How long an evicted pod keeps running."""
+    check: bool = False
+    """Verify that no node is overcommitted and no gang starts below its minimum."""
+
+    out: File | None = None
+    """Write a run folder here."""
+    quiet: bool = False
+    """Print no notes on stderr."""
+    on_note: Callable[[str], object] | None = None
+    """Gets each note and warning, in place of stderr."""
+    on_start: Callable[[Engine], None] | None = None
+    """Gets the engine before the first event."""
+    on_instant: Callable[[Player], None] | None = None
+    """Gets the player after each instant."""
+
+    def __new__(cls, **keywords: Any) -> Self:
+        _require_known(keywords)
+        return object.__new__(cls)
+
+    def __attrs_post_init__(self) -> None:
+        for name, words in (("evicted", Fate), ("operator_gangs", OperatorGangs)):
+            if getattr(self, name) not in get_args(words):
+                raise not_one_of(getattr(self, name), get_args(words), name)
+        for name in TIMES:
+            if (time := getattr(self, name)) is not None:
+                nanoseconds(time, name)
+        if isinstance(self.plugins, Iterator):  # a second replay would get none
+            object.__setattr__(self, "plugins", tuple(self.plugins))
+
+    def keywords(self) -> dict[str, Any]:
+        """The options that differ from their defaults."""
+        values = ((each.name, getattr(self, each.name), each.default) for each in fields(ReplayOptions))
+        return {name: value for name, value, default in values if type(value) is not type(default) or value != default}
+
+    def note(self, line: str) -> None:
+        """Send a line to ``on_note``, or else to stderr unless ``quiet`` is set."""
+        if self.on_note is not None:
+            self.on_note(on_one_line(line))
+        elif not self.quiet:
+            print(on_one_line(line), file=sys.stderr)
+
+
+class ReplayKeywords(TypedDict, total=False):
+    """The fields of ``ReplayOptions`` as keyword arguments, for type checkers. A test keeps the two equal."""
+
+    queues: File | Iterable[Queue | Mapping[str, Any]] | None
+    format: str | None
+    columns: str | Mapping[str, str] | None
+    pod_per_gpu: bool
+    operator_gangs: OperatorGangs
+    load: float
+    seed: int | None
+    lenient: bool
+    policy: str | None
+    retry: str | None
+    config: Config
+    plugins: Iterable[PluginSource]
+    feature_gates: str | Mapping[str, bool] | None
+    node_order: Literal["name", "upstream"] | None
+    group_scheduling: Mapping[str, str | bool] | None
+    tracing: bool
+    logging: bool
+    idle: bool
+    until: Time | None
+    evicted: Fate
+    grace: Time
+    check: bool
+    out: File | None
+    quiet: bool
+    on_note: Callable[[str], object] | None
+    on_start: Callable[[Engine], None] | None
+    on_instant: Callable[[Player], None] | None
+
+
+def lists_options(function: _Function) -> _Function:
+    """Show each option in place of ``**keywords`` in the signature, for ``help()`` and notebooks."""
+    signature, known = inspect.signature(function), inspect.signature(ReplayOptions.__init__).parameters
+    own = [each for each in signature.parameters.values() if each.kind is not each.VAR_KEYWORD]
+    options = [known[name] for name in ReplayKeywords.__annotations__]
+    function.__dict__["__signature__"] = signature.replace(parameters=own + options)
+    return function
+
+
+def merge_options(
+    function: Callable[..., object], options: ReplayOptions | None, keywords: Mapping[str, Any], **inputs: Any
+) -> ReplayOptions:
+    """The options of a call of ``function``. Its ``keywords``, and ``inputs`` other than None, override ``options``."""
+    if not isinstance(options, ReplayOptions | None):
+        raise InputError(f"must be a ReplayOptions, not a {type(options).__name__}", "options")
+    _require_known(keywords, inspect.signature(function).parameters)
+    given = {name: value for name, value in inputs.items() if value is not None}
+    return evolve(options or ReplayOptions(), **keywords, **given)
+
+
+def _require_known(names: Iterable[str], suggestions: Iterable[str] = ()) -> None:
+    known = fields_dict(ReplayOptions)
+    for name in names:
+        if name not in known:
+            meant = closest(name, list(suggestions) or known)
+            hint = f"did you mean {meant}?" if meant else "help(gangsched.ReplayOptions) lists the options"
+            raise UnknownOption(f"there is no option {printable(name)}; {hint}")
+
+
+def nanoseconds(time: Time, name: str) -> int:
+    """Seconds, a timedelta or a duration such as ``1d12h``. Raises InputError about the argument ``name``."""
+    text = str(time.total_seconds() if isinstance(time, timedelta) else time)
+    try:
+        return parse_span(text) if text[-1:].isalpha() else parse_seconds(text)
+    except ValueError as problem:
+        raise found(repr(time), f"seconds or a duration such as 1d12h ({problem})", name) from None
