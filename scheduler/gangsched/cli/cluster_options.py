@@ -1,4 +1,4 @@
-"""The options with which ``why`` and ``whatif`` name a cluster and its scheduler."""
+"""The options with which ``run``, ``why``, ``whatif``, ``explain`` and ``top`` name a cluster and its scheduler."""
 
 from __future__ import annotations
 
@@ -16,6 +16,7 @@ from gangsched.cli.options import (
     kubeconfig_options,
     nodes_option,
     plugin_option,
+    policy_option,
 )
 from gangsched.config import FeatureGates, parse_choices
 from gangsched.manifests.context import OperatorGangs
@@ -28,7 +29,7 @@ def cluster_options(command: Command) -> Command:
     files = click.option("-f", "--filename", "files", multiple=True, metavar="FILE", help=text)
     more = click.argument("more", nargs=-1, metavar="[FILE]…")
     inputs = (gangs_option, nodes_option, kubeconfig_options, more, files)
-    for option in (groups_option, gates_option, plugin_option, config_option, *inputs):
+    for option in (groups_option, gates_option, plugin_option, policy_option, config_option, *inputs):
         command = option(command)
     return command
 
@@ -45,10 +46,19 @@ class ClusterOptions:
     groups: str
     kubeconfig: str | None = None
     kube_context: str | None = None
+    policy: str | None = None
 
-    def empty_engine(self) -> Engine:
+    def empty_engine(self, *, tracing: bool = False, logging: bool = False) -> Engine:
         gates, choices = FeatureGates.parse(self.gates), parse_choices(self.groups)
-        return Engine(self.config, plugins=self.plugins, feature_gates=gates, group_scheduling=choices)
+        return Engine(
+            self.config,
+            policy=self.policy,
+            plugins=self.plugins,
+            feature_gates=gates,
+            group_scheduling=choices,
+            tracing=tracing,
+            logging=logging,
+        )
 
     def load(self, engine: Engine) -> list[ClusterObject]:
         if not (self.files or self.more or self.kubeconfig or self.kube_context):

@@ -2,25 +2,18 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 import click
 
-from gangsched.api import Engine
-from gangsched.cli.inputs import apply_files
+from gangsched.cli.cluster_options import ClusterOptions, cluster_options
 from gangsched.cli.options import (
     Words,
-    config_option,
-    gangs_option,
-    gates_option,
-    groups_option,
-    kubeconfig_options,
-    nodes_option,
-    plugin_option,
 )
 from gangsched.cli.output import print_document, print_text
 from gangsched.cli.views.explain_text import explain_document, explain_text
 from gangsched.cli.views.tree_text import minimum_text, view_tree
-from gangsched.config import FeatureGates, parse_choices
-from gangsched.manifests.context import OperatorGangs
+from gangsched.engine.inspection import Inspector
 from gangsched_framework.entity_key import COMPOSITE_POD_GROUP, POD, POD_GROUP, EntityKey
 from gangsched_framework.errors import GangschedError
 
@@ -34,50 +27,29 @@ _KINDS = {
 
 @click.command()
 @click.argument("what", metavar="pod/NAME|podgroup/NAME")
-@click.option("-f", "--filename", "files", multiple=True, metavar="FILE", help="File, directory or - (standard input).")
-@click.argument("more", nargs=-1, metavar="[FILE]…")
+@cluster_options
 @click.option("-n", "--namespace", default="default", show_default=True, help="Namespace of the pod or group.")
 @click.option("--no-run", is_flag=True, help="Explain the state the files describe, before any cycle.")
-@kubeconfig_options
-@nodes_option
-@gangs_option
-@config_option
-@plugin_option
-@gates_option
-@groups_option
 @click.option("-o", "--output", type=Words(_OUTPUTS), default="table", show_default=True)
-def explain(
-    what: str,
-    files: tuple[str, ...],
-    more: tuple[str, ...],
-    namespace: str,
-    no_run: bool,
-    kubeconfig: str | None,
-    kube_context: str | None,
-    nodes: str | None,
-    gangs: OperatorGangs,
-    config: str | None,
-    plugins: tuple[str, ...],
-    gates: str,
-    groups: str,
-    output: str,
-) -> None:
-    """Schedule what the manifests describe, as run does, then explain one pod or the tree of one group.
+def explain(what: str, namespace: str, no_run: bool, output: str, **given: Any) -> None:
+    """Show how each node filters and scores a pod.
 
-    Shows for each node the first plugin that refuses the pod, or every plugin's raw → normalized×weight score and the
-    total; for a waiting pod also why it waits. The pod is tried alone on the cluster as it stands then; one that has a
-    node is looked at as if it were not there. Of a group (podgroup/NAME, compositepodgroup/NAME) shows its tree and
-    pods as run -o wide does. Both end with the steps that an attempt of what waits would take now.
+    Schedules the manifests as run does, then tries the pod alone. For each node it shows the first plugin that refuses
+    the pod, or every plugin's score as raw → normalized×weight. A bound pod is first taken off its node.
 
-    Exit code 0, also for what waits; 2 for bad input, and for what is not known or was evicted.
+    For podgroup/NAME or compositepodgroup/NAME, it shows the group's tree and pods. If the pod or group waits, the
+    output ends with the steps of its next scheduling attempt.
+
+    Exit code 0, whoever waits; 2 for bad input, an unknown name or an evicted pod.
+
+    \b
+    Example:
+      gangsched explain pod/train-0 -f cluster.yaml -f job.yaml
     """
     subject = _subject(what, namespace)
-    if not (files or more or kubeconfig or kube_context):
-        raise click.UsageError("nothing to explain: name manifests with -f FILE, or a cluster with --kubeconfig FILE")
-    engine = Engine(
-        config, plugins=plugins, feature_gates=FeatureGates.parse(gates), group_scheduling=parse_choices(groups)
-    )
-    apply_files(engine, (*files, *more), nodes, gangs, kubeconfig, kube_context)
+    options = ClusterOptions(**given)
+    engine = options.empty_engine()
+    options.load(engine)
     reports = [] if no_run else engine.run()
     if subject.kind != POD:
         tree = view_tree(engine, reports, subject)
@@ -88,8 +60,8 @@ def explain(
         raise GangschedError(f"pod {key} was evicted for {engine.evicted[key]}; --no-run explains it before that")
     explanation = engine.explain(key)
     if output == "table":
-        leaf = engine.core.world.pods[key].group_key
-        above = engine.core.world.forest.climb(leaf, 4) if leaf and not explanation.node else ()
+        leaf = Inspector(engine.core).pods[key].group_key
+        above = Inspector(engine.core).forest.climb(leaf, 4) if leaf and not explanation.node else ()
         print_text(explain_text(explanation, map(minimum_text, above)))
     else:
         print_document(explain_document(explanation), output)

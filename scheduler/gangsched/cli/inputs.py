@@ -8,6 +8,7 @@ import click
 
 from gangsched.api import Engine
 from gangsched.cli.progress import Progress
+from gangsched.engine.inspection import Inspector
 from gangsched.manifests import read_files
 from gangsched.manifests.context import OperatorGangs
 from gangsched.manifests.sources import Source
@@ -33,7 +34,7 @@ def apply_files(
         from gangsched.live.kubeconfig import connect
         from gangsched.live.snapshot import snapshot
 
-        cluster = snapshot(connect(kubeconfig, kube_context), engine.core.frameworks, tell)
+        cluster = snapshot(connect(kubeconfig, kube_context), Inspector(engine.core).profiles, tell)
     decoder = engine.decoder
     decoder.context.operator_gangs = gangs
     made: Sequence[ClusterObject] = ()

@@ -2,24 +2,17 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 import click
 
-from gangsched.api import Engine
-from gangsched.cli.inputs import apply_files
+from gangsched.cli.cluster_options import ClusterOptions, cluster_options
 from gangsched.cli.options import (
     Words,
-    config_option,
-    gangs_option,
-    gates_option,
-    kubeconfig_options,
-    nodes_option,
-    plugin_option,
 )
 from gangsched.cli.output import print_document, print_text
-from gangsched.cli.views.next_jobs import next_jobs
 from gangsched.cli.views.shares_text import jobs_text, queues_text, shares_document
-from gangsched.config import FeatureGates
-from gangsched.manifests.context import OperatorGangs
+from gangsched.engine.inspection import Inspector
 from gangsched.report.share_metrics import metrics_text
 
 _OUTPUTS = ("table", "wide", "json", "yaml", "metrics")
@@ -27,51 +20,35 @@ _OUTPUTS = ("table", "wide", "json", "yaml", "metrics")
 
 @click.command()
 @click.argument("what", type=Words(["queues", "jobs"]), metavar="queues|jobs")
-@click.option("-f", "--filename", "files", multiple=True, metavar="FILE", help="File, directory or - (standard input).")
-@click.argument("more", nargs=-1, metavar="[FILE]…")
+@cluster_options
 @click.option("--no-run", is_flag=True, help="Show the state the files describe, before any cycle.")
-@kubeconfig_options
-@nodes_option
-@gangs_option
-@config_option
-@plugin_option
-@gates_option
 @click.option("-o", "--output", type=Words(_OUTPUTS), default="table", show_default=True)
-def top(
-    what: str,
-    files: tuple[str, ...],
-    more: tuple[str, ...],
-    no_run: bool,
-    kubeconfig: str | None,
-    kube_context: str | None,
-    nodes: str | None,
-    gangs: OperatorGangs,
-    config: str | None,
-    plugins: tuple[str, ...],
-    gates: str,
-    output: str,
-) -> None:
-    """Schedule what the manifests describe, as run does, then show the shares of queues or of jobs.
+def top(what: str, no_run: bool, output: str, **given: Any) -> None:
+    """Show the fair shares of queues or jobs.
 
-    A queue's share is what it holds by what it deserves, of the worst resource; a job's is its dominant share of the
-    cluster. -o wide adds limits, the rounds of water-filling, and the tree of hierarchical DRF; -o metrics gives both
-    as Prometheus reads them, under Volcano's names. Under a configuration without fair sharing the shares are measured
-    and decide nothing. -o metrics needs the extra gangsched[metrics].
+    Schedules the manifests as run does. A queue's share is allocated divided by deserved, for the resource where that
+    is highest. A job's share is its dominant share of the cluster. Without a fair-share plugin, the shares do not
+    affect scheduling. NEXT is the order in which the waiting jobs would be tried if resources were freed now.
 
-    NEXT is the order in which the waiting jobs would be tried if resources were freed now.
+    -o wide adds limits, the rounds of water-filling and the tree of hierarchical DRF. -o metrics prints Prometheus
+    metrics under Volcano's names, and needs the extra gangsched[metrics].
 
     Exit code 0, whoever waits; 2 for bad input.
+
+    \b
+    Example:
+      gangsched top queues -f cluster.yaml -f jobs.yaml
     """
-    if not (files or more or kubeconfig or kube_context):
-        raise click.UsageError("nothing to show: name manifests with -f FILE, or a cluster with --kubeconfig FILE")
-    engine = Engine(config, plugins=plugins, feature_gates=FeatureGates.parse(gates))
-    apply_files(engine, (*files, *more), nodes, gangs, kubeconfig, kube_context)
+    options = ClusterOptions(**given)
+    engine = options.empty_engine()
+    options.load(engine)
     if not no_run:
         engine.run()
     if output == "metrics":
         print_text(metrics_text(engine.shares).removesuffix("\n"))
         return
-    view, places = engine.shares(), next_jobs(engine) if what == "jobs" else {}
+    order = Inspector(engine.fork().core).activate_in_order() if what == "jobs" else []
+    view, places = engine.shares(), {str(key): place for place, key in enumerate(order, 1)}
     if output in ("json", "yaml"):
         print_document(shares_document(view, what, places), output)
     elif what == "jobs":

@@ -40,11 +40,15 @@ def whatif(
     output: str,
     **given: Any,
 ) -> None:
-    """Show who starts, is evicted or still waits after a change.
+    """Show which jobs a change would start or evict.
 
     Schedules the manifests twice, with and without the changes. Changes may be repeated and combined.
 
     Exit code 0, whoever waits; 2 for bad input or an unknown name.
+
+    \b
+    Example:
+      gangsched whatif -f cluster.yaml -f job.yaml --add-nodes 2
     """
     changing = any((add, add_nodes, delete, drain, with_config))
     if not changing and workload is None:

@@ -27,6 +27,10 @@ def why(name: str | None, namespace: str | None, output: str, **given: Any) -> N
     tried on a copy of the cluster. Without a name, prints one line for each waiting job.
 
     Exit code 0, whoever waits; 2 for bad input or an unknown name.
+
+    \b
+    Example:
+      gangsched why job/train -f cluster.yaml -f job.yaml
     """
     # After `-f *.yaml`, the shell has put the second file where the name would stand.
     if name is not None and (os.path.isfile(name) or (os.path.isdir(name) and not given["files"] + given["more"])):

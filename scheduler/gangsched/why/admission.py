@@ -23,7 +23,7 @@ def not_admitted(cluster: Cluster, goal: Goal) -> Finding | None:
 
 
 def _no_scheduler(cluster: Cluster, goal: Goal) -> Finding | None:
-    served = dict.fromkeys((*cluster.core.frameworks, VOLCANO))
+    served = dict.fromkeys((*cluster.view.profiles, VOLCANO))
     pods = [pod for pod in goal.pending if pod.scheduler_name not in served]
     if not pods or (goal.group and not cluster.jobs.missing(goal.group, lambda pod: pod.scheduler_name in served)):
         return None
@@ -34,12 +34,12 @@ def _no_scheduler(cluster: Cluster, goal: Goal) -> Finding | None:
 
 def _no_action(cluster: Cluster, goal: Goal) -> Finding | None:
     """In a session, only backfill binds the pods that request nothing, and only allocate binds the others."""
-    volcano = cluster.core.volcano
+    volcano = cluster.view.volcano_config
     if volcano is None or not goal.pending or not all(map(cluster.jobs.in_sessions, goal.pending)):
         return None
     best_effort = all(requests_of(pod.spec).keys() == {PODS} for pod in goal.pending)
     action, request = ("backfill", "nothing") if best_effort else ("allocate", "resources")
-    if action in volcano.config.actions:
+    if action in volcano.actions:
         return None
     summary = f"only Volcano's action {action} binds pods that request {request}, and it is not configured."
     return Finding("no-scheduler", summary, [f"Add {action} to the actions of the configuration."])

@@ -6,6 +6,7 @@ from collections.abc import Container, Hashable
 
 from attrs import evolve
 
+from gangsched.engine.inspection import Inspector
 from gangsched.why.cluster import Cluster, Finding
 from gangsched.why.diagnosis import diagnose
 from gangsched.why.jobs import Goal, Job, Jobs, state_of
@@ -69,7 +70,7 @@ def _next_cause(prover: Prover, finding: Finding, part: EntityKey | None) -> lis
 
 
 def groups_with_pods(engine: Simulator) -> set[EntityKey | None]:
-    return {pod.group_key for pod in engine.core.world.pods.values()}
+    return {pod.group_key for pod in Inspector(engine.core).pods.values()}
 
 
 def waiting_jobs(
@@ -126,7 +127,7 @@ def _running(cluster: Cluster, name: str, jobs: list[Job], pods: list[Pod]) -> A
     own = {job.root for job in jobs} | {pod.entity_key for pod in pods}
     victims = sorted(victim for victim, by in cluster.engine.evicted.items() if by in own)
     details = (f"It evicts {counted(len(victims), 'pod')}: {listed(victims)}.",) if victims else ()
-    nodes = sorted({pod.node_name or cluster.core.world.assumed_node(pod) for pod in pods} - {""})
+    nodes = sorted({cluster.view.node_of(pod) for pod in pods} - {""})
     return Answer(
         name, "running", bound, len(pods), summary=f"Nothing waits: it is on {listed(nodes)}.", details=details
     )

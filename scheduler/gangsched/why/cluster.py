@@ -7,6 +7,7 @@ from functools import cached_property
 
 from attrs import define, field
 
+from gangsched.engine.inspection import Inspector
 from gangsched.why.attempt import Attempt, of_cycle, of_session
 from gangsched.why.jobs import Goal, Job, Jobs
 from gangsched.why.model import Cause, Simulator
@@ -16,6 +17,9 @@ from gangsched_framework.objects import DEFAULT_QUEUE, QUEUE_NAME, EntityKey, Gr
 from gangsched_framework.queue_state import EntityState, QueueState
 from gangsched_framework.volcano import Diagnosis
 from gangsched_framework.volcano.infos import INQUEUE
+from gangsched_framework.volcano.tiers import VOLCANO
+
+_LIMIT_QUEUES = {"Proportion", "Capacity", "proportion", "capacity"}
 
 
 @define(eq=False)
@@ -42,6 +46,7 @@ class Cluster:
 
     def __init__(self, engine: Simulator) -> None:
         self.engine, self.core = engine, engine.core
+        self.view = Inspector(engine.core)
         self.jobs = Jobs(engine.core)
         self.nodes = Nodes(engine.core)
 
@@ -56,43 +61,37 @@ class Cluster:
 
     @cached_property
     def session(self) -> dict[EntityKey, Diagnosis]:
-        return {} if self.core.volcano is None else self.core.volcano.diagnose()
+        return self.view.session_diagnoses()
 
     @cached_property
     def shares(self) -> dict[str, QueueShare]:
         """Empty if no plugin limits queues."""
-        plugins = {name.lower() for framework in self.core.frameworks.values() for name in framework.plugins}
-        plugins.update(self.core.volcano.config.plugins if self.core.volcano else ())
-        if plugins.isdisjoint(("proportion", "capacity")):
+        if all(_LIMIT_QUEUES.isdisjoint(self.view.plugins_of(name)) for name in (*self.view.profiles, VOLCANO)):
             return {}
         return {queue.name: queue for queue in self.engine.shares().queues}
 
     @cached_property
     def priorities(self) -> Counter[int]:
         """The number of bound pods of each priority."""
-        return Counter(pod.priority for pod in self.core.world.pods.values() if pod.node_name)
+        return Counter(pod.priority for pod in self.view.pods.values() if pod.node_name)
 
     @cached_property
     def terminating(self) -> list[Pod]:
-        return [pod for pod in self.core.world.pods.values() if pod.node_name and pod.deleting]
+        return [pod for pod in self.view.pods.values() if pod.node_name and pod.deleting]
 
     def has_queue_limits(self, pod: Pod) -> bool:
         """Whether the pod's own scheduler limits queues. The other scheduler's limits do not concern it."""
-        if self.core.volcano is not None and self.jobs.in_sessions(pod):
-            return not {"proportion", "capacity"}.isdisjoint(self.core.volcano.config.plugins)
-        framework = self.core.frameworks.get(pod.scheduler_name)
-        return framework is not None and not {"Proportion", "Capacity"}.isdisjoint(framework.plugins)
+        return not _LIMIT_QUEUES.isdisjoint(self.view.plugins_of(pod.scheduler_name))
 
     @cached_property
     def admitted(self) -> list[Job]:
         """The jobs that Volcano has admitted and not started. Their minResources count against later jobs."""
-        volcano, jobs = self.core.volcano, self.jobs
+        jobs = self.jobs
         return [
             job
             for _, job in sorted(jobs.by_name.items())
-            if volcano is not None
-            and (job.root is None or (any(group.min_resources for group in job.groups) and not jobs.started(job.root)))
-            and any(volcano.phase_of(job.root or pod.entity_key) == INQUEUE for pod in jobs.pending(job.pods))
+            if (job.root is None or (any(group.min_resources for group in job.groups) and not jobs.started(job.root)))
+            and any(self.view.phase_of(job.root or pod.entity_key) == INQUEUE for pod in jobs.pending(job.pods))
         ]
 
     def root_of(self, pod: Pod) -> Group | None:

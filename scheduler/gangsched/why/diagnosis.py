@@ -181,7 +181,7 @@ class _Shortage:
     def _topology(self) -> Verdict | None:
         """The outermost group around the failure whose pods no single domain holds."""
         jobs, key = self.cluster.jobs, self.attempt.group
-        framework = self.cluster.core.frameworks.get(self.pod.scheduler_name)
+        framework = self.cluster.view.profiles.get(self.pod.scheduler_name)
         if key is None or framework is None or not framework.generates_placements:
             return None
         groups = [group for group in reversed(jobs.forest.chain(key)) if group.topology_key]

@@ -6,11 +6,11 @@ from collections.abc import Iterator, Sequence
 
 from attrs import evolve, frozen
 
+from gangsched.engine.inspection import Inspector
 from gangsched.engine.model.trace import TraceStep
-from gangsched.engine.placing.pod_algorithm import NO_NODES, PodAlgorithm, score_nodes
+from gangsched.engine.placing.pod_algorithm import NO_NODES, score_nodes
 from gangsched.engine.scheduler import Scheduler
 from gangsched.why.waiting import Waiting, entity_of, waiting
-from gangsched_framework.columns import ColumnarPlugin, ParticularColumns
 from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.framework import Framework
 from gangsched_framework.objects import EntityKey, Pod
@@ -80,20 +80,11 @@ def explain(core: Scheduler, pod: Pod) -> Explanation:
     Raises GangschedError while a cycle is open.
     """
     core.require_closed("explain")
-    snapshot = core.snapshot
-    snapshot.refresh()
-    stands = next((node.name for node in snapshot.all_nodes if pod.key in node.pods), "")
-    mark = snapshot.mark()
-    tried = pod
-    if stands:
-        snapshot.remove(pod, stands)
-        tried = evolve(pod, node_name="", status=evolve(pod.status, nominated_node_name=""))
-    try:
-        explainer = _Explainer(core, tried)
-        nodes, chosen, message = explainer.look()
-        by_nodes = explainer.why_by_nodes()
-    finally:
-        snapshot.rollback(mark)
+    view = Inspector(core)
+    with view.without(pod) as stands:
+        tried = evolve(pod, node_name="", status=evolve(pod.status, nominated_node_name="")) if stands else pod
+        nodes, chosen, message = _Explainer(view, tried).look()
+        by_nodes = view.why_no_columns(tried)
     entity = entity_of(core, pod)
     waits = not stands and not pod.node_name
     return Explanation(
@@ -116,16 +107,14 @@ def _rank(node: NodeExplanation) -> tuple[bool, bool, int, str]:
 class _Explainer:
     """Looks at all nodes for one pod."""
 
-    def __init__(self, core: Scheduler, pod: Pod) -> None:
-        self._core = core
+    def __init__(self, view: Inspector, pod: Pod) -> None:
         self._pod = pod
-        self._framework = core.frameworks.get(pod.scheduler_name)
-        # a copy: the rotation of the search (node-plugins.md §4.3) must not move
-        self._algorithm: PodAlgorithm = evolve(core.algorithm)
+        self._framework = view.profiles.get(pod.scheduler_name)
+        self._algorithm, self._nodes = view.pod_search()
 
     def look(self) -> tuple[list[NodeExplanation], str, str]:
         """The nodes, the name of the chosen one ('' = none) and the message of a refusal."""
-        nodes, framework = self._core.snapshot.nodes, self._framework
+        nodes, framework = self._nodes, self._framework
         if framework is None:
             return [], "", f"no profile for scheduler {self._pod.scheduler_name}"
         if not nodes:
@@ -152,38 +141,9 @@ class _Explainer:
         for node in nodes:
             yield _pre_filtered(outcome, node) or framework.run_filter_with_nominated_pods(state, self._pod, node)
 
-    # --- columns ------------------------------------------------------------------------------------------------------
-
-    def why_by_nodes(self) -> str:
-        """Why columns cannot answer for this pod here and now; '' when they do (architecture.md §5)."""
-        core, framework = self._core, self._framework
-        if core.columns is None:
-            return "the scheduler works without columns"
-        if framework is None:
-            return ""
-        return self._plugin_without_columns(framework)
-
-    def _plugin_without_columns(self, framework: Framework) -> str:
-        pod, table = self._pod, self._core.snapshot.table
-        promised = pod.priority <= self._core.nominator.highest
-        if self._core.columns is not None:
-            self._core.columns.versions(framework)  # asked before the keys, as the search does
-        for asked in framework.capabilities.for_spec[pod.spec].node_plugins:
-            plugin = asked.plugin
-            columns = plugin.columns(pod, table) if isinstance(plugin, ColumnarPlugin) else None
-            if columns is None:
-                return f"{plugin.name} has no columnar form for this pod"
-            if asked.columnar is None:
-                return f"{plugin.name} stands at some of its extension points only"
-            if columns.guard is not None and not columns.guard():
-                return f"{plugin.name} has no columnar form for what is in the cluster"
-            if promised and isinstance(plugin, ParticularColumns) and plugin.column_key(pod, table) is not None:
-                return f"{plugin.name} looks at pods elsewhere, and nominated ones are counted in node by node"
-        return ""
-
 
 def _pre_filtered(outcome: PreFilterOutcome, node: NodeInfo) -> Status | None:
-    """PreFilter's refusal of the pod, or of this node (node-plugins.md §4.1.2-4)."""
+    """PreFilter's refusal of the pod, or of this node."""
     if outcome.status is not None:
         return outcome.status
     if outcome.names is None or node.name in outcome.names:

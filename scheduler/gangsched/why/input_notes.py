@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from gangsched.api import Engine
+from gangsched.engine.inspection import Inspector
 from gangsched.manifests import Loaded
 from gangsched_framework.objects import DEFAULT_QUEUE, QUEUE_NAME, ClusterObject, Node, Pod, PodGroup, Queue
 from gangsched_framework.volcano.tiers import VOLCANO
@@ -36,7 +37,7 @@ def unheeded_queues(engine: Engine, objects: Sequence[ClusterObject]) -> Iterato
     minimums = {key for key, group in groups.items() if group.min_resources and group.workload is None}
     if not queues and not minimums:
         return
-    frameworks = engine.core.frameworks
+    frameworks = Inspector(engine.core).profiles
     used: dict[str, dict[str, Queue]] = {}
     for pod in objects:
         if isinstance(pod, Pod) and not pod.node_name and pod.scheduler_name in frameworks:
@@ -66,7 +67,7 @@ def unheeded_queues(engine: Engine, objects: Sequence[ClusterObject]) -> Iterato
 
 def unheeded_by_volcano(engine: Engine, objects: Sequence[ClusterObject]) -> Iterator[str]:
     """Warnings about a Volcano configuration that serves no pod, and about groups that sessions only partly read."""
-    if VOLCANO in engine.core.frameworks:
+    if VOLCANO in Inspector(engine.core).profiles:
         return
     served = {pod.group_key for pod in objects if isinstance(pod, Pod) and pod.scheduler_name == VOLCANO}
     if not served and engine.config.volcano is not None:

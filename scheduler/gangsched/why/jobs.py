@@ -7,11 +7,11 @@ from collections.abc import Callable, Iterable, Sequence
 
 from attrs import define, field
 
+from gangsched.engine.inspection import Inspector
 from gangsched.engine.scheduler import Scheduler
 from gangsched.why.names import Name, names_of, select
 from gangsched_framework.objects import COMPOSITE_POD_GROUP, POD, POD_GROUP, EntityKey, Group, Pod
 from gangsched_framework.task_minimums import missing_by_task, task_of
-from gangsched_framework.volcano.tiers import VOLCANO
 
 RUNNING, PARTLY_RUNNING, WAITING = "running", "partly running", "waiting"
 
@@ -44,11 +44,12 @@ class Jobs:
     """An index of a core's jobs. It is valid until the core changes."""
 
     def __init__(self, core: Scheduler) -> None:
-        self.core, self.forest = core, core.world.forest
+        self.view = Inspector(core)
+        self.forest = self.view.forest
         self.by_name: dict[str, Job] = {}
         self.members: dict[EntityKey, list[Pod]] = {}  # unlike the forest's, with the pods of unknown schedulers
         self._of_group: dict[EntityKey, Job] = {}
-        for pod in core.world.pods.values():
+        for pod in self.view.pods.values():
             if pod.group_key is not None:
                 self.members.setdefault(pod.group_key, []).append(pod)
             self.of_pod(pod).pods.append(pod)
@@ -85,10 +86,10 @@ class Jobs:
         return found, jobs
 
     def in_sessions(self, pod: Pod) -> bool:
-        return pod.scheduler_name == VOLCANO and self.core.volcano is not None
+        return self.view.in_sessions(pod)
 
     def is_bound(self, pod: Pod) -> bool:
-        return bool(pod.node_name) or self.core.world.is_assumed(pod)
+        return bool(self.view.node_of(pod))
 
     def pending(self, pods: Iterable[Pod]) -> list[Pod]:
         return [pod for pod in pods if not self.is_bound(pod) and not pod.deleting]
@@ -111,19 +112,14 @@ class Jobs:
 
     def _done(self, leaf: EntityKey) -> list[Pod]:
         """The members that already count towards the minimum. Volcano also counts those that have succeeded."""
-        finished = self.core.volcano.records.finished.get(leaf, {}) if self.core.volcano else {}
-        succeeded = (pod for pod in finished.values() if pod.status.phase == "Succeeded")
-        return [*filter(self.is_bound, self.members.get(leaf, ())), *succeeded]
+        return [*filter(self.is_bound, self.members.get(leaf, ())), *self.view.succeeded(leaf)]
 
     def _ignores_minimum(self, key: EntityKey) -> bool:
         """Without its gang plugin, a scheduler binds any pod that fits, so the first pod starts the job."""
-        volcano, pods = self.core.volcano, self.members.get(key) if key.kind == POD_GROUP else self.below(key)
-        if not pods:
+        pods = self.members.get(key) if key.kind == POD_GROUP else self.below(key)
+        if not pods or not (self.in_sessions(pods[0]) or pods[0].scheduler_name in self.view.profiles):
             return False
-        if volcano is not None and self.in_sessions(pods[0]):
-            return "gang" not in volcano.plugins.by_name
-        framework = self.core.frameworks.get(pods[0].scheduler_name)
-        return framework is not None and "GangScheduling" not in framework.plugins
+        return self.view.plugins_of(pods[0].scheduler_name).isdisjoint(("gang", "GangScheduling"))
 
     def missing(self, key: EntityKey, counts: Callable[[Pod], bool]) -> int:
         """How many pods or child groups the minimum lacks, if of the pending pods only those that ``counts`` run."""
@@ -168,7 +164,7 @@ class Jobs:
         """For the job, or a pod or group in it: the outermost minimum that is not met, or else all its pending pods."""
         key, pods = job.root, job.pods
         if part is not None and part.kind == POD:
-            pods = [self.core.world.pods[part.full_name]]
+            pods = [self.view.pods[part.full_name]]
             key = pods[0].group_key
         elif part is not None and part != job.root and self.of_group(part) is job:
             key, pods = part, self.below(part)

@@ -9,6 +9,7 @@ import numpy as np
 from attrs import frozen
 from numpy.typing import NDArray
 
+from gangsched.engine.inspection import Inspector
 from gangsched.engine.scheduler import Scheduler
 from gangsched.why.documents import amounts_of
 from gangsched_framework.columns import Mask
@@ -62,10 +63,9 @@ class Nodes:
     """A core's nodes in name order. It is valid until the core changes."""
 
     def __init__(self, core: Scheduler) -> None:
-        core.snapshot.refresh()
-        self.infos = core.snapshot.all_nodes
+        self._view = Inspector(core)
+        self.infos = self._view.node_infos()
         self.everywhere: Mask = np.ones(len(self.infos), bool)
-        self._core = core
         self._allocatable: dict[str, Amounts] = {}
         self._free: dict[str, Amounts] = {}
         self._exclusions: dict[Hashable, dict[Exclusion, Mask]] = {}
@@ -124,7 +124,7 @@ class Nodes:
         key = pod.scheduler_name, _rules_of(pod.spec)
         if key not in self._exclusions:
             found = self._exclusions[key] = {}
-            framework = self._core.frameworks.get(pod.scheduler_name)
+            framework = self._view.profiles.get(pod.scheduler_name)
             for at, info in enumerate(self.infos):
                 for plugin, rule in _broken_rules(pod.spec, info.node):
                     if framework is None or plugin in framework.plugins:

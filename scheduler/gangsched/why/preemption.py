@@ -28,7 +28,7 @@ def why_no_preemption(cluster: Cluster, goal: Goal, finding: Finding) -> str:
 
 def _in_cycle(cluster: Cluster, goal: Goal, finding: Finding) -> str:
     pod = goal.pending[0]
-    root, profile = cluster.root_of(pod), cluster.core.frameworks[pod.scheduler_name].profile
+    root, profile = cluster.root_of(pod), cluster.view.profiles[pod.scheduler_name].profile
     plugins = profile.points.get("postFilter" if root is None else "podGroupPostFilter", ())
     if all(plugin.name == "DynamicResources" for plugin in plugins):  # its PostFilter only frees claims
         return "the profile has no preemption plugin"
@@ -46,8 +46,8 @@ def _in_cycle(cluster: Cluster, goal: Goal, finding: Finding) -> str:
 
 
 def _in_session(cluster: Cluster, diagnosis: Diagnosis, queue: str) -> str:
-    assert cluster.core.volcano is not None
-    actions = cluster.core.volcano.config.actions
+    assert cluster.view.volcano_config is not None
+    actions = cluster.view.volcano_config.actions
     if "preempt" not in actions and "reclaim" not in actions:
         return "Nothing is evicted: Volcano's actions include neither preempt nor reclaim."
     if diagnosis.refusals.keys() & {"session", "enqueue"}:
@@ -75,6 +75,4 @@ def _in_session(cluster: Cluster, diagnosis: Diagnosis, queue: str) -> str:
 def _unreclaimable(cluster: Cluster, own: str) -> list[str]:
     """The other queues that hold resources and forbid reclaim."""
     holding = {name for name, share in cluster.shares.items() if share.allocated and name != own}
-    return sorted(
-        name for name, queue in cluster.core.world.queues.items() if name in holding and not queue.reclaimable
-    )
+    return sorted(name for name, queue in cluster.view.queues.items() if name in holding and not queue.reclaimable)

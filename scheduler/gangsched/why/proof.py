@@ -6,6 +6,7 @@ from collections.abc import Callable
 from functools import cache
 from typing import TypeVar
 
+from gangsched.engine.inspection import Inspector
 from gangsched.why.jobs import Goal
 from gangsched.why.model import Change, Remedy, Simulator
 
@@ -35,12 +36,12 @@ class Prover:
         self.engine, self.goal, self.trials = engine, goal, 0
         own = {pod.key for pod in goal.pending}
         self.alone = after_run.evicted == engine.evicted and all(
-            pod.node_name or key in own for key, pod in engine.core.world.pods.items()
+            pod.node_name or key in own for key, pod in Inspector(engine.core).pods.items()
         )
         """Nothing else was pending, so the run only wrote statuses. Trials start after it and need not repeat that."""
         self._start = after_run if self.alone else engine
         self.first_tried: Remedy | None = None
-        self.small = len(engine.core.world.nodes) + len(engine.core.world.pods) <= SMALL_CLUSTER
+        self.small = len(Inspector(engine.core).nodes) + len(Inspector(engine.core).pods) <= SMALL_CLUSTER
 
     @property
     def exhausted(self) -> bool:

@@ -22,7 +22,7 @@ def capability_of(queue: Queue, resource: str) -> int:
 
 def exceeded(cluster: Cluster, pods: Sequence[Pod], attempt: Attempt) -> Iterator[tuple[Queue, str, int]]:
     """Queue, resource and required amount, for each capability of the pods' queue and its ancestors that is too low."""
-    name, queues, limit = cluster.queue_of(pods[0]), dict(cluster.core.world.queues), attempt.limit
+    name, queues, limit = cluster.queue_of(pods[0]), dict(cluster.view.queues), attempt.limit
     while (queue := queues.pop(name, None)) is not None and name in cluster.shares:
         for resource, value in total_of(pods).items():
             if resource != PODS and resource in (queue.capability or {}):
@@ -45,7 +45,7 @@ def own_limit(cluster: Cluster, pods: Sequence[Pod], attempt: Attempt) -> str:
     if not attempt.queue:
         return ""
     name = cluster.queue_of(pods[0])
-    queue = cluster.core.world.queues.get(name)
+    queue = cluster.view.queues.get(name)
     if name in attempt.queue and (queue or name != DEFAULT_QUEUE) and (closed := queue_refusal(name, queue)):
         return closed
     for queue, resource, required in exceeded(cluster, pods, attempt):

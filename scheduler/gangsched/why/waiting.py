@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from attrs import frozen
 
+from gangsched.engine.inspection import Inspector
 from gangsched.engine.model.conditions import INITIALLY_SCHEDULED, POD_SCHEDULED
 from gangsched.engine.scheduler import Scheduler
 from gangsched_framework.errors import did_you_mean
 from gangsched_framework.objects import EntityKey, Pod
 from gangsched_framework.queue_state import EntityState, QueueState
 from gangsched_framework.state.hierarchy import Forest
-from gangsched_framework.volcano.tiers import VOLCANO
 from gangsched_queue.stores.backoff import release_time
 
 
@@ -37,7 +37,7 @@ def entity_of(core: Scheduler, pod: Pod) -> EntityKey:
     """The pod itself, the root of its tree, or its group while no root is known."""
     if pod.group_key is None:
         return pod.entity_key
-    return core.world.forest.root(pod.group_key) or pod.group_key
+    return Inspector(core).forest.root(pod.group_key) or pod.group_key
 
 
 def waiting(core: Scheduler, pod: Pod, entity: EntityKey, queue: QueueState | None = None) -> Waiting:
@@ -62,15 +62,15 @@ def waiting(core: Scheduler, pod: Pod, entity: EntityKey, queue: QueueState | No
 
 def why_not_queued(core: Scheduler, queue: QueueState, pod: Pod) -> str:
     """Why a pod without a node is no part of an entity that may be tried; '' when it is one."""
-    if core.volcano is not None and pod.scheduler_name == VOLCANO:
+    if Inspector(core).in_sessions(pod):
         if pod.scheduling_gates:
             return f"waiting for scheduling gates: {', '.join(pod.scheduling_gates)}"
-    elif pod.scheduler_name not in core.frameworks:
+    elif pod.scheduler_name not in Inspector(core).profiles:
         return f"no profile for scheduler {pod.scheduler_name}; a configuration (-c) may bring one"
     if pod.deleting:
         return "is being deleted"
     if pod.group_key is not None and _incomplete(queue, pod):
-        return _why_incomplete(core.world.forest, pod.group_key)
+        return _why_incomplete(Inspector(core).forest, pod.group_key)
     return ""
 
 
@@ -84,7 +84,7 @@ def _why_incomplete(forest: Forest, key: EntityKey) -> str:
 
 
 def _end_of_climb(forest: Forest, key: EntityKey) -> tuple[EntityKey, bool]:
-    """The group, at ``key`` or above, that is not there (False), or that climbing meets again (True; spec §2.1)."""
+    """The group, at ``key`` or above, that is not there (False), or that climbing meets again (True)."""
     seen: dict[EntityKey, None] = {}
     while key not in seen:
         seen[key] = None
@@ -97,12 +97,12 @@ def _end_of_climb(forest: Forest, key: EntityKey) -> tuple[EntityKey, bool]:
 
 def _hint(core: Scheduler, queue: QueueState, pod: Pod) -> str:
     """Which group an incomplete pod, or a group above it, was probably meant to name; '' when none is near."""
-    if pod.group_key is None or pod.scheduler_name not in core.frameworks or not _incomplete(queue, pod):
+    if pod.group_key is None or pod.scheduler_name not in Inspector(core).profiles or not _incomplete(queue, pod):
         return ""
-    missing, there = _end_of_climb(core.world.forest, pod.group_key)
+    missing, there = _end_of_climb(Inspector(core).forest, pod.group_key)
     if there:
         return ""
-    known = [group.key for group in core.world.forest.groups()]
+    known = [group.key for group in Inspector(core).forest.groups()]
     if others := [key for key in known if key.name == missing.name]:  # in another namespace, or of the other kind
         return f"; there is {others[0]}"
     alike = (key for key in known if (key.kind, key.namespace) == (missing.kind, missing.namespace))
@@ -127,7 +127,7 @@ def _container(queue: QueueState, pod: Pod, entity: EntityKey) -> tuple[str, Ent
 def _last_message(core: Scheduler, pod: Pod, entity: EntityKey) -> str:
     """As the conditions show it: the pod's, else its root group's."""
     condition = pod.condition(POD_SCHEDULED)
-    group = core.world.forest.group(entity) if pod.group_key is not None else None
+    group = Inspector(core).forest.group(entity) if pod.group_key is not None else None
     if condition is None and group is not None:
         condition = group.condition(INITIALLY_SCHEDULED[group.kind])
     return condition.message if condition is not None and condition.status == "False" else ""

@@ -8,6 +8,7 @@ from collections.abc import Container, Hashable, Iterator, Sequence
 
 from gangsched.api import Engine
 from gangsched.documents.columns import fitted_columns
+from gangsched.engine.inspection import Inspector
 from gangsched.why.ask import waiting_jobs
 from gangsched.why.cluster import Cluster
 from gangsched.why.jobs import PARTLY_RUNNING, RUNNING, WAITING, Job, Jobs, state_of
@@ -47,12 +48,12 @@ def _bound(pods: Sequence[Pod]) -> int:
 
 
 def _head(engine: Engine, jobs: Sequence[Job]) -> str:
-    world = engine.core.world
-    head = f"{_bound([*world.pods.values()]):,} of {counted(len(world.pods), 'pod')} bound"
+    view = Inspector(engine.core)
+    head = f"{_bound([*view.pods.values()]):,} of {counted(len(view.pods), 'pod')} bound"
     head += f", {len(engine.evicted):,} evicted" if engine.evicted else ""
     states = Counter(state_of(_bound(job.pods), len(job.pods)) for job in jobs)
     counts = ", ".join(f"{states[state]:,} {state}" for state in (RUNNING, PARTLY_RUNNING, WAITING) if states[state])
-    return f"{head}; {counted(len(world.nodes), 'node')}. Jobs: {counts or 'none'}."
+    return f"{head}; {counted(len(view.nodes), 'node')}. Jobs: {counts or 'none'}."
 
 
 def _group_rows(jobs: Jobs, key: EntityKey, answer: Answer | None, depth: int = 0) -> Iterator[Row]:

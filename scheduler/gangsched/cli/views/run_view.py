@@ -8,6 +8,7 @@ from typing import Any
 from attrs import define, field, frozen
 
 from gangsched.api import Engine
+from gangsched.engine.inspection import Inspector
 from gangsched.engine.model.conditions import INITIALLY_SCHEDULED
 from gangsched.engine.model.report import CycleReport, GroupVerdict, PodVerdict
 from gangsched.engine.model.settings import SECOND
@@ -40,7 +41,7 @@ class GroupView:
     """A group of a tree; ``depth`` counts from the root. ``bound`` and ``pods`` count the pods below it.
 
     ``verdict`` is that of the last cycle. ``scheduled`` is the status of the condition ``…InitiallyScheduled``, ''
-    before it is written; it stays True when later cycles find no room for more (spec §4.10).
+    before it is written; it stays True when later cycles find no room for more.
     """
 
     key: EntityKey
@@ -97,9 +98,8 @@ def view_run(engine: Engine, reports: Iterable[CycleReport]) -> RunView:
     for report in reports:
         for each in report.per_job():
             seen.add(each)
-    volcano = engine.core.volcano
-    if volcano is not None and not volcano.has_work and not all(p.node_name for p in engine.core.world.pods.values()):
-        now = volcano.rehearse()  # sessions report a job when it changes, and its reason may have changed since
+    # Sessions report a job when it changes, and its reason may have changed since.
+    if (now := Inspector(engine.core).skipped_session()) is not None:
         seen.pods.update(now.pods)
         seen.groups.update(now.groups)
     return _Viewer(engine, seen, engine.queue_state()).view()
@@ -128,8 +128,8 @@ class _Viewer:
     def __init__(self, engine: Engine, seen: _Seen, state: QueueState) -> None:
         self._engine = engine
         self._seen = seen
-        self._forest = engine.core.world.forest
-        self._pods = dict(sorted(engine.core.world.pods.items()))
+        self._forest = Inspector(engine.core).forest
+        self._pods = dict(sorted(Inspector(engine.core).pods.items()))
         self._states: dict[EntityKey, tuple[str, EntityState]] = {}
         for name, entities in (("active", state.active), ("backoff", state.backoff), ("parked", state.parked)):
             self._states.update({entity.key: (name, entity) for entity in entities})

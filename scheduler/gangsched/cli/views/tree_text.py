@@ -11,6 +11,7 @@ from gangsched.api import Engine
 from gangsched.cli.views.cycle_text import step_document, step_lines
 from gangsched.cli.views.run_text import run_text
 from gangsched.cli.views.run_view import RunView, view_run
+from gangsched.engine.inspection import Inspector
 from gangsched.engine.model.report import CycleReport
 from gangsched.engine.model.trace import TraceStep
 from gangsched.why.wording import counted
@@ -64,7 +65,7 @@ def view_tree(engine: Engine, reports: Sequence[CycleReport], group: EntityKey) 
             bindings = {pod.key: pod.node for pod in pods if pod.key in view.bindings}
             evicted = {victim: by for victim, by in view.evicted.items() if by in groups}
             alone = evolve(view, entities=(entity,), pods=pods, bindings=bindings, evicted=evicted)
-            objects = tuple(filter(None, map(engine.core.world.forest.group, groups)))
+            objects = tuple(filter(None, map(Inspector(engine.core).forest.group, groups)))
             return TreeView(entity.key, alone, engine.core.rehearse(entity.key), objects)
     known = [below.key for entity in view.entities for below in entity.groups]
     raise GangschedError(f"{group} is not known{did_you_mean(group, known)}")

@@ -9,6 +9,7 @@ from typing import Any
 
 from attrs import evolve
 
+from gangsched.engine.inspection import Inspector
 from gangsched.why.cluster import Cluster, Finding
 from gangsched.why.documents import fields_of, quantity
 from gangsched.why.model import Change, Remedy
@@ -27,11 +28,11 @@ _NOT_REQUIRED = {"requiredDuringSchedulingIgnoredDuringExecution": None}
 
 def _as_given(prover: Prover, pods: Iterable[Pod]) -> list[Pod]:
     """The pods without the status that the diagnosis wrote on its fork."""
-    return [prover.engine.core.world.pods[pod.key] for pod in pods]
+    return [Inspector(prover.engine.core).pods[pod.key] for pod in pods]
 
 
 def _group_as_given(prover: Prover, key: EntityKey) -> Group:
-    group = prover.engine.core.world.forest.group(key)
+    group = Inspector(prover.engine.core).forest.group(key)
     assert group is not None
     return group
 
@@ -107,7 +108,7 @@ def remove_gates(_cluster: Cluster, finding: Finding, prover: Prover) -> Iterato
 
 
 def set_scheduler(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
-    for name in cluster.core.frameworks:
+    for name in cluster.view.profiles:
         change = _recreated(prover, finding.left, {"schedulerName": name}, scheduler_name=name)
         yield prover.proved(Remedy("set-scheduler", f"set schedulerName to {name}", change))
 

@@ -10,6 +10,7 @@ from math import ceil
 import numpy as np
 from attrs import evolve
 
+from gangsched.engine.inspection import Inspector
 from gangsched.why.cluster import Cluster, Finding
 from gangsched.why.documents import amounts_of
 from gangsched.why.model import Change, Remedy
@@ -40,7 +41,7 @@ def add_nodes(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Re
     left = finding.left or finding.needed
     shapes = shapes_of(left)
     # Other pending pods may take the new nodes first, but none takes more than one.
-    most = min(sum(not pod.node_name for pod in prover.engine.core.world.pods.values()) + 8, MAX_NEW_NODES)
+    most = min(sum(not pod.node_name for pod in Inspector(prover.engine.core).pods.values()) + 8, MAX_NEW_NODES)
     for model in islice(_models(cluster, finding, [shape[0] for shape in shapes]), 3):
         have = amounts_of(model.allocatable)
         larger: dict[str, int] = {}
@@ -73,7 +74,7 @@ def _new_domain(cluster: Cluster, finding: Finding, model: Node) -> dict[str, st
 
 
 def _added(cluster: Cluster, kind: str, model: Node, like: str, number: int) -> Remedy:
-    nodes = copies_of(model, number, cluster.core.world.nodes)
+    nodes = copies_of(model, number, cluster.view.nodes)
     return Remedy(kind, f"add {counted(number, 'node')} {like}", Change(add=nodes), number)
 
 

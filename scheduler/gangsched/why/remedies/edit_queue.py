@@ -21,7 +21,7 @@ _MAX_WEIGHT = 10_000
 
 def open_queue(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
     name = cluster.queue_of(finding.needed[0])
-    queue = cluster.core.world.queues.get(name)
+    queue = cluster.view.queues.get(name)
     if queue is None and name != DEFAULT_QUEUE:
         yield prover.proved(Remedy("create-queue", f"create queue {name}", Change(add=(Queue(name),))))
     elif queue is not None and queue.state != "Open":
@@ -57,7 +57,7 @@ def raise_limit(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[
 
 
 def raise_weight(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
-    queue = cluster.core.world.queues.get(cluster.queue_of(finding.needed[0]))
+    queue = cluster.view.queues.get(cluster.queue_of(finding.needed[0]))
     if queue is None or "deserve" not in finding.attempt.queue:
         return
 

@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from attrs import evolve
 
 from gangsched.api import Engine
+from gangsched.engine.inspection import Inspector
 from gangsched.host.updates import merged
 from gangsched.manifests import read_files
 from gangsched.traces.nodes import named_nodes
@@ -37,12 +38,12 @@ def _pods_of_workloads(engine: Engine, objects: Sequence[ClusterObject]) -> list
     """The known pods of the workloads that made ``objects``. Generated pod names differ each time a file is read."""
     made = (obj for obj in objects if isinstance(obj, Pod) and obj.workload and not obj.node_name)
     workloads = {(pod.namespace, pod.workload) for pod in made}
-    return [pod for pod in engine.core.world.pods.values() if (pod.namespace, pod.workload) in workloads]
+    return [pod for pod in Inspector(engine.core).pods.values() if (pod.namespace, pod.workload) in workloads]
 
 
 def add_nodes(engine: Engine, text: str) -> None:
     """``N`` of the commonest kind of node, ``NxNODE`` like that node, ``NxSHAPE`` as in ``--nodes``, or a file."""
-    nodes, match = engine.core.world.nodes, _COPIES.fullmatch(text)
+    nodes, match = Inspector(engine.core).nodes, _COPIES.fullmatch(text)
     if match is None or os.path.exists(text):
         new = _described(engine, text)
         if taken := [node.name for node in new if node.name in nodes]:
@@ -69,7 +70,9 @@ def _described(engine: Engine, text: str) -> list[Node]:
 
 
 def _commonest(engine: Engine) -> Node:
-    kinds = {node: (*amounts_of(node.allocatable).items(), node.taints) for node in engine.core.world.nodes.values()}
+    kinds = {
+        node: (*amounts_of(node.allocatable).items(), node.taints) for node in Inspector(engine.core).nodes.values()
+    }
     if not kinds:
         raise GangschedError("--add-nodes: the cluster has no node to copy; give a shape, such as 2x8gpu")
     counts = Counter(kinds.values())
@@ -79,7 +82,7 @@ def _commonest(engine: Engine) -> Node:
 def _node(engine: Engine, name: str, option: str) -> Node:
     node = engine.core.node(name.removeprefix("node/"))
     if node is None:
-        raise GangschedError(f"{option}: node {name} is not known{did_you_mean(name, engine.core.world.nodes)}")
+        raise GangschedError(f"{option}: node {name} is not known{did_you_mean(name, Inspector(engine.core).nodes)}")
     return node
 
 
@@ -90,7 +93,9 @@ def drain(engine: Engine, name: str) -> dict[str, str]:
     """
     node = _node(engine, name, "--drain")
     engine.apply(evolve(node, unschedulable=True))
-    pods = [pod for pod in engine.core.world.pods.values() if pod.node_name == node.name and not belongs_to_node(pod)]
+    pods = [
+        pod for pod in Inspector(engine.core).pods.values() if pod.node_name == node.name and not belongs_to_node(pod)
+    ]
     for pod in pods:
         engine.delete(pod)
         if (pod.owner or pod.workload) and not pod.deleting:
@@ -100,7 +105,7 @@ def drain(engine: Engine, name: str) -> dict[str, str]:
 
 def delete(engine: Engine, text: str, namespace: str | None) -> dict[str, str]:
     """Delete the objects in a file, or a node, queue, pod, group or workload with its pods. Returns as ``drain``."""
-    world = engine.core.world
+    view = Inspector(engine.core)
     evicted: dict[str, str] = {}
     if os.path.exists(text):
         objects = [*read_files([text], decoder=engine.decoder).objects]
@@ -113,17 +118,17 @@ def delete(engine: Engine, text: str, namespace: str | None) -> dict[str, str]:
     for obj in known:
         if isinstance(obj, Node):
             evicted |= dict.fromkeys(drain(engine, obj.name), f"deletion of {obj.name}")
-            for pod in [pod for pod in world.pods.values() if pod.node_name == obj.name]:
+            for pod in [pod for pod in view.pods.values() if pod.node_name == obj.name]:
                 engine.delete(pod)
         engine.delete(obj)
     return evicted
 
 
 def _named(engine: Engine, text: str, namespace: str | None) -> list[ClusterObject]:
-    world, forest = engine.core.world, engine.core.world.forest
-    index: dict[Name, list[ClusterObject]] = {Name("node", "", name): [node] for name, node in world.nodes.items()}
-    index |= {Name("queue", "", name): [queue] for name, queue in world.queues.items()}
-    for obj, key in (*((p, p.group_key) for p in world.pods.values()), *((g, g.parent_key) for g in forest.groups())):
+    view, forest = Inspector(engine.core), Inspector(engine.core).forest
+    index: dict[Name, list[ClusterObject]] = {Name("node", "", name): [node] for name, node in view.nodes.items()}
+    index |= {Name("queue", "", name): [queue] for name, queue in view.queues.items()}
+    for obj, key in (*((p, p.group_key) for p in view.pods.values()), *((g, g.parent_key) for g in forest.groups())):
         above = forest.climb(key, 4) if key else ()
         for name in {*names_of(obj), *(names_of(group)[0] for group in above)}:
             index.setdefault(name, []).append(obj)

@@ -1,0 +1,144 @@
+"""Named questions to a ``Scheduler``, for code that explains its decisions and must not know how it is built."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+
+from attrs import evolve
+
+from gangsched.engine.model.report import CycleReport
+from gangsched.engine.model.trace import TraceStep
+from gangsched.engine.placing.pod_algorithm import PodAlgorithm
+from gangsched.engine.scheduler import Scheduler
+from gangsched_framework.columns import ColumnarPlugin, ParticularColumns
+from gangsched_framework.framework import Framework
+from gangsched_framework.objects import EntityKey, Node, Pod, PriorityClass, Queue
+from gangsched_framework.state.node_info import NodeInfo
+from gangsched_framework.volcano import Diagnosis, Session
+from gangsched_framework.volcano.tiers import VOLCANO, VolcanoConfig
+
+
+class Inspector:
+    """Shows the core as it is now. Only ``activate_in_order`` changes a later decision."""
+
+    def __init__(self, core: Scheduler) -> None:
+        self._core, world = core, core.world
+        self.pods: Mapping[str, Pod] = world.pods
+        self.nodes: Mapping[str, Node] = world.nodes
+        self.queues: Mapping[str, Queue] = world.queues
+        self.priority_classes: Mapping[str, PriorityClass] = world.priority_classes
+        self.forest = world.forest
+        self.profiles: Mapping[str, Framework] = core.frameworks
+
+    def node_of(self, pod: Pod) -> str:
+        """The node that the pod is bound to or assumed on, or ''."""
+        return pod.node_name or self._core.world.assumed_node(pod)
+
+    def node_infos(self) -> Sequence[NodeInfo]:
+        """Every node with its pods, in name order."""
+        self._core.snapshot.refresh()
+        return self._core.snapshot.all_nodes
+
+    def plugins_of(self, scheduler_name: str) -> set[str]:
+        """The enabled plugins of a kube profile or of Volcano. Empty for an unknown scheduler."""
+        if scheduler_name == VOLCANO and self._core.volcano is not None:
+            return {*self._core.volcano.plugins.by_name}
+        return {*self.profiles[scheduler_name].plugins} if scheduler_name in self.profiles else set()
+
+    def activate_in_order(self) -> list[EntityKey]:
+        """The waiting jobs in the order in which they would be tried if resources were freed now.
+
+        It ends every backoff, so call it on a fork. Jobs that are gated or lack members are left out.
+        """
+        keys = []
+        if self._core.volcano is not None:  # a session runs before the kube cycles
+            with self.dry_session() as session:
+                for queue in sorted((each for each in session.queues.values() if each.waiting), key=session.queue_key):
+                    jobs = sorted(queue.waiting.values(), key=session.job_key)
+                    keys += [job.key for job in jobs if job.pending_tasks() and not session.refusal("job_valid", job)]
+        self._core.activate([pod for pod in self.pods.values() if not pod.node_name])
+        return keys + [entity.key for entity in self._core.queue_state().active]
+
+    # --- one pod in the kube cycle ----------------------------------------------------------------------------------
+
+    @contextmanager
+    def without(self, pod: Pod) -> Iterator[str]:
+        """Take the pod off its node until the block ends. Yields the name of that node, or ''."""
+        snapshot = self._core.snapshot
+        node = next((info.name for info in self.node_infos() if pod.key in info.pods), "")
+        mark = snapshot.mark()
+        if node:
+            snapshot.remove(pod, node)
+        try:
+            yield node
+        finally:
+            snapshot.rollback(mark)
+
+    def pod_search(self) -> tuple[PodAlgorithm, Sequence[NodeInfo]]:
+        """A copy of the algorithm, so that the core's next start node stays, and the nodes in search order."""
+        return evolve(self._core.algorithm), self._core.snapshot.nodes
+
+    def why_no_columns(self, pod: Pod) -> str:
+        """Why some plugin is called node by node for the pod; '' if columns answer for all."""
+        core, framework = self._core, self.profiles.get(pod.scheduler_name)
+        if core.volcano is not None and self.in_sessions(pod):
+            return "a third-party session plugin may judge nodes" if core.volcano.plugins.guards else ""
+        if core.columns is None:
+            return "the scheduler works without columns"
+        if framework is None:
+            return ""
+        table, nominated = core.snapshot.table, pod.priority <= core.nominator.highest
+        core.columns.versions(framework)  # asked before the keys, as the search does
+        for asked in framework.capabilities.for_spec[pod.spec].node_plugins:
+            plugin = asked.plugin
+            columns = plugin.columns(pod, table) if isinstance(plugin, ColumnarPlugin) else None
+            if columns is None:
+                return f"{plugin.name} has no columnar form for this pod"
+            if asked.columnar is None:
+                return f"{plugin.name} stands at some of its extension points only"
+            if columns.guard is not None and not columns.guard():
+                return f"{plugin.name} has no columnar form for what is in the cluster"
+            if nominated and isinstance(plugin, ParticularColumns) and plugin.column_key(pod, table) is not None:
+                return f"{plugin.name} looks at pods elsewhere, and nominated ones are counted in node by node"
+        return ""
+
+    # --- Volcano ----------------------------------------------------------------------------------------------------
+
+    @property
+    def volcano_config(self) -> VolcanoConfig | None:
+        """None if no sessions run."""
+        return None if self._core.volcano is None else self._core.volcano.config
+
+    def in_sessions(self, pod: Pod) -> bool:
+        return pod.scheduler_name == VOLCANO and self._core.volcano is not None
+
+    def phase_of(self, job: EntityKey) -> str:
+        """The phase of the job's PodGroup; '' if no sessions run."""
+        return "" if self._core.volcano is None else self._core.volcano.phase_of(job)
+
+    def succeeded(self, group: EntityKey) -> list[Pod]:
+        """The members that have succeeded. Volcano counts them towards the minimum."""
+        finished = self._core.volcano.records.finished.get(group, {}) if self._core.volcano else {}
+        return [pod for pod in finished.values() if pod.status.phase == "Succeeded"]
+
+    @contextmanager
+    def dry_session(self) -> Iterator[Session]:
+        """An open session whose decisions are dropped. Sessions must be running."""
+        assert self._core.volcano is not None
+        with self._core.volcano.dry_run() as session:
+            yield session
+
+    def session_diagnoses(self) -> dict[EntityKey, Diagnosis]:
+        """Why each waiting job waits, according to a session held now."""
+        return {} if self._core.volcano is None else self._core.volcano.diagnose()
+
+    def session_steps(self, job: EntityKey) -> tuple[TraceStep, ...]:
+        return () if self._core.volcano is None else self._core.volcano.steps_of(job)
+
+    def skipped_session(self) -> CycleReport | None:
+        """What the sessions that are skipped, because nothing has changed, would report of the waiting pods."""
+        volcano = self._core.volcano
+        if volcano is None or volcano.has_work or all(pod.node_name for pod in self.pods.values()):
+            return None
+        return volcano.rehearse()
