@@ -18,6 +18,7 @@ from gangsched_framework.accounting.accounts import Accounts
 from gangsched_framework.accounting.vectors import Vector
 from gangsched_framework.interface import Plugin, Sortable
 from gangsched_framework.objects import DEFAULT_QUEUE, QUEUE_NAME, EntityKey, Group, Pod, Queue
+from gangsched_framework.runtime.key_watch import KeyWatch
 
 Key = tuple[Any, ...]
 """Sorts before another when it is smaller; an empty one has no opinion."""
@@ -107,6 +108,8 @@ class FairOrder:
     plugins: Sequence[DynamicSortPlugin]
     preempts: bool = False
     """Whether the profile preempts, and checks its limits at PreFilter, too."""
+    watch: KeyWatch | None = None
+    """Set if some tier is a user's, whose keys may read the clock."""
     _tenant_keys: list[Callable[[TenantAccount], Key]] = field(init=False)
     _keys_in_branch: list[Callable[[TenantAccount], Key]] = field(init=False)
     _job_keys: list[Callable[[Job], Key]] = field(init=False)
@@ -122,12 +125,20 @@ class FairOrder:
         self._keys_in_branch = [
             plugin.key_in_branch if isinstance(plugin, BranchingSortPlugin) else plugin.tenant_key for plugin in sorts
         ]
-        self._job_keys = [plugin.job_key for plugin in self.plugins if isinstance(plugin, JobSortPlugin)]
+        self._job_keys = [self._job_key_of(plugin) for plugin in self.plugins if isinstance(plugin, JobSortPlugin)]
+        if self.watch is not None:
+            self._tenant_keys = [self.watch.watched(each) for each in self._tenant_keys]
+            self._keys_in_branch = [self.watch.watched(each) for each in self._keys_in_branch]
         self.settling = [plugin.settle for plugin in self.plugins if isinstance(plugin, SettlingSortPlugin)]
         limits = [plugin for plugin in self.plugins if isinstance(plugin, TenantLimitPlugin)]
         self._overused = [plugin.overused for plugin in limits]
         self._refuses = [plugin.refuses for plugin in limits]
         self._branching = next((plugin for plugin in self.plugins if isinstance(plugin, BranchingSortPlugin)), None)
+
+    def _job_key_of(self, plugin: JobSortPlugin) -> Callable[[Job], Key]:
+        if self.watch is None or getattr(plugin, "stable_key", False):
+            return plugin.job_key
+        return self.watch.watched(plugin.job_key)
 
     def tenant_of(self, entity: Job) -> str:
         """A root's tenant holds for its tree."""

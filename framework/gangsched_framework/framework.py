@@ -26,6 +26,7 @@ from gangsched_framework.profile import Profile
 from gangsched_framework.registry import Registry
 from gangsched_framework.runtime import run_binding, run_pod, run_podgroup, run_queueing
 from gangsched_framework.runtime.capabilities import Capabilities, NodePlugin
+from gangsched_framework.runtime.key_watch import KeyWatch, WatchedClock
 from gangsched_framework.runtime.run_pod import PreFilterOutcome, ScoreTable, Unprepared
 from gangsched_framework.runtime.run_podgroup import Candidate
 from gangsched_framework.state.node_info import NodeInfo
@@ -64,10 +65,14 @@ class Framework:
         enforced = all(plugin.name in checked for plugin in tiers if hasattr(plugin, "refuses"))
         post_filters = (*self._at("postFilter"), *self._at("podGroupPostFilter"))
         preempts = enforced and any(getattr(plugin, "evicts", True) for plugin in post_filters)
-        self.fair_order = FairOrder(handle.accounts, tiers, preempts) if tiers else None
+        self.key_watch = KeyWatch(handle.clock) if isinstance(handle.clock, WatchedClock) else None
+        """Knows whether a user's queue order reads the clock; None for the in-tree orders."""
+        self.fair_order = FairOrder(handle.accounts, tiers, preempts, self.key_watch) if tiers else None
         """The dynamic form of queueSort; None = the static one."""
         self.sort_key: Callable[[Sortable], tuple[int, ...]] = sort[0].sort_key if not tiers else _waits_longest
         """Static order of the active queue; without one, who waits longer comes first."""
+        if self.key_watch is not None and not getattr(sort[0], "stable_key", False):
+            self.sort_key = self.key_watch.watched(self.sort_key)
         self._pre_enqueue = self._at("preEnqueue")
         self.pre_filter_plugins = self._at("preFilter")
         self._extensions = tuple(p for p in self.pre_filter_plugins if isinstance(p, PreFilterExtensions))

@@ -60,6 +60,8 @@ def _put_back(waiting: WaitingEntities, entity: Entity, place: Place, sort_key: 
 
 def _sort_key(waiting: WaitingEntities, entity: Entity, place: Place) -> SortKey | None:
     """The key that a static QueueSort gave the entity. The plugin might not give it again."""
+    if waiting.key_watch is not None and waiting.key_watch.timed:
+        return None  # the copy has to ask, or it would not learn that the keys read the clock
     if place is ACTIVE and waiting.backlog is not None:
         return waiting.backlog.static_key(entity.key)
     if not isinstance(waiting.active, EntityHeap):

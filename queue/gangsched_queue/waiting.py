@@ -9,6 +9,7 @@ from typing import Protocol
 from gangsched_framework.handle import Clock
 from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.objects import EntityKey, Pod
+from gangsched_framework.runtime.key_watch import KeyWatch
 from gangsched_framework.state.hierarchy import Forest
 from gangsched_queue.entities import Entity, QueuedPodGroupInfo
 from gangsched_queue.fair.fair_backoff import FairBackoffQueue
@@ -65,6 +66,9 @@ class WaitingEntities:
             shares = Shares(order)
             self.active = FairTenants(shares, forest)
             self.backoff = FairBackoffQueue(settings, sort.sort_key, shares, forest)
+        self.key_watch: KeyWatch | None = getattr(sort, "key_watch", None)
+        if self.key_watch is not None and isinstance(self.active, ActiveQueue):
+            self.key_watch.on_expiry += self.active.rekey, self.backoff.entity_heap.rekey
         self.parked = UnschedulableEntities()
         self.suspended: dict[EntityKey, QueuedPodGroupInfo] = {}
         """Trees in backoff whose timers the caller runs. They are in none of the three containers."""

@@ -121,6 +121,8 @@ class FairTenants:
         self._tenants: dict[str, _Tenant] = {}
         self._standing = standing_of(shares.order)
         shares.readers.append(self)
+        if shares.order.watch is not None:
+            shares.order.watch.on_expiry.append(self._expire_keys)
 
     def __len__(self) -> int:
         return len(self.entities)
@@ -173,6 +175,11 @@ class FairTenants:
                     self._standing.put(name)
         for branch in moved.branches:
             self._standing.shift(branch)
+
+    def _expire_keys(self) -> None:
+        self._stale.update(dict.fromkeys(self.entities))
+        for name in self._tenants:
+            self._order.accounts.moved.note(name, grew=False)
 
     # --- looking ------------------------------------------------------------------------------------------------------
 

@@ -72,6 +72,12 @@ class EntityHeap:
             self._sort()
         return entry[2]
 
+    def rekey(self) -> None:
+        """Ask for every sort key again."""
+        for entity in list(self):
+            self.remove(entity.key)
+            self.enter(entity)
+
     def _settle(self) -> None:
         """Give the newcomers their places, and clear away whoever stands first and is not here any more."""
         newcomers, heap = self._newcomers, self._heap
