@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Sequence
+from collections.abc import Callable, Hashable, Iterable, Sequence
 from functools import lru_cache
 from typing import Protocol, runtime_checkable
 
-from attrs import evolve, field, frozen
+from attrs import define, evolve, field, frozen
 
+from gangsched_framework.columns import Mask
+from gangsched_framework.fair_order import Job
 from gangsched_framework.interface import Plugin, Sortable
 from gangsched_framework.objects import Pod
 from gangsched_framework.pod_spec import PodSpec
@@ -26,6 +28,8 @@ class Need:
     node_rules: Hashable
     """What of ``spec`` chooses nodes: selector, node affinity and tolerations."""
     spec: PodSpec = field(eq=False)
+    one_per_node: bool = False
+    """The pods use the same host port, so no two of them share a node."""
 
 
 @frozen(cache_hash=True)
@@ -53,6 +57,10 @@ class BackfillPlugin(Plugin, Protocol):
     """Protects the first waiting job from the jobs behind it. At most one per profile; needs ``retry: on-release``.
 
     When: before each pop. By: the queue. With: the shapes of waiting jobs. Undo: nothing.
+
+    Two attributes are optional. With ``shortest_first``, the jobs that may pass are tried by estimate, not in queue
+    order. ``monotonic_limit`` promises that a smaller ``other`` never gets a lower limit, so that the queue may rule
+    out many shapes by asking about one that is smaller than all of them.
     """
 
     def never_fits(self, shape: JobShape, just_failed: bool) -> bool:
@@ -68,29 +76,106 @@ class BackfillPlugin(Plugin, Protocol):
         ...
 
 
+@frozen(eq=False)
+class WaitingJob:
+    """A waiting job as a ``PlanningPlugin`` sees it. The queue makes a new one whenever the job may have changed."""
+
+    job: Job
+    shape: JobShape
+    minimum: int
+    """How many of its waiting pods must get a node."""
+    duration: int
+    time_limit: int
+    untried: bool
+    """No attempt has said yet why it waits, or it holds a nomination that an attempt must use or clear."""
+    nominated: bool
+
+
+class PlanningPlugin(BackfillPlugin, Protocol):
+    """A Backfill plugin that decides from all waiting jobs of its profile. ``backfill_limit`` is not called."""
+
+    def plan_jobs(self, waiting: Sequence[WaitingJob]) -> Iterable[WaitingJob]:
+        """The jobs that may be tried now, best first. The queue pops the first that does not plainly lack space.
+
+        ``waiting`` is in queue order. It leaves out the jobs that wait for a release or exceed their queue's limit.
+        """
+        ...
+
+    def released(self) -> None:
+        """Resources may have become free, or a waiting job has gone."""
+        ...
+
+    def why_held(self, job: Job) -> str:
+        """Why the plugin holds the job back; '' if its last attempt says more. Must change nothing."""
+        ...
+
+
+@define(eq=False)
+class AllowedNodes:
+    """The ``Columns.guard`` of a plugin whose PreFilter at times keeps the popped job to some nodes.
+
+    While it does, ``mask`` gives those nodes for a pod (None: all), so the engine can still choose by columns.
+    """
+
+    mask: Callable[[Pod], Mask | None] | None = None
+
+    def __call__(self) -> bool:
+        return self.mask is None
+
+
 def request_of(resources: Resources) -> Request:
     """A pod's request, with the one pod slot that it takes at the end."""
     amounts = ((name, resources.get(name)) for name in (*REQUESTED, *sorted(resources.scalars)))
     return (*(each for each in amounts if each[1] > 0), (PODS, 1))
 
 
+def need_of(spec: PodSpec) -> Need:
+    """The need of one pod."""
+    rules = tuple(sorted((spec.node_selector or {}).items())), spec.node_affinity, spec.tolerations
+    return Need(request_of(spec.requests.requested), 1, rules, spec, bool(spec.host_ports))
+
+
 @lru_cache(maxsize=4096)
 def _shape(scheduler_name: str, priority: int, specs: tuple[tuple[PodSpec, int], ...], optional: int) -> JobShape:
-    counts: dict[Need, int] = {}
+    counts: dict[tuple[Need, Hashable], int] = {}
     for spec, count in specs:
-        rules = tuple(sorted((spec.node_selector or {}).items())), spec.node_affinity, spec.tolerations
-        one = Need(request_of(spec.requests.requested), 1, rules, spec)
-        counts[one] = counts.get(one, 0) + count
-    needs = [evolve(one, count=count - optional) for one, count in counts.items() if count > optional]
+        kind = need_of(spec), spec.host_ports
+        counts[kind] = counts.get(kind, 0) + count
+    needs = [evolve(one, count=count - optional) for (one, _), count in counts.items() if count > optional]
     if not optional:
         # A large pod also uses up space for smaller ones: pods of 8 and 4 GPUs need space for three pods of 4.
-        for one, count in counts.items():
-            total = sum(n * _multiple(other, one) for other, n in counts.items() if other.node_rules == one.node_rules)
+        for (one, _), count in counts.items():
+            total = sum(n * _multiple(other, one) for (other, _), n in counts.items())
             if total > count:
                 needs.append(evolve(one, request=one.request[:-1], count=total))
-    return JobShape(scheduler_name, priority, tuple(needs))
+    return _shared(JobShape(scheduler_name, priority, tuple(needs)))
+
+
+@lru_cache(maxsize=4096)
+def rounded_down(shape: JobShape, bits: int) -> JobShape:
+    """The shape with only the leading ``bits`` of each number. If it lacks space, so does the real one."""
+
+    def rounded(number: int) -> int:
+        dropped = max(0, number.bit_length() - bits)
+        return number >> dropped << dropped
+
+    needs = (
+        evolve(need, request=tuple((name, rounded(amount)) for name, amount in need.request), count=rounded(need.count))
+        for need in shape.needs
+    )
+    return _shared(evolve(shape, needs=tuple(needs)))
+
+
+@lru_cache(maxsize=4096)
+def _shared(shape: JobShape) -> JobShape:
+    """One object for equal shapes, which a dict finds without comparing their fields."""
+    return shape
 
 
 def _multiple(large: Need, small: Need) -> int:
+    """How many pods of ``small`` one pod of ``large`` is sure to displace."""
+    if large.node_rules != small.node_rules:
+        return 0
     amounts = dict(large.request)
-    return min((amounts.get(name, 0) // amount for name, amount in small.request[:-1]), default=0)
+    times = min((amounts.get(name, 0) // amount for name, amount in small.request[:-1]), default=0)
+    return min(times, int(large.spec.host_ports == small.spec.host_ports)) if small.one_per_node else times

@@ -16,6 +16,7 @@ class NoBackfill:
     """Backfill. Takes no arguments."""
 
     name: str = names.NO_BACKFILL
+    monotonic_limit = True
 
     def __init__(self, args: Mapping[str, Any], handle: Handle) -> None:
         self._handle = handle

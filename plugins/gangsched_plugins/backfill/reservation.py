@@ -66,7 +66,6 @@ class Reservation:
         self._first = first
         self._space = space
         self._released: dict[str, Column] = defaultdict(lambda: np.zeros_like(space.free("pods")))
-        self.epoch = space.table.epoch
         self.time = self._release_until_it_fits(ends, now)
 
     def _release_until_it_fits(self, ends: ExpectedEnds, now: int) -> int:

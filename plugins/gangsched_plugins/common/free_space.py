@@ -36,6 +36,7 @@ class FreeSpace:
         filters = {plugin.name: plugin for plugin in framework.filter_plugins}
         self._rules = [filters[name] for name in _NODE_RULES if isinstance(filters.get(name), ColumnarPlugin)]
         self._checks_resources = names.NODE_RESOURCES_FIT in filters
+        self._checks_ports = names.NODE_PORTS in filters
         args = framework.profile.args.get(names.NODE_RESOURCES_FIT, {})
         self._ignored = {*(args.get("ignoredResources") or ()), *(args.get("ignoredResourceGroups") or ())}
         self.table = table = handle.snapshot.table
@@ -71,7 +72,7 @@ class FreeSpace:
 
     def slots(self, need: Need, space: Space) -> Column:
         """How many of the need's pods each node can take."""
-        slots: Column = self._mask(need) * np.int64(_MAX_SLOTS)
+        slots: Column = self._mask(need) * np.int64(1 if need.one_per_node and self._checks_ports else _MAX_SLOTS)
         for resource, amount in need.request:
             slots = np.minimum(slots, space(resource) // min(amount, _UNLIMITED))
         return np.maximum(slots, 0)

@@ -1,23 +1,25 @@
 """Holds new and rejected jobs in one order. A rejected job may be popped again after the next release.
 
-Jobs stand in lanes by shape, so choosing the next job costs the number of lanes, not the number of jobs.
+Jobs stand in lanes by shape, and lanes in a tree, so choosing the next job does not cost the number of jobs.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
-from operator import itemgetter
+from functools import cached_property
+from typing import cast
 
-from gangsched_framework.backfill import BackfillPlugin, JobShape
+from gangsched_framework.backfill import BackfillPlugin, JobShape, PlanningPlugin, WaitingJob
 from gangsched_framework.fair_order import FairOrder, Key
 from gangsched_framework.objects import EntityKey
 from gangsched_framework.state.hierarchy import Forest
 from gangsched_queue.entities import Entity, rejectors
-from gangsched_queue.on_release.lanes import Entry, Lane, Traits
+from gangsched_queue.on_release.lane_tree import Family, LaneTree, Position
+from gangsched_queue.on_release.lanes import Entry, Lane, Traits, missing_pods
 from gangsched_queue.wakeup.registrations import Frameworks
 
-Position = tuple[Key, Entry]
-"""The tenant's key, then the job's."""
+Choice = tuple[Position, JobShape | None]
+"""The job to pop, and the shape of the first waiting job if it passes that one."""
 
 
 class Backlog:
@@ -38,13 +40,19 @@ class Backlog:
         self._entities: dict[EntityKey, Entity] = {}
         self._stale: dict[EntityKey, None] = {}
         """Jobs that came or changed. They get their lanes at the next read, once for all their pods."""
-        self._lanes: dict[Traits, Lane] = {}
+        self._lanes = LaneTree(self._tenant_key)
         self._places: dict[EntityKey, tuple[Lane, Entry]] = {}
+        self._for_planners: dict[EntityKey, WaitingJob] = {}
+        self._planned: EntityKey | None = None
+        """The job that a PlanningPlugin chose last."""
+        self._keys_expired = False
+        if (watch := getattr(sort, "key_watch", None)) is not None:
+            watch.on_expiry.append(self._expire_keys)
         # Since the last release:
         self._rejected: dict[EntityKey, object] = {}
         """The rejected jobs, each with what it consisted of: a job that changes is retried at once."""
         self._rejected_by: dict[str, dict[EntityKey, None]] = {}
-        self._without_space: set[Lane] = set()
+        self._without_space: set[JobShape] = set()
         self._popped_since_release = False
 
     def __len__(self) -> int:
@@ -56,6 +64,11 @@ class Backlog:
 
     def get(self, key: EntityKey) -> Entity | None:
         return self._entities.get(key)
+
+    @cached_property
+    def _planners(self) -> dict[str, PlanningPlugin]:
+        plugins = self.backfill.items()
+        return {name: cast("PlanningPlugin", plugin) for name, plugin in plugins if hasattr(plugin, "plan_jobs")}
 
     # --- changes ------------------------------------------------------------------------------------------------------
 
@@ -105,6 +118,13 @@ class Backlog:
         self._rejected_by.clear()
         self._without_space.clear()
         self._popped_since_release = False
+        for planner in self._planners.values():
+            planner.released()
+
+    def _expire_keys(self) -> None:
+        """Time has passed under an order that reads the clock."""
+        self._keys_expired = True
+        self.retry_rejected_by(plugin.name for plugin in self.backfill.values())  # another job may be the first now
 
     def retry_rejected_by(self, plugins: Iterable[str]) -> None:
         """An event that is no release may have changed the verdict of these plugins."""
@@ -136,24 +156,36 @@ class Backlog:
         return self._entities.pop(key)
 
     def _join(self, traits: Traits, entry: Entry, estimate: int) -> None:
-        lane = self._lanes.get(traits)
-        if lane is None:
-            lane = self._lanes[traits] = Lane(traits)
-        lane.add(entry, estimate)
-        self._places[entry[2].key] = lane, entry
+        self._places[entry[2].key] = self._lanes.add(traits, entry, estimate), entry
 
     def _leave(self, key: EntityKey) -> int:
-        lane, entry = self._places.pop(key)
-        if len(lane.entries) == 1:
-            del self._lanes[lane.traits]
-        return lane.remove(entry)
+        self._for_planners.pop(key, None)
+        return self._lanes.remove(*self._places.pop(key))
+
+    def _rekeyed(self, entry: Entry) -> Entry:
+        _, sequence, entity = entry
+        if entity.key not in self._stale:
+            entry = self._job_key(entity), sequence, entity
+            self._places[entity.key] = self._places[entity.key][0], entry
+        return entry
+
+    def _follow_shares(self, fair: FairOrder) -> None:
+        for settle in fair.settling:
+            settle()
+        moved = fair.accounts.take_moved()
+        if moved is not None:
+            self._stale.update({key: None for key in moved.jobs if key in self._entities})
+        if fair.watch is not None or (moved is not None and moved.branches):  # a user's plugin need not say who moved
+            self._lanes.move_tenants(self._lanes.tenant_keys)
+        elif moved is not None:
+            self._lanes.move_tenants(moved.tenants)
 
     def _settle(self) -> None:
         if self._fair is not None:
-            for settle in self._fair.settling:
-                settle()
-            if (moved := self._fair.accounts.take_moved()) is not None:
-                self._stale.update({key: None for key in moved.jobs if key in self._entities})
+            self._follow_shares(self._fair)
+        if self._keys_expired:
+            self._keys_expired = False
+            self._lanes.rekey(self._rekeyed)
         for key in self._stale:
             entity = self._entities[key]
             if key in self._places:
@@ -169,63 +201,106 @@ class Backlog:
 
     def head(self) -> tuple[Key, Entity] | None:
         found = self._next()
-        return None if found is None else (found[0][0], found[0][2])
+        return None if found is None else (found[0][1][0], found[0][1][2])
 
     def pop(self) -> Entity | None:
         found = self._next()
         if found is None:
             return None
-        (_, _, entity), ahead_of = found
+        (_, (_, _, entity)), ahead_of = found
         self._popped_since_release = True
         if plugin := self.backfill.get(self._places[entity.key][0].traits.shape.scheduler_name):
             plugin.popped(entity, ahead_of)
         return self._take(entity.key)
 
-    def _next(self) -> tuple[Entry, JobShape | None] | None:
-        """The job to pop, and the shape of the first waiting job if it passes that one."""
+    def _next(self) -> Choice | None:
         self._settle()
-        lanes = [e for e in self._lanes.values() if not e.traits.awaits_release and e not in self._without_space]
-        if not lanes:
-            return None
+        if not self._planners:
+            return self._search() if self._entities else None
+        choices = [self._ask_planner(name, planner) for name, planner in self._planners.items()]
+        if len(self._for_planners) < len(self._entities):
+            choices.append(self._search())
+        return min(filter(None, choices), default=None)
+
+    def _search(self) -> Choice | None:
+        """The next job of the profiles that have no PlanningPlugin."""
         first = self._first_waiting()
-        best: tuple[Position, JobShape | None] | None = None
-        for position, lane in self._sorted(lanes):
-            if best is not None and best[0] < position:
-                break
-            shape = lane.traits.shape
-            if self._lacks_space(lane) or self._over_quota(lane.traits):
+        best: tuple[int, Position] | None = None  # of the jobs that may pass; the estimate counts if shortest_first
+
+        def may_start(position: Position, family: Family) -> bool:
+            traits = family.traits
+            name = traits.shape.scheduler_name
+            if traits.awaits_release or name in self._planners or (best is not None and best < (0, position)):
+                return False
+            if self._lacks_space(traits):
+                return False
+            if first is None or position <= first[0] or not getattr(self.backfill.get(name), "monotonic_limit", False):
+                return True
+            limit = self.backfill[name].backfill_limit(first[1], traits.shape)
+            return limit >= 0 and limit >= family.shortest()
+
+        for position, lane in self._lanes.search(may_start):
+            if self._over_quota(lane.traits):
                 continue
-            plugin = self.backfill.get(shape.scheduler_name)
+            plugin = self.backfill.get(lane.traits.shape.scheduler_name)
             if plugin is None or first is None or position <= first[0]:
-                return position[1], None
-            entry = lane.first_within(plugin.backfill_limit(first[1], shape))
-            if entry is not None and (best is None or (position[0], entry) < best[0]):
-                best = (position[0], entry), first[1]
-        return None if best is None else (best[0][1], best[1])
+                return position, None
+            entry = lane.first_within(plugin.backfill_limit(first[1], lane.traits.shape))
+            if entry is not None:
+                estimate, entry = lane.shortest() if getattr(plugin, "shortest_first", False) else (0, entry)
+                if best is None or (estimate, (position[0], entry)) < best:
+                    best = estimate, (position[0], entry)
+        return None if best is None or first is None else (best[1], first[1])
 
     def _first_waiting(self) -> tuple[Position, JobShape] | None:
         """The job that a Backfill plugin protects."""
-        if self.backfill:
-            for position, lane in self._sorted([each for each in self._lanes.values() if each.traits.may_block]):
+        if len(self.backfill) > len(self._planners):
+            for position, lane in self._lanes.search(lambda _, family: family.traits.may_block):
                 shape = lane.traits.shape
                 plugin = self.backfill.get(shape.scheduler_name)
                 if plugin is not None and not self._over_quota(lane.traits) and not plugin.never_fits(shape, False):
                     return position, shape
         return None
 
-    def _sorted(self, lanes: list[Lane]) -> list[tuple[Position, Lane]]:
-        """Lanes by the position of their first job."""
-        keys = {name: self._tenant_key(name) for name in dict.fromkeys([lane.traits.tenant for lane in lanes])}
-        return sorted([((keys[lane.traits.tenant], lane.entries[0]), lane) for lane in lanes], key=itemgetter(0))
+    def _ask_planner(self, profile: str, planner: PlanningPlugin) -> Choice | None:
+        by_tenant_key: dict[Key, list[Entry]] = {}
+        for lane in self._lanes:
+            traits = lane.traits
+            if traits.shape.scheduler_name == profile and not traits.awaits_release and not self._over_quota(traits):
+                by_tenant_key.setdefault(self._lanes.tenant_keys[traits.tenant], []).extend(lane.entries)
+        known = self._for_planners
+        waiting = [
+            known.get(entity.key) or self._describe(entity)
+            for key in sorted(by_tenant_key)
+            for _, _, entity in sorted(by_tenant_key[key])
+        ]
+        self._planned = None
+        for chosen in planner.plan_jobs(waiting):
+            key = chosen.job.key
+            if not self._lacks_space(self._places[key][0].traits):
+                self._planned = key
+                return self._position(self._entities[key]), None
+        return None
+
+    def _describe(self, entity: Entity) -> WaitingJob:
+        traits, minimum = self._places[entity.key][0].traits, max(1, missing_pods(entity, self._forest))
+        nominated = any(pod.status.nominated_node_name for pod in entity.pods)
+        job = WaitingJob(entity, traits.shape, minimum, entity.duration, entity.time_limit, traits.must_try, nominated)
+        self._for_planners[entity.key] = job
+        return job
 
     def _tenant_key(self, tenant: str) -> Key:
         """Without the queue's age and name: between equal shares, the order of the jobs decides."""
         return () if self._fair is None else self._fair.tenant_key(tenant)[:-2]
 
-    def _lacks_space(self, lane: Lane) -> bool:
-        if not lane.traits.must_try and self.no_space(lane.traits.shape):
-            self._without_space.add(lane)
-        return lane in self._without_space
+    def _lacks_space(self, traits: Traits) -> bool:
+        if traits.must_try:
+            return False
+        if traits.shape in self._without_space:
+            return True
+        if lacks := self.no_space(traits.shape):
+            self._without_space.add(traits.shape)
+        return lacks
 
     def _over_quota(self, traits: Traits) -> str:
         if self._fair is None:
@@ -240,16 +315,20 @@ class Backlog:
 
     def _position(self, entity: Entity) -> Position:
         lane, entry = self._places[entity.key]
-        return self._tenant_key(lane.traits.tenant), entry
+        return self._lanes.tenant_keys[lane.traits.tenant], entry
 
     def is_unschedulable(self, entity: Entity) -> bool:
         """Whether a job was rejected and has to wait for a release."""
-        return entity.awaits_release or self._lacks_space(self._places[entity.key][0])
+        traits = self._places[entity.key][0].traits
+        passed_over = traits.shape.scheduler_name in self._planners and entity.key != self._planned
+        return entity.awaits_release or self._lacks_space(traits) or (passed_over and not traits.must_try)
 
     def why_not(self, entity: Entity) -> str:
         self._settle()
-        traits, first = self._places[entity.key][0].traits, self._first_waiting()
-        plugin = self.backfill.get(traits.shape.scheduler_name)
+        traits = self._places[entity.key][0].traits
+        if (planner := self._planners.get(traits.shape.scheduler_name)) is not None:
+            return self._over_quota(traits) or planner.why_held(entity)
+        plugin, first = self.backfill.get(traits.shape.scheduler_name), self._first_waiting()
         if plugin is not None and first is not None and first[0] < self._position(entity):
             if entity.time_limit > plugin.backfill_limit(first[1], traits.shape):
                 return f"{plugin.name} keeps it behind {first[0][1][2].key}"
@@ -258,10 +337,10 @@ class Backlog:
     def _check(self) -> None:
         for entity in self:
             lane, entry = self._places[entity.key]
-            assert self._lanes[lane.traits] is lane
             assert entry in lane.entries
             assert entity.awaits_release == lane.traits.awaits_release == (entity.key in self._rejected)
-        assert sum(len(lane.entries) for lane in self._lanes.values()) == len(self._entities)
+        assert self._places.keys() == self._entities.keys()
+        self._lanes._check()
 
 
 def _content(entity: Entity, shape: JobShape) -> object:

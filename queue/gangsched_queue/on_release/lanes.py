@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from array import array
 from bisect import bisect_left
+from collections.abc import Callable
 from functools import reduce
 from typing import NamedTuple
 
@@ -36,10 +37,8 @@ class Traits(NamedTuple):
 
     @staticmethod
     def of(entity: Entity, forest: Forest, fair: FairOrder | None) -> Traits:
-        pods, minimum, started = entity.pods, 1, False
-        if not isinstance(entity, QueuedPodInfo):
-            missing = _missing(forest.tree(entity.key), forest)
-            minimum, started = max(1, missing), not missing
+        pods, missing = entity.pods, missing_pods(entity, forest)
+        minimum, started = max(1, missing), not missing
         request: Vector = ()
         if fair is not None:
             vectors = [fair.accounts.vector(pod) for pod in pods]
@@ -55,6 +54,11 @@ class Traits(NamedTuple):
             not started and not entity.set_aside,
             entity.awaits_release,
         )
+
+
+def missing_pods(entity: Entity, forest: Forest) -> int:
+    """The fewest further pods with which a job reaches its minimum."""
+    return 1 if isinstance(entity, QueuedPodInfo) else _missing(forest.tree(entity.key), forest)
 
 
 def _missing(tree: PodGroupInfo, forest: Forest) -> int:
@@ -82,6 +86,16 @@ class Lane:
         at = bisect_left(self.entries, entry)
         del self.entries[at]
         return self._estimates.pop(at)
+
+    def rekey(self, entry_of: Callable[[Entry], Entry]) -> None:
+        jobs = sorted(zip(map(entry_of, self.entries), self._estimates, strict=True))
+        self.entries = [entry for entry, _ in jobs]
+        self._estimates = array("q", [estimate for _, estimate in jobs])
+
+    def shortest(self) -> tuple[int, Entry]:
+        """The lowest estimate, and the first job that has it."""
+        at = 0 if len(self.entries) == 1 else int(np.argmin(np.frombuffer(self._estimates, np.int64)))
+        return self._estimates[at], self.entries[at]
 
     def first_within(self, limit: int) -> Entry | None:
         """The first job whose estimate is at most ``limit``."""

@@ -1,0 +1,59 @@
+"""What the plugins that reserve nodes share: a PreFilter that keeps the popped job off the reserved ones."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import Any
+
+import numpy as np
+
+from gangsched_framework.backfill import AllowedNodes
+from gangsched_framework.columns import Columns, Mask
+from gangsched_framework.cycle_state import CycleState
+from gangsched_framework.events import ClusterEventWithHint
+from gangsched_framework.handle import Handle
+from gangsched_framework.interface import Sortable
+from gangsched_framework.objects import Pod
+from gangsched_framework.state.node_info import NodeInfo
+from gangsched_framework.state.node_table import NodeTable
+from gangsched_framework.status import Status
+from gangsched_plugins.backfill.no_backfill import NoBackfill
+
+
+class ReservingBackfill(NoBackfill):
+    """A subclass calls ``_restrict`` from ``popped``. ``refusal`` is the status of a pod that may use no node."""
+
+    ignores_requests = True
+    refusal: Status
+
+    def __init__(self, args: Mapping[str, Any], handle: Handle) -> None:
+        super().__init__(args, handle)
+        self._allowed = AllowedNodes()
+
+    def _restrict(self, job: Sortable, mask: Callable[[Pod], Mask] | None) -> None:
+        """Keep the job's pods to the rows of ``mask``, unless nodes come or go first. None lifts the restriction."""
+        self._allowed.mask = None
+        if mask is not None:
+            table = self._handle.snapshot.table
+            uids, epoch = {pod.uid for pod in job.pods}, table.epoch
+            self._allowed.mask = lambda pod: mask(pod) if pod.uid in uids and table.epoch == epoch else None
+
+    def pre_filter(
+        self, state: CycleState, pod: Pod, nodes: Sequence[NodeInfo]
+    ) -> tuple[frozenset[str] | None, Status | None]:
+        mask = None if self._allowed.mask is None else self._allowed.mask(pod)
+        if mask is None:
+            return None, None
+        rows, node_names = np.flatnonzero(mask).tolist(), self._handle.snapshot.table.names
+        return (frozenset(node_names[row] for row in rows), None) if rows else (None, self.refusal)
+
+    def filter(self, state: CycleState, pod: Pod, node: NodeInfo) -> Status | None:
+        """PreFilter has chosen the nodes. The engine only uses the columns of a plugin that serves both points."""
+        return None
+
+    def columns(self, pod: Pod, table: NodeTable) -> Columns:
+        return Columns(guard=self._allowed)
+
+    def events_to_register(self) -> Iterable[ClusterEventWithHint]:
+        """None: the queue retries every rejected job on a release."""
+        return ()

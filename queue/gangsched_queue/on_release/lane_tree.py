@@ -1,0 +1,165 @@
+"""Lanes in a tree, so that finding the next job costs neither the number of sizes nor the number of queues.
+
+The levels are: shapes rounded down to powers of two, tenants, shapes rounded down a little, lanes. Each family keeps
+its children in the order of their first jobs. A search visits lanes in queue order, and skips a whole family if its
+rounded shape cannot start.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left, insort
+from collections.abc import Callable, Hashable, Iterable, Iterator
+from heapq import heappop, heappush
+
+from attrs import define, field
+
+from gangsched_framework.backfill import rounded_down
+from gangsched_framework.fair_order import Key
+from gangsched_queue.on_release.lanes import Entry, Lane, Traits
+
+Position = tuple[Key, Entry]
+"""The tenant's key, then the job's."""
+
+_COARSE_BITS = 1
+_FINE_BITS = 4
+
+
+@define(eq=False)
+class Family:
+    """A lane, or lanes that have the flags of ``traits`` and need at least its shape."""
+
+    traits: Traits
+    name: Hashable
+    parent: Family | None
+    lane: Lane | None = None
+    tenant_key: Key = ()
+    """Set on the level of tenants only."""
+    children: list[_Child] = field(factory=list)
+    by_name: dict[Hashable, Family] = field(factory=dict)
+    listed: _Child | None = None
+    """Its item in the parent's ``children``."""
+    known_shortest: int | None = None
+
+    def shortest(self) -> int:
+        """The lowest estimate of its jobs."""
+        if self.known_shortest is None:
+            below = (family.shortest() for _, _, family in self.children)
+            self.known_shortest = min(below) if self.lane is None else self.lane.shortest()[0]
+        return self.known_shortest
+
+
+_Child = tuple[Key, Entry, Family]
+"""A family after the position of its first job. Below the level of tenants the tenant's key is left empty."""
+
+
+class LaneTree:
+    """The lanes that hold a job. A tenant's key is cached until ``move_tenants`` names it."""
+
+    def __init__(self, tenant_key: Callable[[str], Key]) -> None:
+        self._tenant_key = tenant_key
+        self._top: list[_Child] = []
+        self._top_by_name: dict[Hashable, Family] = {}
+        self._leaves: dict[Traits, Family] = {}
+        self._of_tenant: dict[str, dict[Family, None]] = {}
+        self.tenant_keys: dict[str, Key] = {}
+
+    def __iter__(self) -> Iterator[Lane]:
+        return (leaf.lane for leaf in self._leaves.values() if leaf.lane is not None)
+
+    def add(self, traits: Traits, entry: Entry, estimate: int) -> Lane:
+        leaf = self._leaves.get(traits) or self._new_leaf(traits)
+        assert leaf.lane is not None
+        leaf.lane.add(entry, estimate)
+        self._relist(leaf)
+        return leaf.lane
+
+    def remove(self, lane: Lane, entry: Entry) -> int:
+        """Take a job out, and return its estimate."""
+        estimate = lane.remove(entry)
+        self._relist(self._leaves[lane.traits] if lane.entries else self._leaves.pop(lane.traits))
+        return estimate
+
+    def rekey(self, entry_of: Callable[[Entry], Entry]) -> None:
+        """Replace the entry of every job."""
+        for leaf in self._leaves.values():
+            assert leaf.lane is not None
+            leaf.lane.rekey(entry_of)
+            self._relist(leaf)
+
+    def move_tenants(self, names: Iterable[str]) -> None:
+        """The keys of these tenants may have changed."""
+        for name in names:
+            if name in self.tenant_keys and (key := self._tenant_key(name)) != self.tenant_keys[name]:
+                self.tenant_keys[name] = key
+                for family in self._of_tenant[name]:
+                    family.tenant_key = key
+                    self._relist(family)
+
+    def search(self, wanted: Callable[[Position, Family], bool]) -> Iterator[tuple[Position, Lane]]:
+        """The lanes by the position of their first job, without those in a family that is not ``wanted``."""
+        heap = [(self._top[0][:2], 0, self._top)] if self._top else []
+        while heap:
+            position, at, siblings = heappop(heap)
+            while True:
+                if at + 1 < len(siblings):
+                    key, entry, _ = siblings[at + 1]
+                    heappush(heap, ((key or position[0], entry), at + 1, siblings))
+                family = siblings[at][2]
+                while len(family.children) == 1:  # an only child gives the more exact answer
+                    family = family.children[0][2]
+                if not wanted(position, family):
+                    break
+                if family.lane is not None:
+                    yield position, family.lane
+                    break
+                at, siblings = 0, family.children
+
+    def _new_leaf(self, traits: Traits) -> Family:
+        flags, tenant = (traits.must_try, traits.may_block, traits.awaits_release), traits.tenant
+        coarse = Traits(rounded_down(traits.shape, _COARSE_BITS), "", (), *flags)
+        fine = Traits(rounded_down(traits.shape, _FINE_BITS), "", (), *flags)
+        of_tenant = self._family(coarse, tenant, self._family(coarse, coarse, None))
+        if tenant not in self.tenant_keys:
+            self.tenant_keys[tenant], self._of_tenant[tenant] = self._tenant_key(tenant), {}
+        of_tenant.tenant_key = self.tenant_keys[tenant]
+        self._of_tenant[tenant][of_tenant] = None
+        leaf = self._leaves[traits] = self._family(traits, traits, self._family(fine, fine, of_tenant))
+        leaf.lane = Lane(traits)
+        return leaf
+
+    def _family(self, traits: Traits, name: Hashable, parent: Family | None) -> Family:
+        by_name = self._top_by_name if parent is None else parent.by_name
+        family = by_name.get(name)
+        if family is None:
+            family = by_name[name] = Family(traits, name, parent)
+        return family
+
+    def _relist(self, family: Family | None) -> None:
+        """Put a family that changed, and those above it, in their places. Empty ones go."""
+        while family is not None:
+            siblings = self._top if family.parent is None else family.parent.children
+            if family.listed is not None:
+                del siblings[siblings.index(family.listed, bisect_left(siblings, family.listed))]
+            family.known_shortest = family.listed = None
+            if family.children:
+                key, entry, _ = family.children[0]
+                family.listed = family.tenant_key or key, entry, family
+            elif family.lane is not None and family.lane.entries:
+                family.listed = (), family.lane.entries[0], family
+            if family.listed is None:
+                self._drop(family)
+            else:
+                insort(siblings, family.listed)
+            family = family.parent
+
+    def _drop(self, family: Family) -> None:
+        name = family.name
+        del (self._top_by_name if family.parent is None else family.parent.by_name)[name]
+        if isinstance(name, str):  # a tenant
+            del self._of_tenant[name][family]
+            if not self._of_tenant[name]:
+                del self._of_tenant[name], self.tenant_keys[name]
+
+    def _check(self) -> None:
+        expected = sorted(((self._tenant_key(lane.traits.tenant), lane.entries[0]), lane) for lane in self)
+        assert list(self.search(lambda _position, _family: True)) == expected
