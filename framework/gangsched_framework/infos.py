@@ -6,13 +6,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from functools import reduce
 
 from attrs import Factory, define, field
 
 from gangsched_framework.durations import duration_of, estimate_of
 from gangsched_framework.entity_key import key_of_pod
+from gangsched_framework.job_columns import columns_of
 from gangsched_framework.objects import EntityKey, Group, Pod, PodGroup
 from gangsched_framework.resources import Resources
 from gangsched_framework.status import Status
@@ -116,6 +117,10 @@ class QueueingParams:
     @property
     def time_limit(self) -> int:
         return max(map(estimate_of, self.pods))
+
+    @property
+    def columns(self) -> Mapping[str, str]:
+        return columns_of(self.pods[0])
 
     @property
     def arrival(self) -> int:

@@ -85,6 +85,11 @@ class Sortable(Protocol):
         """As ``duration``, but a pod's time limit counts where it has one."""
         ...
 
+    @property
+    def columns(self) -> Mapping[str, str]:
+        """Its cells in the other columns of its job table, such as a user or a deadline. Empty cells are left out."""
+        ...
+
 
 @runtime_checkable
 class QueueSortPlugin(Plugin, Protocol):

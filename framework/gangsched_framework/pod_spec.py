@@ -16,6 +16,11 @@ from gangsched_framework.containers import ContainerPort as ContainerPort
 from gangsched_framework.pod_requests import requests_of_spec
 from gangsched_framework.resources import PodRequests
 
+JOB_PORT = "job"
+"""The protocol of a host port that keeps the pods of a table's job on different nodes. The port is the job's number."""
+SAME_JOB = "node(s) already run a pod of this job"
+"""Why NodePorts rejects a node for such a pod."""
+
 
 @frozen
 class Requirement:

@@ -13,12 +13,14 @@ from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.events import Action, ClusterEvent, ClusterEventWithHint, Hint, Resource
 from gangsched_framework.handle import Handle
 from gangsched_framework.objects import Pod
+from gangsched_framework.pod_spec import JOB_PORT, SAME_JOB
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.state.node_table import NodeTable
 from gangsched_framework.status import Rows, Status, skip, unschedulable
 from gangsched_plugins.names import NODE_PORTS
 
 _TAKEN = unschedulable("node(s) didn't have free ports for the requested pod ports", plugin=NODE_PORTS)
+_SAME_JOB = unschedulable(SAME_JOB, plugin=NODE_PORTS)
 _EVERY_ADDRESS = "0.0.0.0"  # the IPv6 wildcard is an ordinary text (spec §7.5.2)
 
 HostPort = tuple[str, str, int]
@@ -45,7 +47,7 @@ class NodePorts:
     def filter(self, state: CycleState, pod: Pod, node: NodeInfo) -> Status | None:
         """Refuse a node where a wanted port is taken. The pod's own ports are not compared with each other."""
         used = node.used_ports
-        return _TAKEN if used and _conflict(pod.spec.host_ports, used) else None
+        return _refusal(pod.spec.host_ports) if used and _conflict(pod.spec.host_ports, used) else None
 
     def columns(self, pod: Pod, table: NodeTable) -> Columns | None:
         """Only nodes with host ports in use are looked at."""
@@ -64,7 +66,7 @@ class NodePorts:
             return passes
 
         def refusals(rows: Rows) -> Refusals:
-            return ((_TAKEN, rows[~mask()[rows]]),)
+            return ((_refusal(wanted), rows[~mask()[rows]]),)
 
         def room(rows: Rows) -> NDArray[np.int64]:
             return np.ones(len(rows), np.int64)
@@ -78,6 +80,10 @@ class NodePorts:
         """A pod that leaves and had a wanted port, and any new node."""
         yield ClusterEventWithHint(ClusterEvent(Resource.ASSIGNED_POD, Action.DELETE), _after_pod_deleted)
         yield ClusterEventWithHint(ClusterEvent(Resource.NODE, Action.ADD))
+
+
+def _refusal(wanted: Sequence[HostPort]) -> Status:
+    return _SAME_JOB if wanted[0][1] == JOB_PORT else _TAKEN
 
 
 def _conflict(wanted: Iterable[HostPort], used: Iterable[HostPort]) -> bool:
