@@ -15,6 +15,14 @@ JOB_NAME = f"{PREFIX}job-name"
 ROW = f"{PREFIX}row"
 """A job's position among the rows of its table, from 0."""
 
+RECORDED_WAIT = f"{PREFIX}recorded-wait"
+"""The nanoseconds that a job waited according to its table."""
+
+
+def recorded_wait_of(obj: Pod | Group) -> int | None:
+    text = obj.annotations.get(RECORDED_WAIT, "")
+    return int(text) if text.isdecimal() and len(text) < 20 else None
+
 
 def source_of(obj: Pod | Group) -> tuple[str, int | None]:
     """The name and row that an object has in its job table; its own name and None if it comes from no table."""

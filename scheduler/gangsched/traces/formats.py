@@ -15,11 +15,12 @@ from gangsched.traces.complaints import Complaints
 from gangsched.traces.events import EventSource
 from gangsched.traces.native import NativeTrace
 from gangsched.traces.reading import TraceText
-from gangsched.traces.tables import json_records, philly_log, swf
-from gangsched.traces.tables.columns import count_known, normal, parse_columns
+from gangsched.traces.tables import batsim, json_records, philly_log, swf
+from gangsched.traces.tables.columns import count_known, meaning_of, normal, parse_columns
+from gangsched.traces.tables.foreign import refuse_known_format
 from gangsched.traces.tables.layouts import LAYOUTS, Layout, detect_layout
 from gangsched.traces.tables.node_list import is_node_list
-from gangsched.traces.tables.rows import Row, Table, from_lines, from_objects
+from gangsched.traces.tables.rows import HEADER_WITHIN, Line, Row, Table, from_lines, from_objects
 from gangsched.traces.tables.trace import TableTrace
 
 Format = str
@@ -48,9 +49,13 @@ def open_trace(
     if rows is not None:
         return _open_rows(from_objects(rows, complaints), known, complaints, given, pod_per_gpu)
     text = TraceText(complaints)
-    if known not in ("native", "swf", "philly-log") and json_records.is_job(text.beginning, given):
+    if known not in ("native", "swf", "philly-log", "batsim") and json_records.is_job(text.beginning, given):
         table = json_records.table(json_records.line_items(text.table_lines(), complaints), complaints)
         layout = LAYOUTS[known] if known else detect_layout(table.header)
+        return TableTrace(table, layout, complaints, text.sha256, columns=given, pod_per_gpu=pod_per_gpu)
+    if known == "batsim" or (known is None and batsim.may_be_workload(text.beginning)):
+        table, machine = batsim.read(json_records.joined(text.table_lines(), complaints), complaints)
+        layout = evolve(LAYOUTS["batsim"], nodes=machine or LAYOUTS["batsim"].nodes)
         return TableTrace(table, layout, complaints, text.sha256, columns=given, pod_per_gpu=pod_per_gpu)
     if known == "native" or (known is None and text.beginning.startswith("{")):
         if pod_per_gpu or given:
@@ -71,7 +76,13 @@ def _table(text: TraceText, known: Format | None, given: Mapping[str, str]) -> t
     if known == "swf" or (known is None and swf.is_swf(head)):
         layout = LAYOUTS["swf"]
         return swf.table(head, lines, complaints), evolve(layout, nodes=swf.machine(head) or layout.nodes)
-    table = from_lines(chain(head, lines), lambda header: count_known(header, given), complaints)
+    searched: list[Line] = []
+    table = from_lines(_noting(chain(head, lines), searched), lambda header: count_known(header, given), complaints)
+    # A line of another scheduler's log can hold words such as "gpu" or "queue", but names no submit time.
+    if table is None or not ("submit" in given or any(meaning_of(name)[0] == "submit" for name in table.header)):
+        has_header = table is not None and table.separator != " " and not any(map(str.isdigit, table.header))
+        if not has_header and not (table and "JobID" in table.header):
+            refuse_known_format(searched, complaints)
     # JSON and YAML have keys such as "name" too.
     if table is None or table.header[0].startswith("{") or (table.separator == " " and ":" in "".join(table.header)):
         number, line = text.first
@@ -87,6 +98,14 @@ def _table(text: TraceText, known: Format | None, given: Mapping[str, str]) -> t
             table.line, found("sacct's aligned output, which cuts long values", "the output of sacct -P")
         )
     return table, layout
+
+
+def _noting(lines: Iterator[Line], first: list[Line]) -> Iterator[Line]:
+    """``lines``; the beginnings of those that may hold the header are added to ``first`` as they are read."""
+    for number, text in islice(lines, HEADER_WITHIN):
+        first.append((number, text[:2000]))
+        yield number, text
+    yield from lines
 
 
 def _json_list(items: json_records.Items, known: Format | None, complaints: Complaints) -> tuple[Table, Layout]:

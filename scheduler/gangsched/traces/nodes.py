@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import TypeVar
 
 from attrs import evolve
@@ -17,6 +17,8 @@ from gangsched.manifests.sources import STDIN
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.events import Identity
 from gangsched.traces.tables.node_list import ListedNode, is_table, open_node_list, read_node_list
+from gangsched.traces.tables.pools import GPU_MODEL as GPU_MODEL
+from gangsched.traces.tables.pools import partition_label, partition_names
 from gangsched.traces.tables.rows import from_objects
 from gangsched_framework.gpus import GPU as GPU
 from gangsched_framework.gpus import GPU_MILLI, WHOLE_GPU
@@ -27,23 +29,23 @@ from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, MEMORY, PODS, 
 
 Present = TypeVar("Present", Node, Queue)
 
-GPU_MODEL = "nvidia.com/gpu.product"
-"""The label that holds the model of a node's GPUs."""
 AMPLE = {CPU: "96", MEMORY: "768Gi", PODS: "110"}
 """What a node of a shape has unless the shape says otherwise."""
 
 _COUNT = re.compile(r"([0-9]{1,20})x(.+)")
 _GPUS = re.compile(r"([0-9]{1,4})gpu")
 MOST_NODES = 200_000
+_LABELS = ("model=", "partition=")
 _PLAIN = (CPU, MEMORY, PODS, EPHEMERAL_STORAGE)
 
 
-def nodes_of(text: str) -> list[Node] | None:
+def nodes_of(text: str, *, limit_pods: bool = True) -> list[Node] | None:
     """The nodes of ``COUNTxSHAPE``, None when the text has not this form (then it names a file).
 
     SHAPE is a list ``NAME=QUANTITY,…``; ``8gpu`` stands for ``nvidia.com/gpu=8``; what is not named is ``AMPLE``.
     Examples: ``80x8gpu``, ``10xcpu=32,memory=128Gi,nvidia.com/gpu=8``. Nodes are named ``node-01`` … so that the
-    order of names is the order of numbers. Raises InputError.
+    order of names is the order of numbers. ``model=a100`` and ``partition=gpu`` label the nodes. Without
+    ``limit_pods``, a node has a pod slot for each CPU and GPU unless the shape says otherwise. Raises InputError.
     """
     match = _COUNT.fullmatch(text)
     if match is None:
@@ -51,36 +53,46 @@ def nodes_of(text: str) -> list[Node] | None:
     count = int(match[1])
     if not 1 <= count <= MOST_NODES:
         raise found(f"{count} nodes", f"1 to {MOST_NODES}", "--nodes")
+    items = match[2].split(",")
+    models, partitions = ([item.removeprefix(key) for item in items if item.startswith(key)] for key in _LABELS)
     try:
-        allocatable = shape_of(match[2])
+        if len(models) > 1:
+            raise InputError("a node has one model; give --nodes once for each")
+        allocatable = shape_of(",".join(item for item in items if not item.startswith(_LABELS)), limit_pods)
     except InputError as problem:
         raise problem.under("--nodes") from None
-    width = len(str(count))
-    return [_node(f"node-{number:0{width}d}", allocatable) for number in range(1, count + 1)]
+    width, labels = len(str(count)), ("".join(models), partition_names(",".join(partitions)))
+    return [_node(f"node-{number:0{width}d}", allocatable, *labels) for number in range(1, count + 1)]
 
 
-def named_nodes(text: str, decoder: Decoder, tell: Callable[[str], None] = lambda _: None) -> list[Node]:
+def named_nodes(
+    text: str, decoder: Decoder, tell: Callable[[str], None] = lambda _: None, limit_pods: bool = True
+) -> list[Node]:
     """The nodes that ``--nodes`` names: a file or folder that is there, else ``COUNTxSHAPE``. Raises InputError."""
     if os.path.exists(text):
-        return read_nodes(text, decoder, tell)
-    made = nodes_of(text)
+        return read_nodes(text, decoder, tell, limit_pods)
+    made = nodes_of(text, limit_pods=limit_pods)
     if made is None:
         raise found(describe(text), "a file or folder that exists, or COUNTxSHAPE such as 80x8gpu", "--nodes")
     return made
 
 
-def read_nodes(path: str, decoder: Decoder, tell: Callable[[str], None] = lambda _: None) -> list[Node]:
+def read_nodes(
+    path: str, decoder: Decoder, tell: Callable[[str], None] = lambda _: None, limit_pods: bool = True
+) -> list[Node]:
     """The nodes of a table, or of a file or folder of manifests that holds nothing else. Raises InputError."""
     if is_table(path):
         complaints = Complaints(path, tell=tell)
-        return list(map(_listed_node, read_node_list(open_node_list(complaints), complaints, MOST_NODES)))
+        listed = read_node_list(open_node_list(complaints), complaints, MOST_NODES)
+        return [_listed_node(each, limit_pods) for each in listed]
     return _read_only(Node, path, decoder, "--nodes")
 
 
-def nodes_from_rows(rows: object, tell: Callable[[str], None]) -> list[Node]:
+def nodes_from_rows(rows: object, tell: Callable[[str], None], limit_pods: bool = True) -> list[Node]:
     """The nodes of a DataFrame or of rows. Raises InputError."""
     complaints = Complaints("<nodes>", tell=tell)
-    return list(map(_listed_node, read_node_list(from_objects(rows, complaints, "nodes"), complaints, MOST_NODES)))
+    listed = read_node_list(from_objects(rows, complaints, "nodes"), complaints, MOST_NODES)
+    return [_listed_node(each, limit_pods) for each in listed]
 
 
 def read_queues(path: str, decoder: Decoder) -> list[Queue]:
@@ -106,7 +118,7 @@ def with_shared_gpus(node: Node) -> Node:
     return evolve(node, allocatable=evolve(node.allocatable, scalars=offered))
 
 
-def shape_of(text: str) -> Resources:
+def shape_of(text: str, limit_pods: bool = True) -> Resources:
     """Allocatable amounts of one node of a shape, as strict as the manifest of a node."""
     named: dict[str, int] = {}
     for item in text.split(","):
@@ -118,11 +130,19 @@ def shape_of(text: str) -> Resources:
         if name in named:
             raise InputError(f"found {name} twice; give each resource once")
         named[name] = _amount(name, quantity)
-    return resources_from_amounts({name: amount_of(quantity) for name, quantity in AMPLE.items()} | named)
+    return _allocatable(named, limit_pods)
+
+
+def _allocatable(named: dict[str, int], limit_pods: bool) -> Resources:
+    has = resources_from_amounts({name: amount_of(quantity) for name, quantity in AMPLE.items()} | named)
+    if limit_pods or PODS in named:
+        return has
+    # A batch job takes at least a CPU or a GPU, so this many pod slots never run out.
+    return evolve(has, pods=max(has.pods, has.milli_cpu // 1000 + has.get(GPU)))
 
 
 def _amount(name: str, quantity: str) -> int:
-    """Nano-units; parts of a milli-CPU count as a whole one (spec node-plugins.md §3.1.3)."""
+    """Nano-units; parts of a milli-CPU count as a whole one."""
     if "/" not in name and name not in _PLAIN:
         raise found(f"resource {describe(name)}", ", ".join((*_PLAIN, GPU)), hint=closest(name, _PLAIN))
     require_qualified(name)
@@ -135,14 +155,15 @@ def _amount(name: str, quantity: str) -> int:
     return round_up_to_milli(amount)
 
 
-def _listed_node(listed: ListedNode) -> Node:
-    amounts = {name: amount_of(quantity) for name, quantity in AMPLE.items()}
+def _listed_node(listed: ListedNode, limit_pods: bool) -> Node:
+    amounts = {}
     for field, name, unit in (("gpus", GPU, UNIT), ("cpu", CPU, UNIT // 1000), ("memory", MEMORY, UNIT)):
         if field in listed.amounts:
             amounts[name] = listed.amounts[field] * unit
-    return _node(listed.name, resources_from_amounts(amounts), listed.model)
+    return _node(listed.name, _allocatable(amounts, limit_pods), listed.model, listed.partitions)
 
 
-def _node(name: str, allocatable: Resources, model: str = "") -> Node:
+def _node(name: str, allocatable: Resources, model: str, partitions: Iterable[str]) -> Node:
     labels = {"kubernetes.io/hostname": name, **({GPU_MODEL: model} if model else {})}
+    labels |= dict.fromkeys(map(partition_label, partitions), "true")
     return Node(name, f"Node|{name}#1", labels=labels, allocatable=allocatable)

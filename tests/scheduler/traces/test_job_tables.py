@@ -118,7 +118,10 @@ def test_columns_can_be_named_and_are_reported(replay, capsys):
     (job,) = replay(content, columns="submit=when,duration=took:min,gpus=cards,priority=").jobs
     assert (job["created"], job["duration"], job["gpus"]) == (5, 120, 4)
     told = capsys.readouterr().err.splitlines()[1:]
-    assert told == ["  columns: submit=when, duration=took, gpus=cards", "  not read: duration, priority"]
+    assert told == [
+        "  columns: submit=when, duration=took, gpus=cards",
+        "  not read: duration, priority (kept for plugins and the result tables)",
+    ]
     with pytest.raises(GangschedError, match="did you mean cards"):
         replay(content, columns="submit=when,gpus=card")
 
@@ -198,9 +201,8 @@ def test_a_row_of_a_node_table_may_be_a_pool(replay, tmp_path):
     assert sorted(run.bindings.values()) == ["a-0", "a-1", "a-2"]
 
 
-def test_pods_too_large_for_every_node_come_with_the_fix(replay, capsys):
-    replay(PLAIN, "8x4gpu")
-    assert "fit no node: 2\n  (--pod-per-gpu" in capsys.readouterr().err
+def test_a_job_is_split_to_fit_small_nodes(replay):
+    assert [(job["pods"], job["wait"]) for job in replay(PLAIN, "8x4gpu").jobs] == [(2, 0), (3, 0), (1, 0)]
 
 
 def test_numpy_records_are_rows():

@@ -12,8 +12,8 @@ from gangsched.traces.complaints import Complaints
 from gangsched.traces.events import TraceEvent
 from gangsched.traces.formats import open_trace
 from gangsched.traces.nodes import nodes_of
+from gangsched.traces.tables.gangs import pieces
 from gangsched.traces.tables.layouts import PHILLY_HEADER as HEADER
-from gangsched.traces.tables.trace import pieces
 from gangsched_framework.objects import Pod, PodGroup
 from tests.scheduler.replay.play import SECOND, moments, play
 
@@ -67,7 +67,7 @@ BAD_ROWS = {
     "no duration": ("9,,3,a", "duration_s: found"),
     "a duration that is text": ("9,long,3,a", "duration_s: found"),
     "no number of GPUs": ("9,2,,a", "num_gpus: found"),
-    "half a GPU": ("9,2,0.5,a", "num_gpus: found"),
+    "a GPU and a half": ("9,2,1.5,a", "num_gpus: found"),
     "a cluster of GPUs": ("9,2,9999999,a", "num_gpus: found"),
     "digits of another script": ("9,2,٣,a", "num_gpus: found"),
     "a control character": ("9,2,3,a\0b", r'vc: found text "a\x00b"'),

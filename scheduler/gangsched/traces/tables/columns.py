@@ -14,8 +14,10 @@ ALIASES = {
     "submit": "submit submit_time submitted submitted_time submitted_at submission submission_time submit_date arrival "
     "arrival_time arrived created created_at creation_time creation_timestamp timestamp time",
     "duration": "duration runtime running_time elapsed elapsed_time execution_time exec_time job_duration length",
-    "start": "start start_time started started_at scheduled_time",
+    "start": "start start_time started started_at scheduled_time starting_time",
     "end": "end end_time ended ended_at finish finish_time finished finished_at completion_time deletion_time",
+    "eligible": "eligible eligible_time eligible_at earliest_start not_before",
+    "wait": "wait wait_time waiting_time waited queue_wait queueing_delay",
     "gpus": "gpus num_gpus num_gpu gpu_num n_gpus n_gpu gpu_count total_gpus number_of_gpus gpu_request "
     "req_gpus requested_gpus gpus_requested nvidia.com/gpu gpu",
     "cpu": "cpu cpus num_cpus num_cpu cpu_num n_cpus cpu_count cpu_request vcpus cores num_cores processors procs",
@@ -27,6 +29,7 @@ ALIASES = {
     "minimum": "minimum min min_pods min_count min_member min_available min_replicas",
     "name": "name job_id job_name job id",
     "queue": "vc queue queue_name virtual_cluster tenant team account project partition",
+    "partition": "",  # the column partition may be the queue as well
     "priority": "priority prio",
     "time_limit": "time_limit limit walltime requested_time estimate estimated_duration max_runtime",
     "gpu_model": "gpu_model gpu_type gpu_spec",
@@ -38,7 +41,7 @@ RESOURCES = ("gpus", "cpu", "memory")
 
 _SETTINGS = {"dates": ("dmy", "mdy", "ymd"), "decimal": ("point", "comma")}
 _UNITS = {
-    **dict.fromkeys(("submit", "duration", "start", "end", "time_limit"), TIME_UNITS),
+    **dict.fromkeys(("submit", "duration", "start", "end", "eligible", "wait", "time_limit"), TIME_UNITS),
     **dict.fromkeys(("cpu", "cpu_per_pod"), CPU_UNITS),
     **dict.fromkeys(("memory", "memory_per_pod"), MEMORY_UNITS),
 }
@@ -76,7 +79,7 @@ def parse_columns(given: str | Mapping[str, str] | None) -> dict[str, str]:
         if not all(equals for _, equals, _ in items):
             raise found(describe(given), "FIELD=COLUMN,… such as submit=arrival,duration=hours:h", "--columns")
         given = {key: value for key, _, value in items}
-    fields = {normal(field): field for field in (*ALIASES, *_SETTINGS)}
+    fields = {normal(field): field for field in (*ALIASES, "nodes", *_SETTINGS)}
     result = {}
     for key, value in (given or {}).items():
         field = fields.get(normal(key))
@@ -124,23 +127,31 @@ def find_columns(header: Sequence[str], preset: Mapping[str, str], given: Mappin
     for field, column in _candidates(header, preset):
         if column is not None and column.index not in taken and field.removesuffix("_per_pod") not in decided:
             chosen.setdefault(field, column)
-    unused = {"start", "end"} if "duration" in chosen else set()
+    if "partition" not in given and (partition := _named(header, "partition", "partition")):
+        chosen["partition"] = partition
+    unused = {"end"} if "duration" in chosen else set()
+    if "duration" in chosen and "wait" in given and "start" not in given:
+        unused.add("start")
+    elif "start" in chosen and "wait" not in given:
+        unused.add("wait")
     unused |= {f"{name}_per_pod" for name in RESOURCES if name in chosen}
     columns = {field: chosen[field] for field in ALIASES if field in chosen and field not in unused}
     for field, column in columns.items():
         if names.count(names[column.index]) > 1:
             raise found(f'two columns "{column.name}"', f"one column for {field}")
     _require_fields(columns, header)
-    for field in ("start", "end"):  # the three times of a job are on one clock
+    for field in ("start", "end", "eligible"):  # the times of a job are on one clock
         if field in columns and columns[field].unit is None:
             columns[field] = evolve(columns[field], unit=columns["submit"].unit)
+    if "wait" in columns and columns["wait"].unit is None and "duration" in columns:
+        columns["wait"] = evolve(columns["wait"], unit=columns["duration"].unit)
     return columns
 
 
 def date_columns(header: Sequence[str], columns: Mapping[str, Column]) -> dict[str, Column]:
     """Field -> the column that holds its day, as ``submit_date`` or ``date`` does beside ``submit_time``."""
     names, dates = [normal(name) for name in header], {}
-    for field in ("submit", "start", "end"):
+    for field in ("submit", "start", "end", "eligible"):
         if field in columns:
             own = names[columns[field].index]
             for name in ("date", own.removesuffix("time") + "date"):

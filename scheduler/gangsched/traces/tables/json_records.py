@@ -65,7 +65,8 @@ def line_items(lines: Iterator[Line], complaints: Complaints) -> Items:
             complaints.add(number, error)
 
 
-def _joined(lines: Iterator[Line], complaints: Complaints) -> str:
+def joined(lines: Iterator[Line], complaints: Complaints) -> str:
+    """The lines as one text, each on its own line number."""
     text, last = StringIO(), 1
     for number, line in lines:
         text.write("\n" * (number - last) + line.strip())
@@ -80,7 +81,7 @@ def list_items(lines: Iterator[Line], complaints: Complaints) -> Items:
     # Python's json module writes an empty cell of a DataFrame as NaN.
     constants = {"Infinity": "inf", "-Infinity": "-inf", "NaN": None}
     decoder = json.JSONDecoder(parse_constant=constants.get, object_pairs_hook=without_twins)
-    text = _joined(lines, complaints)
+    text = joined(lines, complaints)
     line, start, end = 1, 0, text.find("[") + 1
     while gap := _GAP.match(text, end):
         line += text.count("\n", start, gap.end())

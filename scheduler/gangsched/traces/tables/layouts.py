@@ -26,8 +26,12 @@ class Layout:
     columns: str = ""
     adapt: Callable[[Mapping[str, str], dict[str, str]], str | None] | None = None
     nodes: str = "80x8gpu"
-    shares_gpus: bool = False
-    """A pod may ask for a fraction of a GPU."""
+    counts_nodes: bool = False
+    """The field ``pods`` is a number of different nodes."""
+    kubernetes: bool = False
+    """The trace comes from Kubernetes, so a node runs at most 110 pods however many CPUs it has."""
+    dropped: tuple[str, ...] = ()
+    """Columns that are neither read nor passed on."""
     window: bool = False
     """A missing time lies outside the recorded period: the job was there before it, or is still there after it."""
 
@@ -54,14 +58,23 @@ _ALL = (
     Layout("philly", PHILLY_HEADER),
     Layout(
         "philly-log",
-        columns="submit=submitted_time,duration=attempts:ns,gpus=gpus,pods=detail,name=jobid,queue=vc",
+        columns="submit=submitted_time,duration=attempts:ns,gpus=gpus,pods=detail,name=jobid,queue=vc,start=start_time",
         adapt=_philly_state,
+        counts_nodes=True,
     ),
-    Layout("helios", "vc,gpu_num,cpu_num,node_num,submit_time,start_time,end_time,queue", f"{_SENSETIME},queue=vc"),
+    Layout(
+        "helios",
+        "vc,gpu_num,cpu_num,node_num,submit_time,start_time,end_time,queue",
+        f"{_SENSETIME},queue=vc",
+        counts_nodes=True,
+        dropped=("duration", "queue"),
+    ),
     Layout(
         "acme",
         "gpu_num,cpu_num,node_num,submit_time,start_time,end_time,queue,type",
         f"{_SENSETIME},memory_per_pod=mem_per_pod_GB,queue=type",
+        counts_nodes=True,
+        dropped=("duration", "queue"),
         nodes=_LARGE_NODES,
     ),
     Layout(
@@ -69,6 +82,7 @@ _ALL = (
         "cpu_milli,memory_mib,num_gpu,gpu_milli,creation_time",
         f"{_ALIBABA_TIMES},gpus_per_pod=num_gpu,cpu_per_pod=cpu_milli,memory_per_pod=memory_mib,name=name,"
         "gpu_model=gpu_spec,gpu_milli=gpu_milli",
+        kubernetes=True,
         nodes=_LARGE_NODES,
     ),
     Layout(
@@ -78,6 +92,7 @@ _ALL = (
         "name=instance_sn,queue=app_name",
         nodes="4000x8gpu,cpu=192,memory=2Ti",
         window=True,
+        kubernetes=True,
     ),
     Layout(
         "spot-gpu",
@@ -86,10 +101,11 @@ _ALL = (
         "name=job_name,queue=organization,priority=job_type,gpu_model=gpu_model",
         _spot_priority,
         _LARGE_NODES,
-        shares_gpus=True,
+        kubernetes=True,
     ),
-    Layout("sacct", columns=slurm.COLUMNS, adapt=slurm.adapt),
-    Layout("swf", columns=swf.COLUMNS, adapt=swf.adapt),
+    Layout("sacct", columns=slurm.COLUMNS, adapt=slurm.adapt, counts_nodes=True, dropped=slurm.DROPPED),
+    Layout("swf", columns=swf.COLUMNS, adapt=swf.adapt, dropped=("cpu_time", "used_memory")),
+    Layout("batsim", columns="submit=subtime:s,duration=delay:s,cpu=res,name=id,time_limit=walltime:s"),
     Layout("table"),
 )
 LAYOUTS = {layout.name: layout for layout in _ALL}

@@ -6,6 +6,7 @@ import math
 import os
 import re
 from collections.abc import Iterator, Sequence
+from itertools import islice
 
 from attrs import define, evolve, field
 
@@ -13,17 +14,23 @@ from gangsched.documents.errors import describe, found
 from gangsched.manifests.names import DNS_SUBDOMAIN
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.reading import TraceText
+from gangsched.traces.tables import sinfo
 from gangsched.traces.tables.cells import Ambiguous, Notation, is_missing
 from gangsched.traces.tables.columns import meaning_of, normal, rank_of
+from gangsched.traces.tables.pools import partition_names
 from gangsched.traces.tables.rows import Table, from_lines, is_totals
 
 _NODE_ALIASES = {
-    **dict.fromkeys(("sn", "nodename", "node", "hostname", "machineid"), "name"),
+    **dict.fromkeys(("sn", "nodename", "node", "hostname", "machineid", *sinfo.NAME_COLUMNS), "name"),
     "gpucapacitynum": "gpus",
     "model": "gpu_model",
+    "gres": "gres",
+    **dict.fromkeys(("partition", "partitions"), "partition"),
     **dict.fromkeys(("count", "nodecount", "nodes", "numnodes", "quantity"), "count"),
 }
 """Column names of node lists, besides those that job tables have too."""
+_SINFO = re.compile(r"\b(NODELIST|HOSTNAMES)\b|^[\w.-]+\|\d+\|")
+"""The header of sinfo's output, or a row of it."""
 
 
 @define
@@ -35,6 +42,7 @@ class ListedNode:
     count: int | None = None
     """How many nodes the row stands for, if it describes a pool."""
     amounts: dict[str, int] = field(factory=dict)
+    partitions: tuple[str, ...] = field(default=(), eq=False)
 
 
 def is_table(path: str) -> bool:
@@ -44,8 +52,10 @@ def is_table(path: str) -> bool:
         return False
     if name.endswith((".csv", ".tsv")):
         return True
-    first = TraceText(Complaints(path)).beginning
-    return ":" not in first and is_node_list(re.split("[,;|\t]", first))
+    text = TraceText(Complaints(path))
+    if any(_SINFO.search(line) for _, line in islice(text.table_lines(), 5)):  # sinfo -l begins with the date
+        return True
+    return ":" not in text.beginning and is_node_list(re.split("[,;|\t]", text.beginning))
 
 
 def is_node_list(header: Sequence[str]) -> bool:
@@ -60,11 +70,16 @@ def open_node_list(complaints: Complaints) -> Table | None:
 
 def read_node_list(table: Table | None, complaints: Complaints, most: int) -> Iterator[ListedNode]:
     """The nodes of a table. Raises InputError."""
+    if table is not None and sinfo.is_sinfo(table.header):
+        table = sinfo.node_table(table, complaints, most)
+        may_repeat = True
+    else:
+        may_repeat = table is not None and "partition" in _fields(table.header)
     if table is None or not is_node_list(table.header):
-        allowed = "a table with the columns name, gpus, cpu, memory and model"
+        allowed = f"a table with the columns name, gpus, cpu, memory and model, or {sinfo.COMMAND} with its header"
         raise complaints.at(1 if table is None else table.line, found("no node list", allowed))
     columns = _columns(table, complaints)
-    notation, seen = Notation(prefer_point=table.separator == ","), set[str]()
+    notation, seen = Notation(prefer_point=table.separator == ","), dict[str, ListedNode]()
     for line, cells in table.rows:
         if is_totals(cells):
             continue
@@ -79,10 +94,13 @@ def read_node_list(table: Table | None, complaints: Complaints, most: int) -> It
         if len(seen) + (1 if node.count is None else node.count) > most:
             raise complaints.at(line, found("too many nodes", f"at most {most:,}"))
         for name in [node.name] if node.count is None else (f"{node.name}-{number}" for number in range(node.count)):
-            if name in seen or not DNS_SUBDOMAIN.accepts(name):
+            one = evolve(node, name=name, count=None)
+            if may_repeat and node.count is None and seen.get(name) == one:  # a row for each of its partitions
+                one.partitions += seen[name].partitions
+            elif name in seen or not DNS_SUBDOMAIN.accepts(name):
                 raise complaints.at(line, found(describe(name), f"a unique node name of {DNS_SUBDOMAIN.allowed}"))
-            seen.add(name)
-            yield evolve(node, name=name, count=None)
+            seen[name] = one
+    yield from seen.values()
     complaints.tell(f"{complaints.name}: {len(seen):,} node{'s' * (len(seen) != 1)}")
     complaints.tell(f"  columns: {', '.join(f'{meaning}={column}' for meaning, column in columns.items())}")
     if unread := [column for column in table.header if column and column not in columns.values()]:
@@ -92,7 +110,7 @@ def read_node_list(table: Table | None, complaints: Complaints, most: int) -> It
 def _columns(table: Table, complaints: Complaints) -> dict[str, str]:
     """Field -> the one column that is read for it."""
     columns = {}
-    for meaning in ("name", "count", "gpus", "cpu", "memory", "gpu_model"):
+    for meaning in ("name", "count", "gpus", "cpu", "memory", "gpu_model", "partition"):
         if named := sorted((column for column in table.header if _meaning(column)[0] == meaning), key=_rank):
             if normal(named[0]) in map(normal, named[1:]):
                 raise complaints.at(table.line, found(f'two columns "{named[0]}"', f"one column for {meaning}"))
@@ -125,6 +143,8 @@ def _fill(node: ListedNode, column: str, text: str, notation: Notation) -> None:
         node.name = text.lower()
     elif meaning == "gpu_model":
         node.model = "" if is_missing(text) else text
+    elif meaning == "partition":
+        node.partitions = () if is_missing(text) else partition_names(text)
     elif meaning == "count":
         node.count = notation.whole(text, 0, 2**31)
     elif meaning == "gpus":

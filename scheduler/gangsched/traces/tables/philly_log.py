@@ -10,7 +10,7 @@ from gangsched.traces.complaints import Complaints
 from gangsched.traces.tables.cells import Notation, is_missing
 from gangsched.traces.tables.rows import Row, Table
 
-_HEADER = ("jobid", "vc", "user", "submitted_time", "attempts", "gpus", "detail", "cannot_run")
+_HEADER = ("jobid", "vc", "user", "submitted_time", "attempts", "gpus", "detail", "cannot_run", "start_time")
 _ALLOWED = "a job of Philly's cluster_job_log, with submitted_time and attempts"
 
 
@@ -23,7 +23,8 @@ def table(items: Iterator[tuple[int, Any]], complaints: Complaints) -> Table:
         for line, job in items:
             try:
                 names = [str(job.get(key) or "") for key in _HEADER[:3]]
-                yield line, [*names, str(job["submitted_time"]), *_run(job["attempts"])]
+                start = str(job["attempts"][0].get("start_time")) if job["attempts"] else ""
+                yield line, [*names, str(job["submitted_time"]), *_run(job["attempts"]), start]
             except KeyError as problem:
                 complaints.add(line, found(f"no key {problem}", _ALLOWED))
             except ValueError as problem:

@@ -9,8 +9,6 @@ from itertools import pairwise
 from math import ceil
 from operator import attrgetter
 
-from attrs import define, frozen
-
 from gangsched.documents.errors import InputError, describe, found
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.tables.cells import (
@@ -23,51 +21,33 @@ from gangsched.traces.tables.cells import (
     may_be_packed_date,
 )
 from gangsched.traces.tables.columns import RESOURCES, date_columns, find_columns, meaning_of, normal
+from gangsched.traces.tables.extras import Extras
+from gangsched.traces.tables.jobs import MOST_GPUS, MOST_PODS, UNLIMITED, Job, Size
 from gangsched.traces.tables.layouts import Layout
+from gangsched.traces.tables.pools import partition_names
 from gangsched.traces.tables.rows import Row, Table, is_statistic, is_totals
-from gangsched.traces.times import SECOND
+from gangsched.traces.times import DAY, LATEST, SECOND
 
 MOST_ROWS = 5_000_000
-MOST_GPUS = MOST_PODS = 65_536
 LONGEST_NAME = 1024
 
 _TELL_EVERY = 250_000
-_SIZE_FIELDS = (*RESOURCES, *(f"{name}_per_pod" for name in RESOURCES), "pods", "minimum", "gpu_milli", "gpu_model")
-_NO_LIMIT = ("unlimited", "infinite", "inf", "partition_limit", "invalid", "-1")
+_SIZE_FIELDS = (
+    *RESOURCES,
+    *(f"{name}_per_pod" for name in RESOURCES),
+    "pods",
+    "minimum",
+    "gpu_milli",
+    "gpu_model",
+    "partition",
+)
+_LIMIT_WORDS = {
+    **dict.fromkeys(("unlimited", "infinite", "inf", "partition_limit"), UNLIMITED),
+    **dict.fromkeys(("invalid", "-1")),
+}
+_YEAR = 365 * DAY
 _SERIAL_DATES = range(36_526 * SECOND, 51_136 * SECOND)
 """The day numbers that spreadsheets give the years 2000 to 2039, when they are read as seconds."""
-
-
-@frozen(cache_hash=True)
-class Size:
-    """What a whole job asks for. ``pods`` and ``minimum`` are 0 where the table does not say.
-
-    ``gpu_milli`` is the part of its one GPU that each pod uses, 0 for all of it.
-    """
-
-    gpus: int
-    milli_cpu: int
-    memory: int
-    pods: int
-    minimum: int
-    gpu_milli: int
-    gpu_models: tuple[str, ...]
-
-
-@define
-class Job:
-    """One row; times in nanoseconds, ``duration`` None = for ever. ``row`` counts the rows of data from 0."""
-
-    line: int
-    row: int
-    submit: int
-    duration: int | None
-    time_limit: int | None
-    size: Size
-    name: str
-    queue: str
-    priority: int | None
-    number: int = 0
 
 
 class _CannotRun(Exception):
@@ -79,12 +59,25 @@ class JobReader:
 
     def __init__(self, table: Table, layout: Layout, given: Mapping[str, str], complaints: Complaints) -> None:
         self._table, self._layout, self._complaints = table, layout, complaints
+        counts_nodes = "nodes" in given
+        given = {"pods" if field == "nodes" else field: text for field, text in given.items()}
         try:
             self._columns = find_columns(table.header, layout.preset, given)
         except InputError as problem:
             raise complaints.at(table.line, problem) from None
         self._names = [normal(name) for name in table.header]
         self._date_columns = date_columns(table.header, self._columns)
+        if "pods" in self._columns and "pods" not in given:
+            counts_nodes = "node" in normal(self._columns["pods"].name)
+        self._counts_nodes = counts_nodes or layout.counts_nodes
+        self._switched_off = {field for field, text in given.items() if not text}
+        self._indices = [(field, column.index) for field, column in self._columns.items()]
+        self._units = {field: column.unit or SECOND for field, column in self._columns.items()}
+        self._has_history = not self._columns.keys().isdisjoint(("eligible", "start", "wait"))
+        read = [column.name for field, column in self._columns.items() if field != "partition"]
+        self.extras = Extras(table.header, {*read, *layout.dropped})
+        self._held: list[tuple[Job, int]] = []  # jobs that became eligible after their submission, and how long after
+        self._unusable: Counter[str] = Counter()
         self._dates_read: dict[str, str] = {}
         self._size_fields = [field for field in _SIZE_FIELDS if field in self._columns]
         self._notation = Notation(given.get("decimal", ""), given.get("dates", ""))
@@ -117,9 +110,16 @@ class JobReader:
         numbers = [number + bad_before.get(job.row, 0) for number, job in enumerate(jobs, start=1)]
         jobs.sort(key=attrgetter("submit"))
         origin = self._origin(jobs) if jobs else 0
+        if self._held:
+            for job, held in self._held:
+                job.submit += held
+            jobs.sort(key=attrgetter("submit", "row"))
         for number, job in zip(numbers, jobs, strict=True):
             job.number, job.submit = number, job.submit - origin
-        self._report(len(jobs), origin)
+        self.extras.drop_empty(jobs)
+        self._report(jobs, origin)
+        self._report_times(jobs)
+        self._held.clear()
         self._check_duration_units()
         return jobs
 
@@ -134,9 +134,10 @@ class JobReader:
             if held and is_statistic(row[1]):
                 held.append(row)
                 continue
-            yield from held
-            held.clear()
-            if count > 1 and is_totals(row[1]):
+            if held:
+                yield from held
+                held.clear()
+            if count > 1 and not row[1][0].isdigit() and is_totals(row[1]):
                 held.append(row)
             else:
                 yield row
@@ -144,7 +145,7 @@ class JobReader:
             self.left_out["totals"] += len(held)
 
     def _add(self, jobs: list[Job], line: int, row: int, texts: list[str]) -> None:
-        cells = {field: texts[column.index] for field, column in self._columns.items()}
+        cells = {field: texts[index] for field, index in self._indices}
         for field, column in self._date_columns.items():
             if is_time_of_day(cells[field]):
                 cells[field], self._dates_read[field] = f"{texts[column.index]} {cells[field]}", column.name
@@ -153,6 +154,8 @@ class JobReader:
             if adapt is not None and (why := adapt(dict(zip(self._names, texts, strict=True)), cells)):
                 raise _CannotRun(why)
             jobs.append(self._job(line, row, cells))
+            if self.extras.names:
+                jobs[-1].extra = self.extras.of(texts)
             if len(jobs) == 1:
                 self._first_cells = line, cells
         except _CannotRun as reason:
@@ -167,18 +170,46 @@ class JobReader:
         if submit is None and not self._layout.window:
             raise self._bad(cells, "submit", "a time")
         limit = None
-        if cells.get("time_limit", "-1").lower() not in _NO_LIMIT:
-            limit = self._value(cells, "time_limit", self._notation.duration, "a duration") or None
+        if word := cells.get("time_limit", "").lower():
+            limit = _LIMIT_WORDS[word] if word in _LIMIT_WORDS else self._span(cells, "time_limit") or None
         key = tuple([cells[field] for field in self._size_fields])
         size = self._sizes.get(key) or self._sizes.setdefault(key, self._size(cells))
         priority = self._whole(cells, "priority", -(2**31), 2**31 - 1) or 0 if "priority" in cells else None
-        name, queue = self._text(cells, "name"), self._queue(cells)
+        name, queue = self._text(cells, "name") if "name" in cells else "", self._queue(cells)
         self._dated.setdefault(is_date(cells["submit"]), line)
-        return Job(line, row, submit or 0, duration, limit, size, name, queue, priority)
+        job = Job(line, row, submit or 0, duration, limit, size, name, queue, priority)
+        if self._has_history and submit is not None:
+            self._add_history(job, cells)
+        return job
+
+    def _add_history(self, job: Job, cells: dict[str, str]) -> None:
+        """A job waits from when it is eligible, in the replay as in the record. Slurm counts waits that way."""
+        held = (self._since_submit(job, cells, "eligible") or 0) if "eligible" in cells else 0
+        if "wait" in cells:
+            job.recorded_wait = self._since_submit(job, cells, "wait")
+        elif (started := self._since_submit(job, cells, "start")) is not None:
+            held = min(held, started)
+            job.recorded_wait = started - held
+        if held:
+            self._held.append((job, held))
+
+    def _since_submit(self, job: Job, cells: dict[str, str], field: str) -> int | None:
+        """A job can be replayed without these times, so a bad one is counted and does not stop the reader."""
+        try:
+            time = self._span(cells, field) if field == "wait" else self._moment(cells, field)
+        except InputError:
+            time = -1
+        if time is None:
+            return None
+        span = time if field == "wait" else time - job.submit
+        if 0 <= span < UNIX_FROM * SECOND:
+            return span
+        self._unusable[self._columns[field].name] += 1
+        return None
 
     def _duration(self, cells: dict[str, str]) -> int | None:
         if "duration" in cells:
-            duration = self._value(cells, "duration", self._notation.duration, "a duration")
+            duration = self._span(cells, "duration")
             if duration is None:
                 raise self._bad(cells, "duration", "a duration (--lenient skips such rows)")
             return duration
@@ -195,9 +226,7 @@ class JobReader:
         notation = self._notation
         pods = self._whole(cells, "pods", 0 if self._layout.columns else 1, MOST_PODS) or 0
         milli = self._whole(cells, "gpu_milli", 0, 1000) or 0
-        if self._layout.shares_gpus and "gpus_per_pod" in cells:
-            milli = self._value(cells, "gpus_per_pod", lambda text, _: ceil(notation.number(text) * 1000), "GPUs") or 0
-            cells["gpus_per_pod"] = str(-(-milli // 1000))
+        milli = self._round_up_gpus(cells, pods or 1) or milli
         parsers = (lambda text, _: notation.whole(text, 0, MOST_GPUS), notation.milli_cpu, notation.memory)
         amounts = []
         for name, parse in zip(RESOURCES, parsers, strict=True):
@@ -215,7 +244,21 @@ class JobReader:
         minimum = self._whole(cells, "minimum", 1, pods or MOST_PODS) or 0
         model = cells.get("gpu_model", "")
         models = () if is_missing(model) or not gpus else tuple(sorted(set(map(str.strip, model.split("|")))))
-        return Size(gpus, cpu, memory, pods, minimum, milli if gpus and milli < 1000 else 0, models)
+        partitions = () if is_missing(cells.get("partition", "")) else partition_names(self._text(cells, "partition"))
+        part = milli if gpus and milli < 1000 else 0
+        return Size(gpus, cpu, memory, pods, minimum, part, models, partitions, self._counts_nodes)
+
+    def _round_up_gpus(self, cells: dict[str, str], pods: int) -> int:
+        """If the GPUs are a fraction, write whole ones into ``cells`` and return each pod's thousandths."""
+        field, sharing = ("gpus", pods) if "gpus" in cells else ("gpus_per_pod", 1)
+        milli = self._value(cells, field, lambda text, _: ceil(self._notation.number(text) * 1000), "an amount") or 0
+        if milli <= 0 or milli % 1000 == 0:
+            return 0
+        each = -(-milli // sharing)
+        if each > 1000 and self._layout.name != "spot-gpu":
+            raise self._bad(cells, field, "a whole number, or a fraction that gives each pod less than one GPU")
+        cells[field] = str(-(-each // 1000) * sharing)
+        return each
 
     def _queue(self, cells: dict[str, str]) -> str:
         text = cells.get("queue", "")
@@ -235,7 +278,17 @@ class JobReader:
         return text[:-2] if is_float else unicodedata.normalize("NFC", text)
 
     def _moment(self, cells: dict[str, str], field: str) -> int | None:
+        text = cells.get(field, "")
+        if len(text) <= 10 and text.isdigit() and text.isascii() and self._notation.dates != "ymd":
+            if (time := int(text) * self._units[field]) <= LATEST:  # the usual cell needs none of the parsers
+                return time
         return self._value(cells, field, self._notation.moment, "seconds or a date")
+
+    def _span(self, cells: dict[str, str], field: str) -> int | None:
+        text = cells[field]
+        if len(text) <= 10 and text.isdigit() and text.isascii() and (time := int(text) * self._units[field]) <= LATEST:
+            return time
+        return self._value(cells, field, self._notation.duration, "a duration")
 
     def _whole(self, cells: dict[str, str], field: str, least: int, most: int) -> int | None:
         return self._value(cells, field, lambda text, _: self._notation.whole(text, least, most), "a number")
@@ -251,7 +304,9 @@ class JobReader:
         except ValueError as problem:
             if isinstance(problem, Ambiguous) and not self._last_pass:
                 raise
-            raise self._bad(cells, field, f"{allowed} ({problem})") from None
+            is_time = field in ("submit", "duration", "start", "end", "time_limit")
+            fix = f"; {self._if_milliseconds()}" if is_time and str(problem) == "too large" else ""
+            raise self._bad(cells, field, f"{allowed} ({problem}){fix}") from None
 
     def _bad(self, cells: dict[str, str], field: str, allowed: str) -> InputError:
         if field in ("pods", "priority", "time_limit"):
@@ -280,6 +335,7 @@ class JobReader:
             raise self._complaints.at(first.line, found("numbers that may be dates or seconds", fix, column.name))
         if column.unit is None and any(b.submit - a.submit >= UNIX_FROM * SECOND for a, b in pairwise(jobs)):
             fix = f"one of the two; --columns submit={column.name}:s reads all as seconds since the start"
+            fix += f"; {self._if_milliseconds()}"
             raise self._complaints.at(first.line, found("a small number among Unix times", fix, column.name))
         return 0
 
@@ -301,20 +357,50 @@ class JobReader:
                     )
                 self._complaints.tell(f"  {column.name} is read as seconds, although times are in {unit} ({fix})")
 
-    def _report(self, count: int, origin: int) -> None:
-        tell, columns = self._complaints.tell, self._columns
+    def _if_milliseconds(self) -> str:
+        fields = ("submit", "duration", "time_limit")[True in self._dated :]
+        units = ",".join(f"{field}={column.name}:ms" for field, column in self._columns.items() if field in fields)
+        return f"if the times are milliseconds, add --columns {units}"
+
+    def _report_times(self, jobs: list[Job]) -> None:
+        tell = self._complaints.tell
+        if self._held:
+            tell(f"  jobs that arrive at their eligible time, and wait from then: {len(self._held):,}")
+        for name, count in self._unusable.items():
+            tell(f"  warning: cells of {name} that give no time from the job's submission on are ignored: {count:,}")
+        if "time_limit" in self._columns:
+            if count := sum(job.time_limit == UNLIMITED for job in jobs):
+                tell(f"  jobs without a limit of their own, for which backfill plans with 365 days: {count:,}")
+            if count := sum(job.time_limit is None for job in jobs):
+                tell(f"  jobs whose time limit is unknown, for which backfill plans with the true duration: {count:,}")
+        if not jobs:
+            return
+        ran = "duration" if "duration" in self._columns else "end"
+        for field, what, span, plausible in (
+            ("submit", "jobs arrive over", jobs[-1].submit, 5 * _YEAR),
+            (ran, "a job runs for", max(job.duration or 0 for job in jobs), _YEAR),
+        ):
+            text = self._first_cells[1][field]
+            if span > plausible and self._columns[field].unit is None and not (is_date(text) or ":" in text):
+                tell(f"  warning: {what} {span / _YEAR:.1f} years; {self._if_milliseconds()}")
+                break
+
+    def _report(self, jobs: list[Job], origin: int) -> None:
+        tell, columns, count = self._complaints.tell, self._columns, len(jobs)
         tell(f"{self._complaints.name}: {count:,} job{'s' * (count != 1)}, format {self._layout.name}")
         tell(f"  columns: {', '.join(f'{field}={column.name}' for field, column in columns.items())}")
         if self._dates_read:
             tell(f"  dates: {', '.join(f'{field}={name}' for field, name in self._dates_read.items())}")
         read = {*self._dates_read.values(), *(column.name for column in columns.values())}
+        for note in self.extras.notes(jobs, read, self._switched_off):
+            tell(f"  {note}")
         if not self._layout.columns:
-            if unread := [name for name in self._table.header if name and name not in read]:
-                tell(f"  not read: {', '.join(unread)}")
+            if self._counts_nodes and "pods" in columns:
+                tell(f"  a job's pods take different nodes (--columns pods={columns['pods'].name} lets them share)")
             if "pods" in columns and (totals := [name for name in RESOURCES if name in columns]):
                 tell(f"  {', '.join(totals)}: of the whole job, divided among its pods")
         else:
-            covered = {"", "duration", "start", "end", *(field.removesuffix("_per_pod") for field in columns)}
+            covered = {"", "duration", "start", "end", "wait", *(field.removesuffix("_per_pod") for field in columns)}
             others = [name for name in self._table.header if name not in read]
             if unread := [name for name in others if meaning_of(name)[0].removesuffix("_per_pod") not in covered]:
                 tell(f"  not read in this format: {', '.join(unread)} (--columns adds a field)")

@@ -64,6 +64,8 @@ def from_lines(lines: Iterator[Line], score: Callable[[Sequence[str]], int], com
             records = _records(chain(head[at + 1 :], lines), separator, complaints)
             if separator == "|":
                 records = _with_bars_in_text(records, tuple(header), complaints)
+            elif separator == " " and header[-1] == "REASON":  # sinfo ends each line with free text
+                records = ((number, cells[: len(header)]) for number, cells in records)
             elif _has_row_names(head[at:], separator, len(header)):
                 header.insert(0, "")
             while not header[-1]:
@@ -125,7 +127,7 @@ def _text(value: object) -> str:
 def _split(text: str, separator: str) -> list[str] | None:
     """The cells of one row, None while a quote is open."""
     if '"' not in text:
-        return text.split() if separator == " " else [cell.strip() for cell in text.split(separator)]
+        return text.split() if separator == " " else [*map(str.strip, text.split(separator))]
     reader = csv.reader([text, ""], delimiter=separator, skipinitialspace=True)
     try:
         cells = next(reader)
@@ -189,7 +191,9 @@ def _checked(records: Iterator[Row], header: list[str], complaints: Complaints) 
     """Leave out empty rows, comments, rules and repeated headers; complain about rows of another width."""
     width, empty = len(header), 0
     for number, cells in records:
-        if (
+        if len(cells) == width and cells[0].isalnum() and cells != header:
+            yield number, cells
+        elif (
             not "".join(cells).strip("-:+")
             or cells[:width] == header
             or (len(cells) != width and _REMARK.match(cells[0]))

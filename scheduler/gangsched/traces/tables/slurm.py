@@ -4,18 +4,23 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Set
+from functools import lru_cache
 
 from gangsched.traces.tables.cells import is_missing
 from gangsched.traces.tables.columns import ALIASES, meaning_of, normal, parse_columns
 
 COLUMNS = (
-    "submit=Submit,duration=ElapsedRaw Elapsed,start=Start,end=End,"
+    "submit=Submit,duration=ElapsedRaw Elapsed,start=Start,end=End,eligible=Eligible,wait=Planned Reserved,"
     f"gpus=AllocTRES ReqTRES AllocGRES ReqGRES {ALIASES['gpus']},"
     "cpu=AllocCPUS NCPUS AllocTRES ReqCPUS ReqTRES,memory=AllocTRES ReqTRES ReqMem:MiB,"
     "pods=NNodes AllocNodes AllocTRES ReqNodes ReqTRES,name=JobID JobIDRaw JobName,queue=Account Partition,"
-    "time_limit=TimelimitRaw:min Timelimit"
+    "time_limit=TimelimitRaw:min Timelimit,"
+    f"gpu_model={ALIASES['gpu_model']} AllocTRES ReqTRES AllocGRES ReqGRES"
 )
 """Priority is left out: in Slurm it changes while a job waits and evicts nobody."""
+
+DROPPED = ("End", "Elapsed", "Timelimit", "NCPUS", "ReqCPUS", "ReqMem", "ReqTRES", "ReqGRES", "AllocGRES", "ReqNodes")
+"""These repeat another column, or are read in the rows that lack it."""
 
 _OWN_NAMES = {"alloctres", "reqtres", "allocgres", "reqgres", "alloccpus", "elapsedraw", "jobidraw"}
 _FIELD_NAMES = {"priority", *map(normal, " ".join(parse_columns(COLUMNS).values()).split())}
@@ -26,6 +31,8 @@ _SOURCES = {
 _GRES = re.compile(r"(?:PER_NODE:|PER_JOB:)?(?:gres[/:])?(?:gpu|7696487)(:[^=:]+)??(?:[=:]([0-9]{1,9}))?")
 """Some old accounting databases hold the numeric id 7696487 in place of the name gpu."""
 _EMPTY_FOR_STEPS = ("user", "uid", "group", "partition", "qos")
+_GPU_LISTS = ("reqtres", "reqgres", "alloctres", "allocgres")
+_THOUSANDS = re.compile(r"([0-9]{1,4}(?:\.[0-9]+)?)K")
 _MEMORY = re.compile(r"([0-9]{1,18}(?:\.[0-9]+)?)([KMGTP]?)([cn?]?)")
 
 
@@ -39,7 +46,7 @@ def is_sacct(names: Set[str]) -> bool:
     if "jobid" in names and not any("gpu" in name for name in names - {"gpus"}):
         return True
     # Other tables have such columns too. They stay plain tables if this format would leave one of their fields unread.
-    fits = all(name in _FIELD_NAMES for name in names if meaning_of(name)[0])
+    fits = all(name in _FIELD_NAMES for name in names if meaning_of(name)[0] not in ("", "wait"))
     return fits and not names.isdisjoint(("jobid", *_EMPTY_FOR_STEPS))
 
 
@@ -56,17 +63,20 @@ def adapt(row: Mapping[str, str], cells: dict[str, str]) -> str | None:
     sources = {field: _source(field, row, cells[field]) for field in _SOURCES if field in cells}
     for field, (_, amount) in sources.items():
         cells[field] = amount or ("0" if field == "gpus" and cells[field] else "")
+    if "gpu_model" in cells and cells["gpu_model"] in (lists := [row[name] for name in _GPU_LISTS if name in row]):
+        cells["gpu_model"] = _gpu_types(*lists)
     for field in ("cpu", "pods"):
-        if thousands := re.fullmatch(r"([0-9]{1,4}(?:\.[0-9]+)?)K", cells.get(field, "")):
+        if thousands := _THOUSANDS.fullmatch(cells.get(field, "")):
             cells[field] = str(round(float(thousands[1]) * 1024))
+    nodes = cells.get("pods") or row.get("nnodes", "")
     if "gpus" in sources and sources["gpus"][0] == "reqgres" and "PER_JOB:" not in row["reqgres"]:
-        cells["gpus"] = _times(cells["gpus"], cells.get("pods", ""))  # --gres counts per node
+        cells["gpus"] = _times(cells["gpus"], nodes)  # --gres counts per node
     if memory := _MEMORY.fullmatch(cells.get("memory", "")):
         # Older versions mark ReqMem as per CPU (c) or per node (n). Slurm's units are binary.
-        count = {"c": cells.get("cpu", ""), "n": cells.get("pods", "")}.get(memory[3], "")
+        count = {"c": cells.get("cpu", ""), "n": nodes}.get(memory[3], "")
         size = round(float(memory[1]) * 1024 ** " KMGTP".index(memory[2] or "M"))
         cells["memory"] = f"{_times(str(size), count)}B"
-    for field in ("duration", "time_limit"):
+    for field in ("duration", "time_limit", "wait"):
         if cells.get(field, "").count(":") == 1:  # MM:SS
             cells[field] = f"0:{cells[field]}"
     return None
@@ -99,6 +109,7 @@ def _times(amount: str, count: str) -> str:
     return str(int(each[1]) * int(times[1])) if each and times else amount
 
 
+@lru_cache(maxsize=4096)
 def _amount(field: str, text: str) -> str:
     """What a list of resources or a single value says about ``field``; empty if nothing."""
     if field == "gpus":
@@ -115,3 +126,12 @@ def _gpus(resources: str) -> int:
     """``gres/gpu=4,gres/gpu:a100=4`` lists the same four GPUs twice: in total and by type."""
     entries = [match for item in resources.split(",") if (match := _GRES.fullmatch(item))]
     return sum(int(entry[2] or 1) for entry in [entry for entry in entries if not entry[1]] or entries)
+
+
+@lru_cache(maxsize=4096)
+def _gpu_types(*lists: str) -> str:
+    """The types in the first list that has GPUs. Requests come first: a job that asked for any GPU may get any."""
+    for resources in lists:
+        if entries := [match for item in resources.split(",") if (match := _GRES.fullmatch(item))]:
+            return "|".join(entry[1][1:] for entry in entries if entry[1] and not entry[1][1:].isdigit())
+    return ""

@@ -15,7 +15,10 @@ _FIELDS = (
     *("requested_time", "requested_memory", "status", "user", "group", "executable", "queue", "partition"),
     *("preceding_job", "think_time"),
 )
-COLUMNS = "submit=submit_time:s,duration=run_time,cpu=processors,name=job,queue=queue,time_limit=requested_time"
+COLUMNS = (
+    "submit=submit_time:s,duration=run_time:s,wait=wait_time,cpu=processors,name=job,queue=queue,"
+    "time_limit=requested_time"
+)
 
 MOST_COMMENTS = 10_000
 
@@ -58,7 +61,9 @@ def table(head: list[Line], lines: Iterator[Line], complaints: Complaints) -> Ta
         for number, text in chain(head, lines):
             cells = text.partition(";")[0].split()
             if len(cells) == len(header):
-                yield number, ["" if cell.rstrip("0") == "-1." or cell == "-1" else cell for cell in cells]
+                if "-1." in text:
+                    cells = ["" if cell.rstrip("0") == "-1." else cell for cell in cells]
+                yield number, ["" if cell == "-1" else cell for cell in cells]
             elif cells:
                 complaints.add(number, found(f"{len(cells)} fields", expected))
             elif (comments := comments + 1) > MOST_COMMENTS:

@@ -2,35 +2,39 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from functools import lru_cache
 
-from gangsched.documents.errors import InputError, found
+from attrs import evolve
+
+from gangsched.documents.errors import InputError
 from gangsched.manifests import Decoder
 from gangsched.manifests.context import GROUPS
 from gangsched.manifests.names import LABEL_VALUE
 from gangsched.manifests.own_annotations import DELETE_WHEN_FINISHED, DURATION, PREFIX
-from gangsched.traces.annotations import JOB_NAME, ROW
+from gangsched.traces.annotations import JOB_NAME, RECORDED_WAIT, ROW
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.events import Identity, TraceEvent, TraceHeader
-from gangsched.traces.nodes import GPU, GPU_MODEL, nodes_of
+from gangsched.traces.nodes import nodes_of
+from gangsched.traces.tables.gangs import Gang, gang_of
+from gangsched.traces.tables.jobs import MOST_PODS, Job, Size
 from gangsched.traces.tables.layouts import Layout
-from gangsched.traces.tables.reader import MOST_PODS, Job, JobReader, Size
+from gangsched.traces.tables.pools import Pools
+from gangsched.traces.tables.reader import JobReader
 from gangsched.traces.tables.rows import Table
 from gangsched.traces.tables.variation import Variation
+from gangsched_framework.containers import ContainerPort
 from gangsched_framework.gpus import GPU_MILLI
-from gangsched_framework.objects import DEFAULT_SCHEDULER, QUEUE_NAME, Container, Node, Pod, PodGroup, PodSpec
-from gangsched_framework.pod_spec import NodeAffinity, NodeSelectorTerm, Requirement
-from gangsched_framework.quantity import UNIT
-from gangsched_framework.resources import CPU, MEMORY
-
-GPUS_PER_POD = 8
+from gangsched_framework.job_columns import COLUMN
+from gangsched_framework.objects import DEFAULT_SCHEDULER, QUEUE_NAME, Node, Pod, PodGroup, PodSpec
+from gangsched_framework.pod_spec import JOB_PORT
 
 TIME_LIMIT = f"{PREFIX}time-limit"
 
 
 class TableTrace:
-    """A job table as an EventSource. The rows are read, all at once, when the first event is asked for."""
+    """A job table as an EventSource. The rows are read, all at once, when its jobs or events are first used."""
 
     def __init__(
         self,
@@ -54,8 +58,21 @@ class TableTrace:
         self._complaints = complaints
         self._pod_per_gpu = pod_per_gpu
         self.scheduler = DEFAULT_SCHEDULER
-        self._node_milli_cpu = self._node_gpus = 0
-        self._nodes_have_models = False
+        self._node_milli_cpu = 0
+        self._pools = Pools()
+        self._jobs: list[Job] | None = None
+        self.gang_of = lru_cache(maxsize=4096)(self._gang_of)
+        """The pods of a job of this size. Call it after ``run_on``."""
+
+    @property
+    def extra_columns(self) -> tuple[str, ...]:
+        """The names of the cells in ``Job.extra``. They are final once the jobs are read."""
+        return self.reader.extras.names
+
+    @property
+    def limits_pods(self) -> bool:
+        """Whether the kubelet's default limit of pods applies to the nodes."""
+        return self._layout.kubernetes
 
     def sha256(self) -> str:
         return self._sha256()
@@ -63,72 +80,82 @@ class TableTrace:
     def default_nodes(self) -> list[Node]:
         """The nodes for a replay that was given none."""
         self._on_default_nodes = True
-        return nodes_of(self._layout.nodes) or []
+        return nodes_of(self._layout.nodes, limit_pods=self.limits_pods) or []
 
     def run_on(self, nodes: Sequence[Node], profiles: Collection[str]) -> None:
-        """Take from the cluster what a table leaves open: the scheduler's name, and how many CPUs fit in one pod."""
+        """Take from the cluster what a table leaves open: the scheduler's name, and how jobs are split into pods."""
         self.scheduler = DEFAULT_SCHEDULER if DEFAULT_SCHEDULER in profiles else next(iter(profiles))
         self._node_milli_cpu = max((node.allocatable.milli_cpu for node in nodes), default=0)
-        self._node_gpus = max((node.allocatable.get(GPU) for node in nodes), default=0)
-        self._nodes_have_models = any(GPU_MODEL in node.labels for node in nodes)
+        self._pools = Pools(nodes)
+
+    def jobs(self) -> list[Job]:
+        """The jobs by arrival. Each call returns the same list, which ``events`` empties. Raises InputError."""
+        if self._jobs is None:
+            if not self.decoder.groups:
+                self.decoder.tell(f"{self._complaints.name}: jobs are no gangs while the feature gate {GROUPS} is off")
+            jobs = self.variation.apply(self.reader.read())
+            sizes = Counter([job.size for job in jobs])
+            for note in self._notes(sizes):
+                self._complaints.tell(f"  {note}")
+            # Only these sizes can fail to be split, so the others need not be split ahead of time.
+            doubtful = {
+                size for size in sizes if size.minimum or size.milli_cpu > self._node_milli_cpu or size.gpus > MOST_PODS
+            }
+            self._jobs = [job for job in jobs if job.size not in doubtful or self._splits(job)] if doubtful else jobs
+        return self._jobs
 
     def events(self) -> Iterator[TraceEvent]:
-        if not self.decoder.groups:
-            self.decoder.tell(f"{self._complaints.name}: jobs are no gangs while the feature gate {GROUPS} is off")
-        jobs = self.variation.apply(self.reader.read())
-        if self._on_default_nodes:
-            self._complaints.tell(f"  nodes: {self._layout.nodes} (set others with --nodes)")
-        if not self.shares_gpus and (shared := sum(job.size.gpu_milli > 0 for job in jobs)):
-            self._complaints.tell(f"  jobs that ask for part of a GPU and get a whole one: {shared:,}")
-            self._complaints.tell("  (--plugin GPUSharing lets them share, except in Volcano sessions)")
-        if not self._nodes_have_models and any(job.size.gpu_models for job in jobs):
-            self._complaints.tell(f"  GPU models are ignored: no node has the label {GPU_MODEL}")
-        if 0 < self._node_gpus < GPUS_PER_POD and not self._pod_per_gpu:
-            if large := sum(job.size.gpus > self._node_gpus and not job.size.pods for job in jobs):
-                self._complaints.tell(f"  jobs whose pods, of up to {GPUS_PER_POD} GPUs, fit no node: {large:,}")
-                self._complaints.tell("  (--pod-per-gpu or a column pods spreads them over more nodes)")
-        specs_of = lru_cache(maxsize=1024)(self._specs)
+        jobs = self.jobs()
         jobs.reverse()
         while jobs:
             job = jobs.pop()  # frees each row as the replay's own records grow
-            try:
-                specs = specs_of(job.size)
-            except InputError as problem:
-                self._complaints.add(job.line, problem)
-                continue
-            for obj in self._objects(job, specs):
+            for obj in self.objects(job):
                 yield TraceEvent(job.submit, job.line, "add", Identity.of(obj), obj)
 
-    def _specs(self, size: Size) -> list[PodSpec]:
-        """One spec per pod. CPU and memory are divided in proportion to ``weights``."""
-        if size.gpus and (self._pod_per_gpu or not size.pods):
-            weights = gpus = pieces(size.gpus, 1 if self._pod_per_gpu else GPUS_PER_POD)
-        elif not size.pods and size.milli_cpu > self._node_milli_cpu > 0:
-            weights = pieces(size.milli_cpu, self._node_milli_cpu)
-            gpus = (0,) * len(weights)
-        else:
-            weights = (1,) * (size.pods or 1)
-            each, rest = divmod(size.gpus, len(weights))
-            gpus = tuple(each + (number < rest) for number in range(len(weights)))
-        if size.minimum > len(gpus) and not size.pods:
-            raise found(str(size.minimum), f"at most the number of pods, {len(gpus)}", "minimum")
-        total, models = sum(weights), size.gpu_models if self._nodes_have_models else ()
-        part = size.gpu_milli if self.shares_gpus else 0
-        return [
-            _spec(count, part, size.milli_cpu * weight // total, size.memory * weight // total, models)
-            for count, weight in zip(gpus, weights, strict=True)
-        ]
+    def _notes(self, sizes: Mapping[Size, int]) -> Iterator[str]:
+        if self._on_default_nodes:
+            yield f"nodes: {self._layout.nodes} (set others with --nodes)"
+        if not self.shares_gpus and (shared := sum(count for size, count in sizes.items() if size.gpu_milli)):
+            yield f"jobs that ask for part of a GPU and get a whole one: {shared:,}"
+            yield "(--plugin GPUSharing lets them share, except in Volcano sessions)"
+        yield from self._pools.notes(sizes)
+        if wide := sum(count for size, count in sizes.items() if self._lacks_nodes(size)):
+            yield f"warning: jobs that never start, because they ask for more nodes than they may use: {wide:,}"
+            yield "(--columns nodes= ignores the number of nodes)"
 
-    def _objects(self, job: Job, specs: list[PodSpec]) -> Iterator[Pod | PodGroup]:
-        name, labels, annotations = f"job-{job.number:06d}", _labels(job.queue), _annotations(job)
-        # Where --pod-per-gpu cuts the table's pods further, the minimum stays the same part of the job.
-        minimum = -(-job.size.minimum * len(specs) // (job.size.pods or len(specs)))
+    def _lacks_nodes(self, size: Size) -> bool:
+        if not size.distinct_nodes or (size.gpus and self._pod_per_gpu):
+            return False
+        return 0 < sum(self._pools.of(size).capacities.values()) < (size.minimum or size.pods)
+
+    def _gang_of(self, size: Size) -> Gang:
+        return gang_of(
+            size,
+            self._pools.of(size),
+            largest_milli_cpu=self._node_milli_cpu,
+            pod_per_gpu=self._pod_per_gpu,
+            shares_gpus=self.shares_gpus,
+        )
+
+    def _splits(self, job: Job) -> bool:
+        try:
+            self.gang_of(job.size)
+        except InputError as problem:
+            self._complaints.add(job.line, problem)
+            return False
+        return True
+
+    def objects(self, job: Job) -> Iterator[Pod | PodGroup]:
+        """The job's PodGroup, then its pods."""
+        name, labels, annotations = f"job-{job.number:06d}", _labels(job.queue), _annotations(job, self.extra_columns)
+        gang = self.gang_of(job.size)
+        specs = _kept_apart(gang.specs, job.number) if gang.one_per_node else gang.specs
         if self.decoder.groups:
             yield PodGroup(
                 "default",
                 name,
                 f"PodGroup|default/{name}#1",
-                minimum=minimum or len(specs),
+                minimum=gang.minimum,
                 priority=job.priority,
                 # A pod that restarted alone would wait for ever once the rest of its gang had finished.
                 disruption_mode="single" if job.priority is None else "all",
@@ -151,14 +178,14 @@ class TableTrace:
             )
 
 
-def pieces(amount: int, most: int) -> tuple[int, ...]:
-    """What each pod of a job gets: as many full pods as go in, then the rest. Raises InputError."""
-    if amount > most * MOST_PODS:
-        raise found(f"a job of {-(-amount // most):,} pods", f"at most {MOST_PODS:,}")
-    return (most,) * (amount // most) + ((amount % most,) if amount % most else ())
+def _kept_apart(specs: Sequence[PodSpec], job: int) -> Sequence[PodSpec]:
+    """A host port of the job's own allows one pod per node. Unlike anti-affinity, it keeps the accelerators on."""
+    ports = (ContainerPort(job, job, JOB_PORT),)
+    own = {spec: evolve(spec, containers=(evolve(spec.containers[0], ports=ports),)) for spec in dict.fromkeys(specs)}
+    return [own[spec] for spec in specs]
 
 
-def _annotations(job: Job) -> dict[str, str]:
+def _annotations(job: Job, extra_columns: tuple[str, ...]) -> dict[str, str]:
     """The group and its pods share one mapping, which saves memory in long traces."""
     every = {
         DELETE_WHEN_FINISHED: "true",
@@ -168,7 +195,10 @@ def _annotations(job: Job) -> dict[str, str]:
         QUEUE_NAME: job.queue,
         JOB_NAME: job.name,
         GPU_MILLI: str(job.size.gpu_milli or ""),
+        RECORDED_WAIT: "" if job.recorded_wait is None else str(job.recorded_wait),
     }
+    if extra_columns:
+        every.update(zip(_column_keys(extra_columns), job.extra, strict=True))
     return {key: text for key, text in every.items() if text}
 
 
@@ -177,11 +207,6 @@ def _labels(queue: str) -> Mapping[str, str]:
     return {"vc": queue} if queue and LABEL_VALUE.accepts(queue) else {}
 
 
-@lru_cache(maxsize=4096)
-def _spec(gpus: int, part: int, milli_cpu: int, memory: int, models: tuple[str, ...]) -> PodSpec:
-    """Pods of one size share one spec, so whatever is derived from it is computed once."""
-    devices = {GPU_MILLI: part * UNIT} if part and gpus == 1 else {GPU: gpus * UNIT}
-    amounts = {**devices, CPU: milli_cpu * UNIT // 1000, MEMORY: memory * UNIT}
-    requests = {name: amount for name, amount in amounts.items() if amount}
-    affinity = NodeAffinity((NodeSelectorTerm((Requirement(GPU_MODEL, "In", models),)),)) if models else None
-    return PodSpec((Container("train", requests=requests, limits=requests),), node_affinity=affinity)
+@lru_cache(maxsize=16)
+def _column_keys(names: tuple[str, ...]) -> list[str]:
+    return [COLUMN + name for name in names]

@@ -1,0 +1,94 @@
+"""Batsim workloads whose profiles are delays: one JSON object with ``nb_res``, ``jobs`` and ``profiles``."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Mapping
+from decimal import Decimal
+from typing import Any
+
+from gangsched.documents.errors import InputError, describe
+from gangsched.traces.complaints import Complaints
+from gangsched.traces.tables import json_records
+from gangsched.traces.tables.rows import Table
+
+_DELAYS = ("delay", "DelayProfile")
+_SEQUENCES = ("composed", "SequentialCompositionProfile")
+_DEEPEST = 50
+
+
+def may_be_workload(beginning: str) -> bool:
+    """Whether a file's first line begins a JSON object that spans lines, or one with a workload's keys."""
+    if not beginning.startswith("{") or '"gangsched_trace"' in beginning:
+        return False
+    keys = ('"nb_res"', '"profiles"', '"subtime"')
+    return beginning.endswith(("{", "[", ",")) or any(key in beginning for key in keys)
+
+
+def read(text: str, complaints: Complaints) -> tuple[Table, str | None]:
+    """The jobs, and ``--nodes`` for the machine: like SWF, one pool with a CPU for each resource. Raises InputError."""
+    try:
+        workload = json.loads(text, parse_float=Decimal)
+    except (ValueError, ArithmeticError, RecursionError) as problem:
+        cause = InputError(f"the JSON is broken or cut ({problem}); a native trace has one whole object on each line")
+        raise complaints.at(getattr(problem, "lineno", 1), cause) from None
+    jobs, profiles = (workload.get(key) if isinstance(workload, dict) else None for key in ("jobs", "profiles"))
+    if not jobs or not isinstance(jobs, list) or not isinstance(profiles, dict):
+        fix = "give a JSON list of jobs, the output of sacct -P, or a native trace with one object on each line"
+        raise complaints.at(1, InputError(f"this JSON is not a Batsim workload with jobs and profiles; {fix}"))
+    size = workload.get("nb_res")
+    table = json_records.table(_jobs(jobs, _lines(text), profiles, complaints), complaints)
+    return table, f"1xcpu={size},pods={size}" if type(size) is int and size > 0 else None
+
+
+def _lines(text: str) -> Iterator[int]:
+    """The line of each job, found by its key ``subtime``."""
+    line, start = 1, 0
+    while (at := text.find('"subtime"', start)) >= 0:
+        line, start = line + text.count("\n", start, at), at + 1
+        yield line
+
+
+def _jobs(
+    jobs: list[Any], lines: Iterator[int], profiles: Mapping[str, Any], complaints: Complaints
+) -> json_records.Items:
+    known: dict[str, Decimal | int] = {}
+    for number, job in enumerate(jobs):
+        line = next(lines, 0) if isinstance(job, dict) and "subtime" in job else 0
+        try:
+            if not isinstance(job, dict) or not job.keys() >= {"subtime", "res", "profile"}:
+                raise InputError("a job must be an object with subtime, res and profile")
+            delay, limit = _delay(str(job["profile"]), profiles, known), job.get("walltime", -1)
+            if limit != -1:  # Batsim stops a job at its walltime
+                delay = min(delay, _number(limit, "walltime"))
+        except InputError as problem:
+            complaints.add(line, problem.under("jobs", number))
+        else:
+            yield line, {**job, "delay": delay}
+
+
+def _delay(name: str, profiles: Mapping[str, Any], known: dict[str, Decimal | int], depth: int = 0) -> Decimal | int:
+    if name not in known:
+        profile = profiles.get(name)
+        if not isinstance(profile, dict):
+            raise InputError(f'the workload has no profile "{name}"')
+        if depth > _DEEPEST:
+            raise InputError(f'the profile "{name}" contains itself or is nested too deeply')
+        if profile.get("type") in _DELAYS:
+            known[name] = _number(profile.get("delay"), "delay")
+        elif profile.get("type") in _SEQUENCES and isinstance(profile.get("seq"), list):
+            once = sum(_delay(str(each), profiles, known, depth + 1) for each in profile["seq"])
+            known[name] = once * _number(profile.get("repeat", profile.get("nb", 1)), "repeat")
+        else:
+            raise InputError(
+                f'the profile "{name}" has the type {profile.get("type")}, whose run time depends on a platform; '
+                "use delay profiles, or replay Batsim's out_jobs.csv with --columns cpu=requested_number_of_resources"
+            )
+    return known[name]
+
+
+def _number(value: object, key: str) -> Decimal | int:
+    if not isinstance(value, Decimal | int) or not 0 <= value < 10**18:
+        shown = value if isinstance(value, Decimal) else describe(value)
+        raise InputError(f"{key} must be a number that is not negative, but is {shown}")
+    return value

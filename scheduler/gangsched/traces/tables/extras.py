@@ -1,0 +1,64 @@
+"""The columns of a job table that are no field of a job. Plugins and the result tables get them as text."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Sequence
+from functools import lru_cache
+from sys import intern
+
+from gangsched.traces.tables.cells import is_missing
+from gangsched.traces.tables.columns import meaning_of, normal
+from gangsched.traces.tables.jobs import Job
+
+_CONSTRAINTS = (
+    "dependency dependencies depends_on deps after parents preceding_job constraint constraints features "
+    "node_selector affinity topology reservation exclusive licenses suspended requested_memory "
+    "rdma_request disk_request max_instance_per_node gres tres"
+)
+"""Any value in such a column could have delayed its job."""
+_CLASSES = "priority priority_class qos nice preemptible cluster"
+"""Such a column matters if jobs differ in it."""
+_NOTHING = ("0", "0.0", "-1", "00:00:00", "(null)", "[]", "false", "no")
+
+
+class Extras:
+    """``names`` are the columns of ``header`` other than those ``read``; after ``drop_empty``, those with a value."""
+
+    def __init__(self, header: Sequence[str], read: Collection[str]) -> None:
+        named = (name for name in header if name and not name.startswith("Unnamed: "))  # pandas' name for an index
+        self.names = tuple(name for name in dict.fromkeys(named) if name not in read)
+        self._indices = [header.index(name) for name in self.names]
+        self._shared = lru_cache(maxsize=4096)(_interned)
+
+    def of(self, texts: Sequence[str]) -> tuple[str, ...]:
+        """The extra cells of a row. Equal cells share their memory."""
+        return self._shared(*[texts[index] for index in self._indices])
+
+    def drop_empty(self, jobs: Sequence[Job]) -> None:
+        self._indices = [at for at in range(len(self.names)) if any(job.extra[at] for job in jobs)]
+        if len(self._indices) < len(self.names):
+            self.names, filled = self.of(self.names), lru_cache(maxsize=4096)(self.of)
+            for job in jobs:
+                job.extra = filled(job.extra)
+
+    def notes(self, jobs: Sequence[Job], read: Collection[str], switched_off: Collection[str]) -> Iterator[str]:
+        """Name the columns, except those that were ``read`` too, and warn of those that a real scheduler obeys."""
+        if unread := [name for name in self.names if name not in read]:
+            yield f"not read: {', '.join(unread)} (kept for plugins and the result tables)"
+        relevant = [
+            name
+            for at, name in enumerate(self.names)
+            if meaning_of(name)[0] not in switched_off and _matters(name, (job.extra[at] for job in jobs))
+        ]
+        if relevant:
+            yield f"warning: these columns can change when jobs start, but are not modelled: {', '.join(relevant)}"
+
+
+def _interned(*cells: str) -> tuple[str, ...]:
+    return tuple(map(intern, cells))
+
+
+def _matters(name: str, cells: Iterator[str]) -> bool:
+    if normal(name) in map(normal, _CONSTRAINTS.split()):
+        return any(not is_missing(cell) and cell.lower() not in _NOTHING for cell in cells)
+    return normal(name) in map(normal, _CLASSES.split()) and len(set(cells)) > 1

@@ -1,0 +1,37 @@
+"""Recognise the logs of schedulers that gangsched does not read, and say how to convert them."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+
+from gangsched.documents.errors import InputError
+from gangsched.traces.complaints import Complaints
+from gangsched.traces.tables.rows import Line
+
+_CSV = "convert it to a CSV with the header name,submit,start,end,cpu,queue"
+_SACCT = "sacct -a -P -o JobID,Account,Partition,Submit,Eligible,Start,Elapsed,Timelimit,AllocTRES,State"
+_STATE = "(COMPLETED|FAILED|CANCELLED|TIMEOUT|RUNNING|PENDING)"
+_FORMATS = {
+    r"\d\d/\d\d/\d{4} [\d:.]+;[A-Za-z];[^;]*;(\S+=|\S+ license|$)": f"a PBS or Torque accounting log; {_CSV}, "
+    "from the id, qtime, start, end, Resource_List.ncpus and queue of each E record",
+    r"Job Id: \d": f"the output of PBS's qstat -f; {_CSV}, "
+    "from Job Id, qtime, stime, mtime, Resource_List.ncpus and queue",
+    r'"JOB_[A-Z_]+" "[\d.]+" \d': f"an LSF log; {_CSV}, from the fields 4, 8, 11, 3, 7 and 13 of each "
+    "JOB_FINISH record in lsb.acct",
+    r"Job <\d+.*User <|JOBID +USER +STAT +QUEUE": f"the output of LSF's bjobs, bhist or bacct; {_CSV}",
+    r"([^:]*:){5}\d+:[^:]*:-?\d+:\d+:\d+:\d+:": f"a Grid Engine (SGE) accounting file; {_CSV}, "
+    "from the fields 6, 9, 10, 11, 35 and 1 of each line",
+    r"qname {2,}\S+\s*$": f"the output of Grid Engine's (SGE) qacct; {_CSV}, "
+    "from jobnumber, qsub_time, start_time, end_time, slots and qname",
+    rf"(?=.*\|)(?=.*(\dT\d\d:\d\d:\d\d|\bcpu=\d|\|{_STATE}))|\d\S* .* {_STATE}\b": "sacct output without a header; "
+    f"add a first line with its field names, or export it again without -n (--noheader): {_SACCT}",
+}
+
+
+def refuse_known_format(head: Iterable[Line], complaints: Complaints) -> None:
+    """Raise InputError if the first lines of a file that is no job table show what it is instead."""
+    for number, text in head:
+        for pattern, advice in _FORMATS.items():
+            if re.match(pattern, text.strip()):
+                raise complaints.at(number, InputError(f"this looks like {advice}"))

@@ -1,0 +1,52 @@
+"""A job of a table as a plain value, whatever the table's format."""
+
+from __future__ import annotations
+
+from attrs import define, frozen
+
+from gangsched.traces.times import DAY
+
+MOST_GPUS = MOST_PODS = 65_536
+
+UNLIMITED = 365 * DAY
+"""The time limit of a job that declares that it has none. Slurm's backfill plans with a year too."""
+
+
+@frozen(cache_hash=True)
+class Size:
+    """What a whole job asks for. ``pods`` and ``minimum`` are 0 where the table does not say.
+
+    ``gpu_milli`` is the part of its one GPU that each pod uses, 0 for all of it. With ``distinct_nodes``, ``pods``
+    counts nodes.
+    """
+
+    gpus: int
+    milli_cpu: int
+    memory: int
+    pods: int
+    minimum: int
+    gpu_milli: int
+    gpu_models: tuple[str, ...]
+    partitions: tuple[str, ...] = ()
+    distinct_nodes: bool = False
+
+
+@define(weakref_slot=False)
+class Job:
+    """One row; times in nanoseconds, ``duration`` None = for ever. ``row`` counts the rows of data from 0."""
+
+    line: int
+    row: int
+    submit: int
+    """When the job arrives: at its submit time, or at its eligible time if that is later."""
+    duration: int | None
+    time_limit: int | None
+    size: Size
+    name: str
+    queue: str
+    priority: int | None
+    number: int = 0
+    recorded_wait: int | None = None
+    """From its arrival to the start that the table records."""
+    extra: tuple[str, ...] = ()
+    """Its cells in the trace's ``extra_columns``."""

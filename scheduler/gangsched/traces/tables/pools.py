@@ -1,0 +1,116 @@
+"""Find the nodes that a job's partition and GPU model allow."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from typing import NamedTuple
+
+from gangsched.traces.tables.jobs import Size
+from gangsched_framework.gpus import GPU
+from gangsched_framework.objects import Node
+from gangsched_framework.pod_spec import NodeAffinity, NodeSelectorTerm, Requirement
+
+GPU_MODEL = "nvidia.com/gpu.product"
+"""The label that holds the model of a node's GPUs."""
+MODEL_SEPARATOR = "_and_"
+"""Joins the models of a node that has several, within the characters that a label value may have."""
+PARTITION = "partition.gangsched.dev/"
+"""A node has one label with this prefix for each partition that it belongs to."""
+
+
+class Capacity(NamedTuple):
+    gpus: int
+    milli_cpu: int
+    memory: int
+    pods: int
+
+
+class Pool(NamedTuple):
+    """``rule`` selects the nodes ``names``; both are None for the whole cluster. ``capacities`` counts usable nodes."""
+
+    rule: NodeAffinity | None
+    names: frozenset[str] | None
+    capacities: Mapping[Capacity, int]
+
+
+class Pools:
+    """The pools of one cluster. Partitions count only if some node has one, and so do GPU models."""
+
+    def __init__(self, nodes: Sequence[Node] = ()) -> None:
+        self._nodes = nodes
+        self._models = {node.labels[GPU_MODEL] for node in nodes if GPU_MODEL in node.labels}
+        self._partitions = {label for node in nodes for label in node.labels if label.startswith(PARTITION)}
+        self._pools: dict[tuple[tuple[str, ...], tuple[str, ...]], Pool] = {}
+
+    def of(self, size: Size) -> Pool:
+        key = size.gpu_models if self._models else (), size.partitions if self._partitions else ()
+        if key not in self._pools:
+            self._pools[key] = self._pool(*key)
+        return self._pools[key]
+
+    def notes(self, sizes: Mapping[Size, int]) -> Iterator[str]:
+        """Where the jobs, counted by size, and the nodes do not match."""
+        models = sorted({model for size in sizes for model in size.gpu_models})
+        partitions = {name for size in sizes for name in size.partitions}
+        if models and not self._models:
+            yield f"GPU models are ignored: no node has the label {GPU_MODEL}"
+        if len(partitions) > 1 and not self._partitions:
+            yield "partitions are ignored: no node has one (add a column partition to --nodes, or %P to sinfo)"
+        if self._partitions and not partitions:
+            yield "the nodes' partitions are ignored: no job names one (--columns partition=NAME)"
+        for model in models:
+            if (labels := self._labels_of(model)) != [model]:
+                yield f"GPU model {model} is taken to mean {' or '.join(labels)}"
+        stranded: Counter[str] = Counter()
+        for size, count in sizes.items():
+            if self.of(size).names == frozenset():
+                asked = (("partition", self._partitions and size.partitions), ("GPU model", size.gpu_models))
+                stranded[" and ".join(f"{what} {'|'.join(names)}" for what, names in asked if names)] += count
+        for what, count in stranded.most_common(10):
+            yield f"warning: jobs that never start, because no node has {what}: {count:,}"
+
+    def _pool(self, models: tuple[str, ...], partitions: tuple[str, ...]) -> Pool:
+        values = tuple(sorted({label for model in models for label in self._labels_of(model)}))
+        keys = [partition_label(name) for name in partitions]
+        nodes = [
+            node
+            for node in self._nodes
+            if (not values or node.labels.get(GPU_MODEL) in values)
+            and (not keys or any(key in node.labels for key in keys))
+        ]
+        usable = (node.allocatable for node in nodes if _is_usable(node))
+        capacities = Counter(Capacity(has.get(GPU), has.milli_cpu, has.memory, has.pods) for has in usable)
+        if not values and not keys:
+            return Pool(None, None, capacities)
+        of_model = (Requirement(GPU_MODEL, "In", values),) if values else ()
+        terms = [(*of_model, Requirement(key, "Exists", ())) for key in keys] or [of_model]
+        rule = NodeAffinity(tuple(map(NodeSelectorTerm, terms)))
+        return Pool(rule, frozenset(node.name for node in nodes), capacities)
+
+    def _labels_of(self, model: str) -> list[str]:
+        """The nodes' names for a model: ``a100`` is ``A100`` or, if no node has that, ``NVIDIA-A100-SXM4``."""
+        words = _words(model)
+        same = [label for label in self._models if words in map(_words, label.split(MODEL_SEPARATOR))]
+        return sorted(same or [label for label in self._models if words in _words(label)]) or [model]
+
+
+def partition_names(text: str) -> tuple[str, ...]:
+    """The partitions of a cell, without the star that sinfo puts after the default one."""
+    names = (re.sub(r"^(\d+)\.0$", r"\1", name.strip().rstrip("*")) for name in re.split("[,;|]", text))
+    return tuple(sorted(set(names) - {""}))
+
+
+def partition_label(name: str) -> str:
+    """Characters that a label's name cannot have are written as their code."""
+    return PARTITION + re.sub(r"[^-a-z0-9_.]|^[-_.]|[-_.]$", lambda match: f"x{ord(match[0]):x}", name.lower())
+
+
+def _words(model: str) -> str:
+    return " " + re.sub(r"[-_\s]+", " ", model.casefold()) + " "
+
+
+def _is_usable(node: Node) -> bool:
+    """The pods of a table tolerate no taint."""
+    return not node.unschedulable and all(taint.effect == "PreferNoSchedule" for taint in node.taints)

@@ -1,0 +1,123 @@
+"""Turn the output of Slurm's ``sinfo`` into a plain node table."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import product
+from math import prod
+
+from gangsched.documents.errors import InputError, describe
+from gangsched.traces.complaints import Complaints
+from gangsched.traces.tables.columns import normal
+from gangsched.traces.tables.pools import MODEL_SEPARATOR
+from gangsched.traces.tables.rows import Row, Table, is_totals
+
+COMMAND = "sinfo -N -o '%N|%c|%m|%G|%P'"
+NAME_COLUMNS = ("nodelist", "hostnames")
+
+_GPUS = re.compile(r"gpu(?::([^:]+))?:([0-9]{1,4})")
+_RANGE = re.compile(r"([0-9]{1,9})(?:-([0-9]{1,9}))?")
+_OUT_OF_SERVICE = ("down", "drain", "drng", "fail", "maint", "inval", "fut")
+
+
+def is_sinfo(header: Sequence[str]) -> bool:
+    names = set(map(normal, header))
+    return not names.isdisjoint(NAME_COLUMNS) and names.isdisjoint(("jobid", "submit", "name", "gpus"))
+
+
+def node_table(table: Table, complaints: Complaints, most: int) -> Table:
+    """One row for each node and partition, under the names that node tables use. Raises InputError."""
+    names = [normal(name) for name in table.header]
+    if {"cpus", "sct", "cpusaiot"}.isdisjoint(names) and "gres" not in names:
+        raise complaints.at(table.line, InputError(f"this sinfo output has no CPUS or GRES column; run {COMMAND}"))
+    rows: list[Row] = []
+    header, down = ["name", "cpu"], set[str]()
+    for line, cells in table.rows:
+        if is_totals(cells):
+            continue
+        row = dict(zip(names, cells, strict=True))
+        try:
+            hosts = list(_hosts(row.get("nodelist") or row.get("hostnames", ""), most))
+            if not hosts:  # a partition without nodes
+                continue
+            amounts = _amounts(row, len(hosts))
+        except InputError as problem:
+            raise complaints.at(line, problem) from None
+        header = ["name", *amounts]
+        rows += [(line, [host, *amounts.values()]) for host in hosts]
+        if len(rows) > 10 * most:
+            raise complaints.at(line, InputError(f"the list names too many nodes; the limit is {most:,}"))
+        if row.get("state", "").lower().startswith(_OUT_OF_SERVICE):
+            down.update(hosts)
+    if "gres" not in names:
+        complaints.tell(f"{complaints.name}: without a GRES column the nodes have no GPUs ({COMMAND} lists them)")
+    if down:
+        complaints.tell(f"{complaints.name}: nodes that are down or drained now, and used all the same: {len(down):,}")
+    if mixed := {cells[0] for _, cells in rows if any(MODEL_SEPARATOR in cell for cell in cells)}:
+        complaints.tell(f"warning: nodes with several GPU types, where each GPU counts as any of them: {len(mixed):,}")
+    return Table(table.line, header, iter(rows), table.separator)
+
+
+def _amounts(row: Mapping[str, str], hosts: int) -> dict[str, str]:
+    for column in ("cpus", "memory", "sct"):
+        if "+" in row.get(column, ""):
+            raise InputError(f"sinfo has merged nodes of different sizes into {describe(row[column])}; run {COMMAND}")
+    amounts = {}
+    if "cpus" in row:
+        amounts["cpu"] = row["cpus"]
+    elif "sct" in row:
+        amounts["cpu"] = str(prod(_numbers(row["sct"], ":")))
+    elif "cpusaiot" in row:
+        if hosts > 1:
+            raise InputError(f"CPUS(A/I/O/T) sums up several nodes; run {COMMAND}")
+        amounts["cpu"] = str(_numbers(row["cpusaiot"], "/")[-1])
+    if "memory" in row:
+        # 1 is Slurm's default, which sites keep when they do not schedule memory. A pebibyte limits nothing.
+        amounts["memory_mib"] = str(2**30) if row["memory"] == "1" else row["memory"]
+    if "gres" in row:
+        gpus = _gpus(row["gres"])
+        amounts |= {"gpus": str(gpus.total()), "model": MODEL_SEPARATOR.join(sorted(filter(None, gpus)))}
+    if "partition" in row:
+        amounts["partition"] = row["partition"]
+    return amounts
+
+
+def _numbers(text: str, separator: str) -> list[int]:
+    parts = text.split(separator)
+    if len(text) > 40 or not all(map(str.isdecimal, parts)):
+        raise InputError(f"cannot read the CPUs from {describe(text)}; run {COMMAND}")
+    return list(map(int, parts))
+
+
+def _gpus(gres: str) -> Counter[str]:
+    """GPUs by type, of a list such as ``gpu:a100:4(S:0,1),shard:16``."""
+    gpus: Counter[str] = Counter()
+    for item in re.sub(r"\([^)]*\)?", "", gres.lower()).split(","):
+        if match := _GPUS.fullmatch(item.strip()):
+            gpus[match[1] or ""] += int(match[2])
+        elif item.partition(":")[0].strip() == "gpu":
+            raise InputError(f"{describe(gres)} has no number of GPUs, and may be cut short; run {COMMAND}", "GRES")
+    return gpus
+
+
+def _hosts(text: str, most: int) -> Iterator[str]:
+    """Expand a host list such as ``a[01-03,7],r[1-2]n[1-4]``. Kubernetes allows no underscore in a node's name."""
+    for name in re.findall(r"(?:\[[^][]*\]|[^,])+", "" if text == "n/a" else text.replace("_", "-")):
+        parts = [_expand(part, most) if at % 2 else [part] for at, part in enumerate(re.split(r"\[([^][]*)\]", name))]
+        most -= prod(map(len, parts))
+        if most < 0:
+            raise InputError(f"{describe(text)} names too many nodes", "NODELIST")
+        yield from map("".join, product(*parts))
+
+
+def _expand(ranges: str, most: int) -> list[str]:
+    numbers: list[str] = []
+    for item in ranges.split(","):
+        match = _RANGE.fullmatch(item)
+        span = range(int(match[1]), int(match[2] or match[1]) + 1) if match else range(0)
+        if match is None or not 0 < len(span) <= most - len(numbers):
+            raise InputError(f"{describe(item)} is not a range of at most {most:,} nodes, such as 01-16", "NODELIST")
+        numbers += [str(number).zfill(len(match[1])) for number in span]
+    return numbers
