@@ -1,4 +1,4 @@
-"""The columnar form of Filter and Score: the same meaning for all nodes at once (architecture.md §5).
+"""The columnar form of Filter and Score: the same meaning for all nodes at once.
 
 A plugin's per-node form is its meaning; ``columns`` is an optional second form over the node table. The engine uses it
 when every plugin a pod would be asked by has one, and falls back to the per-node form for that pod otherwise. Both must
@@ -46,7 +46,7 @@ Split = NDArray[np.intp]
 
 @frozen(eq=False)
 class DomainFilter:
-    """A verdict that depends on pods elsewhere, alike for all rows that no split tells apart (architecture.md §5).
+    """A verdict that depends on pods elsewhere, alike for all rows that no split tells apart.
 
     ``passes``: per item of a view.
     """
@@ -98,7 +98,7 @@ class ScoreColumn:
 
     ``vector``: raw scores of all rows, now. ``one``: of one row, for what the pods on a node change; None = it depends
     on the node's object alone. ``normalize``: ``max`` / ``reversed`` = the default normalisation over the feasible
-    nodes (node-plugins.md §5.6), only for scores without ``one``; '' = the scores are final, 0…100. ``ahead``: of rows
+    nodes, only for scores without ``one``; '' = the scores are final, 0…100. ``ahead``: of rows
     on which so many more pods of this kind stand, a column of numbers for each; None = unknown, or without ``one`` no
     change. ``facts``: what ``one`` is asked with, as ``FilterColumn.facts``. Who gives ``ahead`` reads in both the
     table's sums only, as ``FilterColumn.room`` demands of ``test``.

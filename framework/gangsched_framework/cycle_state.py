@@ -1,4 +1,4 @@
-"""Key-value stores a plugin may use inside one cycle, in the nesting of spec podgroup-scheduling.md §7.2."""
+"""Key-value stores a plugin may use inside one cycle: for a pod, a placement and a whole tree."""
 
 from __future__ import annotations
 

@@ -119,8 +119,8 @@ class MayBePowerless(Plugin, Protocol):
 class DeclaresLocality(Plugin, Protocol):
     """What a plugin's Filter and Score of a node depend on: ``node``, ``domain`` (its topology domain) or ``global``.
 
-    ``node``: that row alone, but for what nodes say of themselves (the images of others, spec node-plugins.md §7.8.4):
-    pods of other nodes never matter. A plugin that declares nothing counts as global (architecture.md §5).
+    ``node``: that row alone, but for what nodes say of themselves (the images of others):
+    pods of other nodes never matter. A plugin that declares nothing counts as global.
     """
 
     @property

@@ -1,4 +1,4 @@
-"""EntityKey: the identity of a pod or group (spec podgroup-scheduling.md §1.5)."""
+"""EntityKey: the identity of a pod or group."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ _KEPT = 1 << 14
 
 
 class EntityKey(str):
-    """Identity of a pod or group: its text ``type/namespace/name`` (spec §1.5), type first.
+    """Identity of a pod or group: its text ``type/namespace/name``, type first.
 
     Being a ``str``, keys sort in byte order, which is the last tie of every order.
     """

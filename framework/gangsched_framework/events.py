@@ -1,7 +1,7 @@
-"""Cluster events and queueing hints: what changed, and whom it may help (spec podgroup-scheduling.md §2.7).
+"""Cluster events and queueing hints: what changed, and whom it may help.
 
 An event is (resource, action). A pod appears under three names: ``TargetPod`` (the waiting pod that is asked itself),
-``UnscheduledPod`` (another waiting pod) and ``AssignedPod`` (node-plugins.md §7).
+``UnscheduledPod`` (another waiting pod) and ``AssignedPod``.
 """
 
 from __future__ import annotations
@@ -123,7 +123,7 @@ HintFunction = Callable[[Pod, "Pod | Node | Group | Stored | None", "Pod | Node 
 
 @frozen
 class ClusterEventWithHint:
-    """One registration of a plugin. Without ``hint`` every matching event queues the pod (spec §2.7.1).
+    """One registration of a plugin. Without ``hint`` every matching event queues the pod.
 
     ``within_tree`` promises that the hint answers Queue only for members of the tree that the event's object (a group,
     or a member pod) belongs to, and alike for all of them: the queue then asks one member of that tree and nobody else.

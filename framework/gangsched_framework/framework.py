@@ -89,7 +89,7 @@ class Framework:
         self._post_bind = self._at("postBind")
         self._generate = self._at("placementGenerate")
         self.evaluates_placements = bool(self._generate) or handle.feature_gates.get(_PLACING, False)
-        """Whether a group is evaluated inside a placement, be it only that of its parent (spec §6.4)."""
+        """Whether a group is evaluated inside a placement, be it only that of its parent."""
         self._feasible = self._at("placementFeasible")
         self.placement_scorers = self._weighted("placementScore")
         self._group_post_filter = self._at("podGroupPostFilter")
@@ -158,11 +158,11 @@ class Framework:
         return run_pod.run_filter(self.filter_plugins, state, pod, node)
 
     def run_filter_with_nominated_pods(self, state: CycleState, pod: Pod, node: NodeInfo) -> Status | None:
-        """Filter with the node's nominated pods of at least the pod's priority counted in, then without (§4.2.2)."""
+        """Filter with the node's nominated pods of at least the pod's priority counted in, then without."""
         return self.run_filter_beside(state, pod, node, self._nominated_to(pod, node))
 
     def run_filter_beside(self, state: CycleState, pod: Pod, node: NodeInfo, others: Sequence[Pod]) -> Status | None:
-        """Filter with ``others`` counted in, then without; both must pass (spec node-plugins.md §4.2.2)."""
+        """Filter with ``others`` counted in, then without; both must pass."""
         status = self.run_filter_with(state, pod, node, others) if others else None
         return status or run_pod.run_filter(self.filter_plugins, state, pod, node)
 
@@ -185,7 +185,7 @@ class Framework:
         nominated = self._handle.nominations.nominated_pods(node.name)
         if not nominated:
             return []
-        # spec §2.10.4: members of the pod's own tree are left out, else a placed member would count twice. So is one
+        # Members of the pod's own tree are left out, else a placed member would count twice. So is one
         # that follows a pod of its name which stands here as long as the cycle lasts.
         forest = self._handle.forest
         root = forest.root(pod.group_key) if pod.group_key else None
@@ -260,7 +260,7 @@ class Framework:
     def run_generate_placements(
         self, state: PodGroupCycleState, group: PodGroupInfo, parent: Placement
     ) -> tuple[tuple[Placement, ...], Status | None]:
-        """The first generator decides (spec §6.2); without one, the parent's placement is the only candidate."""
+        """The first generator decides; without one, the parent's placement is the only candidate."""
         if not self._generate:
             return (parent,), None
         placements, status = self._generate[0].generate_placements(state, group, parent)
@@ -271,7 +271,7 @@ class Framework:
     def run_placement_feasible(
         self, state: PlacementCycleState, group: PodGroupInfo, progress: Progress
     ) -> Status | None:
-        """In plugin order; a refusal or Error ends at once, Wait is remembered (spec §4.8)."""
+        """In plugin order; a refusal or Error ends at once, Wait is remembered."""
         waiting: Status | None = None
         for plugin in self._feasible:
             status: Status | None = plugin.placement_feasible(state, group, progress)

@@ -30,7 +30,7 @@ NO_PRIORITY = -(1 << 63)
 
 
 class Nominations(Protocol):
-    """Which waiting pods hold a nomination (spec podgroup-scheduling.md §2.10)."""
+    """Which waiting pods hold a nomination."""
 
     def nominated_pods(self, node_name: str) -> Sequence[Pod]:
         """Pods nominated to the node, in a fixed order."""
@@ -129,7 +129,7 @@ class Handle(Protocol):
     def disruption_budgets(self) -> Sequence[PodDisruptionBudget]: ...
     @property
     def oracle(self) -> bool:
-        """Whether every answer is to be found the plain way, nothing remembered (architecture.md §5)."""
+        """Whether every answer is to be found the plain way, nothing remembered."""
         ...
 
     @property

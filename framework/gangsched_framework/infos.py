@@ -1,4 +1,4 @@
-"""Trees and queue records (spec podgroup-scheduling.md §2.2).
+"""Trees and queue records.
 
 ``PodGroupInfo`` is the frozen structural tree a cycle works on: children sorted by (name, type), one leaf per PodGroup.
 ``QueuedPodInfo`` / ``QueuedPodGroupInfo`` are what the queue holds; only queued pods stand in the queued form.
@@ -66,16 +66,16 @@ NO_PLUGINS: frozenset[str] = frozenset()
 
 @define(eq=False)
 class QueueingParams:
-    """What the queue remembers of a pod or of an entity (spec §2.2). Times in engine nanoseconds.
+    """What the queue remembers of a pod or of an entity. Times in engine nanoseconds.
 
     Who has them is made at every arrival, so the constructors are written out: those of attrs cost twice as much.
     """
 
     priority: int
-    """Of the pod, or of the root group, whatever its pods say (spec §2.9.1)."""
+    """Of the pod, or of the root group, whatever its pods say."""
     timestamp: int
     initial_attempt_timestamp: int | None
-    """When it was in the active queue for the first time, not gated (spec §2.2.2); None = not yet."""
+    """When it was in the active queue for the first time, not gated; None = not yet."""
     attempts: int
     unschedulable_count: int
     consecutive_errors: int
@@ -135,7 +135,7 @@ class QueueingParams:
 class QueuedPodInfo(QueueingParams):
     """A waiting pod: an entity of its own, or a member of a group entity.
 
-    ``unschedulable_plugins`` / ``pending_plugins`` are the rejector sets; they survive a pop (spec §2.2.8) and are
+    ``unschedulable_plugins`` / ``pending_plugins`` are the rejector sets; they survive a pop and are
     replaced, never changed: most pods share them.
     """
 

@@ -4,7 +4,7 @@ Each point answers the same six questions: **when** is it called, **by whom**, *
 does each **status** mean, what must be **undone**. Common answers, not repeated below: nothing may block, sleep, read
 a wall clock or draw randomness (the engine is single-threaded and sans-IO); a method that may return ``None`` means
 Success by it; a plugin keeps no ``NodeInfo``, ``CycleState`` or ``Snapshot`` beyond a call, and calls no engine in it;
-raising an exception is a bug and ends the run (``PluginError``). The spec is podgroup-scheduling.md §7.1.
+raising an exception is a bug and ends the run (``PluginError``).
 """
 
 from __future__ import annotations
@@ -106,7 +106,7 @@ class QueueSortPlugin(Plugin, Protocol):
 class PreEnqueuePlugin(Plugin, Protocol):
     """Gate before the active queue (and, with PopFromBackoffQ, before the backoff queue).
 
-    When: at each such move, for every member pod (spec §2.8). By: the queue. With: the pod. Must be cheap.
+    When: at each such move, for every member pod. By: the queue. With: the pod. Must be cheap.
     Status: Success lets it pass; any rejection gates the **whole entity**, which parks until an event the plugin
     registered for, or the flush. Never shown to users. Undo: nothing.
     """
@@ -262,7 +262,7 @@ class ReservePlugin(Plugin, Protocol):
 
 @runtime_checkable
 class PermitPlugin(Plugin, Protocol):
-    """Last word before binding; only at submit (spec §4.9.5). Status: Success, or a rejection of this pod alone.
+    """Last word before binding; only at submit. Status: Success, or a rejection of this pod alone.
 
     Wait is not supported by the sans-IO engine: it counts as an Error.
     """
@@ -299,7 +299,7 @@ class PostBindPlugin(Plugin, Protocol):
 
 @runtime_checkable
 class PlacementGeneratePlugin(Plugin, Protocol):
-    """Candidate node sets of a group inside its parent's placement; only the first such plugin is asked (spec §6.1-2).
+    """Candidate node sets of a group inside its parent's placement; only the first such plugin is asked.
 
     When: before a group is evaluated. By: the group algorithm. With: group state, the group, the parent's placement.
     Status: Success with an empty tuple = ``no feasible placements found``; else Error. Undo: nothing.
@@ -316,7 +316,7 @@ class PlacementFeasiblePlugin(Plugin, Protocol):
 
     When: before the first child (or pod) and after each one. With: placement state, the group, the progress.
     Status: Success = satisfied, go on greedily; Wait = not yet; Unschedulable = hopeless, stop; UU = stop as well
-    (DIV-5: abort); Error = Error of the group. Every plugin is asked until one stops (spec §4.8). Undo: nothing.
+    (abort); Error = Error of the group. Every plugin is asked until one stops. Undo: nothing.
     """
 
     def placement_feasible(
@@ -356,7 +356,7 @@ class NormalizePlacementScorePlugin(Plugin, Protocol):
 
 @frozen
 class RootAttempt:
-    """The root's status, the pods placed in order (in leaves that failed later, too, spec §5.7), their states."""
+    """The root's status, the pods placed in order (in leaves that failed later, too), their states."""
 
     status: Status
     assignments: tuple[Assignment, ...]
@@ -364,7 +364,7 @@ class RootAttempt:
 
 
 SchedulingFunction = Callable[[], RootAttempt]
-"""Re-runs the root algorithm on the snapshot as it stands and leaves the snapshot unchanged (spec §7.1)."""
+"""Re-runs the root algorithm on the snapshot as it stands and leaves the snapshot unchanged."""
 
 
 @frozen

@@ -1,4 +1,4 @@
-"""Placements of a group and the progress inside one (spec podgroup-scheduling.md §6, §4.5)."""
+"""Placements of a group and the progress inside one."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
-"""From the containers of a pod to its request vectors (spec node-plugins.md §3.3-3.5).
+"""From the containers of a pod to its request vectors.
 
-Sums and maxima are taken in nano-units and rounded once, at the end, away from zero (spec §3.2.6).
+Sums and maxima are taken in nano-units and rounded once, at the end, away from zero.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ __all__ = [
 
 DEFAULT_CPU = 100 * MILLI
 DEFAULT_MEMORY = 200 * 2**20 * UNIT
-"""Nano-units a container counts in the NonZero vector for a resource it does not name (spec §3.5)."""
+"""Nano-units a container counts in the NonZero vector for a resource it does not name."""
 
 _SILENT = StatusAmounts()
 _NATIVE_PREFIXES = (HUGE_PAGES, VOLUMES)
@@ -79,12 +79,12 @@ def requests_of_spec(spec: SpecAmounts) -> PodRequests:
 
 
 def requests_of_assigned(pod: PodAmounts) -> PodRequests:
-    """Request vectors of a pod as it counts on its node, with what its status shows (spec §3.5)."""
+    """Request vectors of a pod as it counts on its node, with what its status shows."""
     return _requests(pod.spec, *_counted(pod))
 
 
 def amounts_of_pod(pod: PodAmounts) -> Amounts:
-    """What a pod requests, by resource name, in nano-units before any rounding (spec §3.4, §3.5)."""
+    """What a pod requests, by resource name, in nano-units before any rounding."""
     if not pod.status_amounts:
         spec = pod.spec
         return _sum({**_aggregate(spec, _written), **pod_level_requests(spec)}, spec.overhead)
@@ -130,12 +130,12 @@ def _counted(pod: PodAmounts) -> tuple[Amounts, Amounts, Amounts]:
 
 
 def pod_level_requests(spec: SpecAmounts) -> Amounts:
-    """What the spec requests for the pod as a whole, of the resources that count there (spec §3.4.4)."""
+    """What the spec requests for the pod as a whole, of the resources that count there."""
     return _pod_level(spec.resources) if spec.resources else {}
 
 
 def containers_need(spec: SpecAmounts) -> Amounts:
-    """Nano-units the containers of a pod need together, without pod-level resources and overhead (spec §3.4.1-3)."""
+    """Nano-units the containers of a pod need together, without pod-level resources and overhead."""
     return _aggregate(spec, _written)
 
 
@@ -146,7 +146,7 @@ def resources_from_amounts(amounts: Amounts) -> Resources:
 
 @lru_cache(maxsize=1024)
 def is_scalar(name: str) -> bool:
-    """Whether the scheduler counts resource ``name`` beside the four fixed ones (spec §3.3.2)."""
+    """Whether the scheduler counts resource ``name`` beside the four fixed ones."""
     return "kubernetes.io/" in name or name.startswith(_NATIVE_PREFIXES) or _is_extended(name)
 
 
@@ -169,8 +169,8 @@ def _requests(spec: SpecAmounts, bare: Amounts, defaulted: Amounts, pod_level: A
     vector = _vector(plain)
     if not pod_level:
         return PodRequests(vector, score_cpu, score_memory, score_cpu, score_memory, vector)
-    # Pod level replaces, even with less, before the overhead comes on top (spec §3.4.4-5); Fit's score of the incoming
-    # pod does not see it (spec §3.5, the asymmetry).
+    # Pod level replaces, even with less, before the overhead comes on top; Fit's score of the incoming
+    # pod does not see it.
     whole = _sum({**bare, **pod_level}, overhead)
     requested = _vector(whole)
     return PodRequests(
@@ -184,7 +184,7 @@ def _requests(spec: SpecAmounts, bare: Amounts, defaulted: Amounts, pod_level: A
 
 
 def _aggregate(spec: SpecAmounts, amounts_of: Callable[[Container], Amounts]) -> Amounts:
-    """What the containers need together: the running ones, or more while an init container runs (spec §3.4.1-3)."""
+    """What the containers need together: the running ones, or more while an init container runs."""
     if not spec.init_containers and len(spec.containers) == 1:
         return amounts_of(spec.containers[0])
     run: dict[str, int] = {}

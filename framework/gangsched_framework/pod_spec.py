@@ -2,7 +2,7 @@
 
 A ``PodSpec`` is a frozen value that pods of one template share, so what is derived from it (requests, ports) is
 computed once, with it. Amounts of containers are integers in **nano-units** (1 cpu = 10**9, 1 byte = 10**9), the
-smallest step a Kubernetes quantity has, so that sums stay exact and are rounded once (spec node-plugins.md §3.2.6).
+smallest step a Kubernetes quantity has, so that sums stay exact and are rounded once.
 """
 
 from __future__ import annotations
@@ -53,7 +53,7 @@ class LabelSelector:
 
 @frozen
 class NodeSelectorTerm:
-    """Requirements that must all hold; a term without any matches nothing (spec node-plugins.md §7.4.5)."""
+    """Requirements that must all hold; a term without any matches nothing."""
 
     match_expressions: tuple[Requirement, ...] = ()
     match_fields: tuple[Requirement, ...] = ()
@@ -69,7 +69,7 @@ class PreferredNodeTerm:
 
 @frozen
 class NodeAffinity:
-    """``required`` is None when absent; an empty tuple of terms matches nothing (spec node-plugins.md §7.4.5)."""
+    """``required`` is None when absent; an empty tuple of terms matches nothing."""
 
     required: tuple[NodeSelectorTerm, ...] | None = None
     preferred: tuple[PreferredNodeTerm, ...] = ()
@@ -103,7 +103,7 @@ class PodAffinity:
 
 @frozen
 class Toleration:
-    """Taints the pod puts up with; an empty field stands for any (spec node-plugins.md §7.3.1)."""
+    """Taints the pod puts up with; an empty field stands for any."""
 
     key: str = ""
     operator: str = ""
@@ -113,7 +113,7 @@ class Toleration:
 
 @frozen
 class TopologySpreadConstraint:
-    """A spread constraint; ``match_label_keys`` is already merged by the reader when asked to (spec §3.1.5)."""
+    """A spread constraint; ``match_label_keys`` is already merged by the reader when asked to."""
 
     max_skew: int
     topology_key: str
@@ -157,7 +157,7 @@ class PodSpec:
     """What decides where a pod may run. Compared by identity; equal templates should share one instance.
 
     ``resources`` holds the pod-level requests (nano-units) or None; ``overhead`` nano-units. ``node_selector`` None =
-    absent, ``{}`` = present and empty (the difference is visible, spec node-plugins.md §7.4.1).
+    absent, ``{}`` = present and empty (the difference is visible).
     ``unsupported`` names fields that would change a decision and are not modelled.
     ``claims`` holds each volume's ``claimName``, or the name of an ephemeral volume; ``resource_claims`` the name of
     each entry of ``resourceClaims``. ``gangsched_framework.claims.of_pod`` gives the objects that they refer to.
@@ -188,11 +188,11 @@ class PodSpec:
 
     # Found at once: a cached property would make every look at a spec five times as dear, in every cycle.
     requests: PodRequests = field(init=False, repr=False, default=Factory(requests_of_spec, takes_self=True))
-    """Every request vector of the pod as an incoming pod (spec node-plugins.md §3.4-3.5)."""
+    """Every request vector of the pod as an incoming pod."""
     host_ports: tuple[tuple[str, str, int], ...] = field(
         init=False, repr=False, default=Factory(lambda spec: _host_ports(spec), takes_self=True)
     )
-    """Wanted ``(ip, protocol, port)`` of containers and sidecars; no ip is ``0.0.0.0`` (spec node-plugins.md §7.5)."""
+    """Wanted ``(ip, protocol, port)`` of containers and sidecars; no ip is ``0.0.0.0``."""
     has_affinity: bool = field(
         init=False, repr=False, default=Factory(lambda spec: _has_affinity(spec), takes_self=True)
     )

@@ -47,7 +47,7 @@ class Namespace:
 
 @frozen
 class SelectorOwner:
-    """A Service, ReplicationController, ReplicaSet or StatefulSet: what default spread constraints read (§7.9.1)."""
+    """A Service, ReplicationController, ReplicaSet or StatefulSet: what default spread constraints read."""
 
     kind: str
     namespace: str
@@ -60,7 +60,7 @@ class Queue:
     """A tenant (scheduling.volcano.sh/v1beta1): who shares the cluster with whom, and by which right.
 
     Amounts map resource names to nano-units, as written; None = unset. ``parent`` '' = the root. ``annotations`` may
-    hold ``volcano.sh/hierarchy`` and ``volcano.sh/hierarchy-weights`` (fair-share.md §3.4, §4.1).
+    hold ``volcano.sh/hierarchy`` and ``volcano.sh/hierarchy-weights``.
     """
 
     name: str

@@ -39,7 +39,7 @@ class PluginRef:
 
 @frozen
 class Profile:
-    """The effective configuration of one scheduler name (spec node-plugins.md §2).
+    """The effective configuration of one scheduler name.
 
     ``points`` holds every extension point that has plugins, fully expanded, in call order. ``args`` maps plugin names
     to their arguments, defaults filled in. ``percentage_of_nodes_to_score``: 100 = all nodes, 0 = adaptive;

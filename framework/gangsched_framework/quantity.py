@@ -1,4 +1,4 @@
-"""Kubernetes quantities: ``500m``, ``1.5Gi``, ``12e6`` as exact integers (spec node-plugins.md §3.2).
+"""Kubernetes quantities: ``500m``, ``1.5Gi``, ``12e6`` as exact integers.
 
 Every amount is an integer of **nano-units**, the smallest step a quantity has. ``parse_quantity`` reads all that the
 real parser reads; ``parse_amount`` is the strict reader for amounts of resources.
@@ -48,20 +48,20 @@ class Quantity:
 
     @property
     def value(self) -> int:
-        """Whole units, rounded away from zero (spec §3.2.3)."""
+        """Whole units, rounded away from zero."""
         return round_away(self.nano, UNIT)
 
     @property
     def milli_value(self) -> int:
-        """Thousandths, rounded away from zero (spec §3.2.3)."""
+        """Thousandths, rounded away from zero."""
         return round_away(self.nano, MILLI)
 
     @property
     def canonical(self) -> str:
-        """The text with the largest suffix that needs no fraction, in the same family (spec §3.2.5)."""
+        """The text with the largest suffix that needs no fraction, in the same family."""
         number, power, binary = _normal_form(self.nano, self.format)
         if number and _written_as(self.text) == (number, power, binary):
-            return self.text  # spec §3.2.5: what looks canonical stays as written, "00012" and "5." included
+            return self.text  # what looks canonical stays as written, "00012" and "5." included
         if binary:
             return f"{number}{_BINARY_OF[power]}"
         if self.format is Format.EXPONENT:
@@ -70,9 +70,9 @@ class Quantity:
 
 
 def parse_quantity(text: str) -> Quantity:
-    """Parse as the real parser does: no white space, negative numbers and digitless zeros allowed (spec §3.2.4).
+    """Parse as the real parser does: no white space, negative numbers and digitless zeros allowed.
 
-    Raises ValueError with one of the two texts of spec §3.2.1, or for numbers of absurd length.
+    Raises ValueError with one of the two messages of upstream's ParseQuantity, or for numbers of absurd length.
     """
     sign, whole, fraction, suffix = _split(text)
     if len(text) > _LONGEST:
@@ -83,7 +83,7 @@ def parse_quantity(text: str) -> Quantity:
         raise ValueError(f"quantity has an exponent above {_LONGEST}")
     if binary:
         nano = round_away(digits * UNIT << power, 10 ** len(fraction))
-        nano = min(nano, MAX_INT64 * UNIT)  # spec §3.2.2
+        nano = min(nano, MAX_INT64 * UNIT)
         if 0 < nano < UNIT:
             form = Format.DECIMAL  # a binary quantity below one unit changes its family ("0.0001Ki" is 102400u)
     else:
@@ -94,7 +94,7 @@ def parse_quantity(text: str) -> Quantity:
 def parse_amount(text: str, resource: str = "") -> int:
     """The nano-units of an amount of a resource, as a manifest gives it: white space around it is dropped.
 
-    Stricter than the real scheduler, by the recommendation of spec §3.2.4: raises ValueError, with the reason and
+    Stricter than the real scheduler: raises ValueError, with the reason and
     without the text, for negative amounts, for texts without a digit before the suffix (they read as 0), and for
     amounts whose value (``resource`` "cpu": milli-value) exceeds 2**63 - 1.
     """
@@ -116,7 +116,7 @@ def round_away(amount: int, unit: int) -> int:
 
 
 def round_up_to_milli(nano: int) -> int:
-    """``nano`` rounded to whole milli-units, away from zero: what the API server does first (spec §3.1.3)."""
+    """``nano`` rounded to whole milli-units, away from zero: what the API server does first."""
     return round_away(nano, MILLI) * MILLI
 
 
@@ -141,7 +141,7 @@ def _suffix(suffix: str) -> tuple[int, bool, Format]:
 
 
 def _scaled(digits: int, power: int) -> int:
-    """``digits * 10**power`` nano-units; what lies beyond nano is rounded away from zero (spec §3.2.2)."""
+    """``digits * 10**power`` nano-units; what lies beyond nano is rounded away from zero."""
     if power >= 0:
         return digits * int(10**power)
     return round_away(digits, 10 ** min(-power, _LONGEST))  # more places than digits: 1n, whatever their number

@@ -33,7 +33,7 @@ class EntityState:
 
 @frozen
 class QueueState:
-    """Every container of spec §2.1."""
+    """Every container of the scheduling queue."""
 
     active: tuple[EntityState, ...] = ()
     backoff: tuple[EntityState, ...] = ()

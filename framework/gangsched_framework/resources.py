@@ -1,4 +1,4 @@
-"""Integer resource vectors (spec node-plugins.md §3.3): milli-CPU, bytes, counts."""
+"""Integer resource vectors: milli-CPU, bytes, counts."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ class Resources:
 
     ``milli_cpu`` in thousandths of a CPU, ``memory`` and ``ephemeral_storage`` in bytes, ``pods`` a count (allocatable
     only), ``scalars`` a count per extended / hugepages / attachable resource. A scalar that was *named* with amount 0
-    stays in the map (spec §7.6.1.2 looks at the names).
+    stays in the map (NodeResourcesFit looks at the names).
     """
 
     milli_cpu: int = 0
@@ -78,11 +78,11 @@ class StatusAmounts(NamedTuple):
 
 @frozen
 class PodRequests:
-    """The request vectors of one pod (spec node-plugins.md §3.4-3.5).
+    """The request vectors of one pod.
 
     ``requested`` counts on a node and is what Fit checks; ``nonzero_*`` (milli-CPU, bytes) is what a node sums for
-    Fit's score; ``score_*`` is the same without pod-level resources, used for the *incoming* pod only (the asymmetry
-    of §3.5); ``score_other`` is the plain vector without pod level, for scalars and ephemeral-storage in Fit's score.
+    Fit's score; ``score_*`` is the same without pod-level resources, used for the *incoming* pod only (as upstream
+    does); ``score_other`` is the plain vector without pod level, for scalars and ephemeral-storage in Fit's score.
     """
 
     requested: Resources

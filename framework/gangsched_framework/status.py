@@ -1,4 +1,4 @@
-"""Status: the expected verdict of a plugin or of a whole step (spec podgroup-scheduling.md §7.3).
+"""Status: the expected verdict of a plugin or of a whole step.
 
 A verdict is a value, never an exception. ``None`` stands for Success wherever a plugin may return a status.
 """
@@ -49,7 +49,7 @@ _REJECTED = (_UNSCHEDULABLE, _UNRESOLVABLE, Code.PENDING)
 class Status:
     """A code with its reasons and the plugin that gave it.
 
-    Compared by identity: "two groups share one status" is a fact the messages depend on (spec §4.9.2).
+    Compared by identity: "two groups share one status" is a fact the messages depend on.
     """
 
     code: Code
@@ -60,7 +60,7 @@ class Status:
 
     @property
     def message(self) -> str:
-        """The reasons joined as the real scheduler prints them (spec §7.3)."""
+        """The reasons joined as the real scheduler prints them."""
         return ", ".join(self.reasons)
 
     @property
@@ -156,7 +156,7 @@ class GroupedRefusals(Mapping[str, Status]):
 
 @frozen
 class FitError:
-    """Why a pod fits on no node: one status per node, or one PreFilter verdict (spec node-plugins.md §7.13).
+    """Why a pod fits on no node: one status per node, or one PreFilter verdict.
 
     ``node_count`` counts the nodes of the current placement. ``node_statuses`` maps node names to their refusal; nodes
     that PreFilter excluded carry ``excluded`` instead, so that a cluster-wide exclusion costs one status.
@@ -172,7 +172,7 @@ class FitError:
 
     @property
     def message(self) -> str:
-        """``0/N nodes are available: <count> <reason>, …`` with the counted reasons sorted as text (spec §7.4)."""
+        """``0/N nodes are available: <count> <reason>, …`` with the counted reasons sorted as text."""
         head = f"0/{self.node_count} nodes are available:"
         if self.pre_filter is not None:
             return f"{head} {self.pre_filter.message}."

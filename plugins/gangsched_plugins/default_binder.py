@@ -1,4 +1,4 @@
-"""DefaultBinder: the host binds the pod through the API (spec node-plugins.md §1.1)."""
+"""DefaultBinder: the host binds the pod through the API."""
 
 from __future__ import annotations
 

@@ -26,7 +26,7 @@ from gangsched_plugins.taint_toleration import TaintToleration
 from gangsched_plugins.topology_placement_generator import TopologyPlacementGenerator
 from gangsched_plugins.volumes import NodeVolumeLimits, VolumeBinding, VolumeRestrictions, VolumeZone
 
-# In the order of the default profile (spec node-plugins.md §1.1), group plugins last.
+# In the order of the default profile, group plugins last.
 _PLUGINS: tuple[type[Any], ...] = (
     SchedulingGates,
     PrioritySort,
@@ -55,7 +55,7 @@ _PLUGINS: tuple[type[Any], ...] = (
 
 # The others are imported on first use, which shortens the start of most commands. Each entry is class: module.
 
-# Not in the default profile: tiers of a dynamic queueSort (spec fair-share.md §2.3).
+# Not in the default profile: tiers of a dynamic queueSort.
 _FAIR_SHARE = {
     "Priority": "queue_sort.priority",
     "Gang": "queue_sort.gang",

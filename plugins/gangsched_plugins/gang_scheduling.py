@@ -1,7 +1,7 @@
-"""GangScheduling: all or nothing (spec podgroup-scheduling.md §3.6, §3.7, §4.8).
+"""GangScheduling: all or nothing.
 
 The plugin holds a tree back until its quorum of pods is known (PreEnqueue), stops an evaluation that can no longer
-reach its minimum (PlacementFeasible), and knows which events may complete a quorum. It has no Permit (DIV-9).
+reach its minimum (PlacementFeasible), and knows which events may complete a quorum. It has no Permit.
 """
 
 from __future__ import annotations
@@ -97,7 +97,7 @@ class GangScheduling:
     # --- hints ------------------------------------------------------------------------------------------------------
 
     def events_to_register(self) -> Iterable[ClusterEventWithHint]:
-        """Whatever may complete a quorum (spec §3.6); a lowered ``minGroupCount`` is our addition (DIV-16)."""
+        """Whatever may complete a quorum; a lowered ``minGroupCount`` is our addition."""
         yield _within_tree(Resource.UNSCHEDULED_POD, Action.ADD, self._after_pod_added)
         yield _within_tree(Resource.ASSIGNED_POD, Action.ADD, self._after_pod_added)
         yield _within_tree(Resource.POD_GROUP, Action.ADD, self._after_group_added)

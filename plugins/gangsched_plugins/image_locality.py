@@ -1,4 +1,4 @@
-"""ImageLocality: prefer nodes that hold the pod's images (spec node-plugins.md §7.8)."""
+"""ImageLocality: prefer nodes that hold the pod's images."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ def _score(images: Sequence[str], node: NodeInfo, table: NodeTable) -> int:
     for image in images:
         size = node.image_size(image)
         if size:
-            # float64 division, then product, then truncation (spec §7.8.2)
+            # float64 division, then product, then truncation
             total += int(size * (table.images.spread(image) / len(table.infos)))
     if total <= _LOWEST:
         return 0
@@ -68,7 +68,7 @@ def _score(images: Sequence[str], node: NodeInfo, table: NodeTable) -> int:
 
 
 def images_of(spec: PodSpec) -> tuple[str, ...]:
-    """Names of the pod's images as nodes report them, repetitions included (spec §7.8.1)."""
+    """Names of the pod's images as nodes report them, repetitions included."""
     containers = (*spec.init_containers, *spec.containers)
     return tuple(with_tag(image) for image in (*(c.image for c in containers), *spec.image_volumes))
 

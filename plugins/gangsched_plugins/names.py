@@ -1,4 +1,4 @@
-"""Names by which profiles, statuses and rejector sets know the in-tree plugins (spec node-plugins.md §1.1)."""
+"""Names by which profiles, statuses and rejector sets know the in-tree plugins."""
 
 from __future__ import annotations
 

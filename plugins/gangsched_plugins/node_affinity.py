@@ -1,4 +1,4 @@
-"""NodeAffinity: node selector and node affinity of the pod, and of the profile (spec node-plugins.md §7.4)."""
+"""NodeAffinity: node selector and node affinity of the pod, and of the profile."""
 
 from __future__ import annotations
 
@@ -109,7 +109,7 @@ class NodeAffinity:
     # --- Score ------------------------------------------------------------------------------------------------------
 
     def pre_score(self, state: CycleState, pod: Pod, nodes: Sequence[NodeInfo]) -> Status | None:
-        """Skip without preferences; a malformed preference is an Error of the whole attempt (spec §7.4.8)."""
+        """Skip without preferences; a malformed preference is an Error of the whole attempt."""
         affinity = pod.spec.node_affinity
         preferred = affinity.preferred if affinity is not None else ()
         if not preferred and not self._has_added_preferences:
@@ -179,7 +179,7 @@ class NodeAffinity:
 def _fails(spec: PodSpec, rules: _Rules, node: Node) -> bool:
     """Whether asking about a node that does not match is an error: a malformed term could not be asked.
 
-    A hint that fails counts as Queue (spec podgroup-scheduling.md §2.7.1).
+    A hint that fails counts as Queue.
     """
     affinity = spec.node_affinity
     if affinity is None or not affinity.required or not matches_selector(rules.selector, node.labels):

@@ -1,4 +1,4 @@
-"""NodeName: a pod that names its node runs there or nowhere (spec node-plugins.md §7.1)."""
+"""NodeName: a pod that names its node runs there or nowhere."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""NodeResourcesBalancedAllocation: prefer nodes whose resources stay evenly used (spec node-plugins.md §7.7)."""
+"""NodeResourcesBalancedAllocation: prefer nodes whose resources stay evenly used."""
 
 from __future__ import annotations
 
@@ -208,7 +208,7 @@ def _amount(resources: Resources, name: str) -> int:
 
 
 def _balance(fractions: Sequence[float]) -> int:
-    """100 × (1 − deviation) of the used fractions, truncated; every operation in upstream's order (spec §7.7.6)."""
+    """100 × (1 − deviation) of the used fractions, truncated; every operation in upstream's order."""
     deviation = 0.0
     if len(fractions) == 2:
         deviation = abs(fractions[0] - fractions[1]) / 2

@@ -1,4 +1,4 @@
-"""NodeUnschedulable: cordoned nodes take only pods that tolerate it (spec node-plugins.md §7.2)."""
+"""NodeUnschedulable: cordoned nodes take only pods that tolerate it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""PodGroupPodsCount: prefer the placement that holds more of the group's pods (spec podgroup-scheduling.md §6.5)."""
+"""PodGroupPodsCount: prefer the placement that holds more of the group's pods."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""SchedulingGates: a pod with gates does not enter the queue (spec node-plugins.md §7.11)."""
+"""SchedulingGates: a pod with gates does not enter the queue."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""TaintToleration: hard taints refuse, soft taints cost score (spec node-plugins.md §7.3)."""
+"""TaintToleration: hard taints refuse, soft taints cost score."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from gangsched_plugins.common.tolerations import (
 )
 from gangsched_plugins.names import TAINT_TOLERATION
 
-# Since 1.37 the message no longer names the taint (spec §7.3.2).
+# Since 1.37 the message no longer names the taint.
 _REFUSED = unresolvable("node(s) had untolerated taint(s)", plugin=TAINT_TOLERATION)
 
 
@@ -50,7 +50,7 @@ class TaintToleration:
         return _REFUSED if node.taints and self._closed_to(pod, node) else None
 
     def pre_score(self, state: CycleState, pod: Pod, nodes: Sequence[NodeInfo]) -> Status | None:
-        """Nothing to prepare, never skips (spec §7.3.4)."""
+        """Nothing to prepare, never skips."""
         return None
 
     def score(self, state: CycleState, pod: Pod, node: NodeInfo) -> int | Status:

@@ -1,4 +1,4 @@
-"""TopologyPlacementGenerator: one candidate placement per topology domain (spec podgroup-scheduling.md §6.1)."""
+"""TopologyPlacementGenerator: one candidate placement per topology domain."""
 
 from __future__ import annotations
 
@@ -104,7 +104,7 @@ class TopologyPlacementGenerator:
 
 
 def _too_deep(group: PodGroupInfo, levels: int) -> EntityKey | None:
-    """The first group that stands ``levels`` below: v1.37.2 looks for running pods no further down (spec §6.1)."""
+    """The first group that stands ``levels`` below: v1.37.2 looks for running pods no further down."""
     if not levels:
         return group.key
     below = (_too_deep(child, levels - 1) for child in group.children)

@@ -1,4 +1,4 @@
-"""What the queue holds: plain pods and whole trees of groups (spec §2.2.9)."""
+"""What the queue holds: plain pods and whole trees of groups."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def rejectors(info: QueuedPodInfo) -> list[str]:
 
 @define(eq=False)
 class RejectedMembers:
-    """Which members carry which rejectors, so that an event finds those it may concern (spec §2.7.3)."""
+    """Which members carry which rejectors, so that an event finds those it may concern."""
 
     unrejected: dict[str, QueuedPodInfo] = field(factory=dict)
     by_plugin: dict[str, OrderedDict[str, QueuedPodInfo]] = field(factory=dict)
@@ -50,7 +50,7 @@ class RejectedMembers:
                 del self.by_plugin[plugin]
 
     def reject(self, info: QueuedPodInfo, plugin: str) -> None:
-        """A plugin gates the member: it joins the member's rejectors (spec §2.8.3)."""
+        """A plugin gates the member: it joins the member's rejectors."""
         key = info.pod.key
         info.unschedulable_plugins |= {plugin}
         self.unrejected.pop(key, None)
@@ -71,7 +71,7 @@ class QueuedPodGroupInfo(QueueingParams):
     group: Group
     size: int
     fresh: dict[str, QueuedPodInfo]
-    """Members that were never in the active queue (spec §2.2.2), in a tree that was; no list is kept before."""
+    """Members that were never in the active queue, in a tree that was; no list is kept before."""
     by_leaf: dict[EntityKey, dict[str, QueuedPodInfo]]
     """The members of each leaf that has any."""
     alike: Kind | None
@@ -96,7 +96,7 @@ class QueuedPodGroupInfo(QueueingParams):
         self.alike = self._gates = self._rejected = None
 
     def come_back(self, group: Group, leaves: dict[EntityKey, dict[str, QueuedPodInfo]]) -> None:
-        """A cycle ends that left these members: what is counted stays, all else begins anew (spec §2.11)."""
+        """A cycle ends that left these members: what is counted stays, all else begins anew."""
         self.renew(group)
         self.by_leaf = leaves
         self.size = sum(map(len, leaves.values()))
@@ -166,7 +166,7 @@ class QueuedPodGroupInfo(QueueingParams):
             self._rejected.add(info)
 
     def reject(self, info: QueuedPodInfo, plugin: str) -> None:
-        """A plugin gates the member: it joins the member's rejectors (spec §2.8.3)."""
+        """A plugin gates the member: it joins the member's rejectors."""
         if self._rejected is not None:
             self._rejected.reject(info, plugin)
         else:
@@ -213,7 +213,7 @@ class QueuedPodGroupInfo(QueueingParams):
         return list(self.by_leaf.get(leaf, {}).values())
 
     def ordered(self, tree: PodGroupInfo) -> dict[EntityKey, list[QueuedPodInfo]]:
-        """Leaves in the order of their evaluation, each with its members in the order they are tried (spec §2.9).
+        """Leaves in the order of their evaluation, each with its members in the order they are tried.
 
         ``tree``: of the forest, as it is now.
         """

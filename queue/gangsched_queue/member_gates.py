@@ -1,4 +1,4 @@
-"""Which members of a tree PreEnqueue holds back, kept so that a newcomer costs no questions about the others (§2.8).
+"""Which members of a tree PreEnqueue holds back, kept so that a newcomer costs no questions about the others.
 
 PreEnqueue runs for every member at every move. What its plugins declare (``DeclaresPreEnqueueScope``) says which
 verdicts cannot have changed: those of ``pod`` plugins while the pod object is the same. And of members whom all of
@@ -23,7 +23,7 @@ TreeOrder = Callable[[QueuedPodInfo], tuple[tuple[tuple[object, ...], ...], Memb
 
 
 def member_order(info: QueuedPodInfo) -> MemberOrder:
-    """Order of the members of one leaf: priority, attempts, timestamp, name (spec §2.9.2, DIV-13)."""
+    """Order of the members of one leaf: priority, attempts, timestamp, name."""
     return (-info.pod.priority, -info.attempts, info.timestamp, info.pod.name)
 
 

@@ -1,4 +1,4 @@
-"""PreEnqueue of an entity: one refused member gates the whole tree (spec §2.8)."""
+"""PreEnqueue of an entity: one refused member gates the whole tree."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ class PreEnqueue:
         self._kinds: dict[tuple[str, int], Kind] = {}
 
     def passes(self, entity: Entity) -> bool:
-        """Run PreEnqueue and note in the entity who gates it: of several, the last in tree order (conformance §2)."""
+        """Run PreEnqueue and note in the entity who gates it: of several, the last in tree order."""
         if isinstance(entity, QueuedPodInfo):
             keepers = self._keepers.get(entity.pod.scheduler_name, _NOBODY)
             questions = keepers.questions if entity.pod.spec.has_claims else keepers.claimless

@@ -33,7 +33,7 @@ from gangsched_queue.wakeup.wake import Waker
 
 
 class SchedulingQueue:
-    """Waiting pods and trees, from their arrival to the end of their attempts (spec §2).
+    """Waiting pods and trees, from their arrival to the end of their attempts.
 
     ``frameworks``: scheduler name -> framework; at least one, and pods of other schedulers are not to be handed in.
     Costs are O(log n + depth) per pod operation, pop and requeue (a popped tree costs its members, once); an event
@@ -164,7 +164,7 @@ class SchedulingQueue:
                 self.waiting.activate(entity, place)
 
     def _place_member(self, leaf: EntityKey, info: QueuedPodInfo, arrives: bool = False) -> EntityKey | None:
-        """Put a member that is nowhere to where its root is (spec §2.11 Add 3).
+        """Put a member that is nowhere to where its root is.
 
         ``arrives``: the event of its arrival follows; a gated tree that was never tried and hears it is woken here.
         Returns the tree that is still to be woken, None when there is none.
@@ -284,9 +284,9 @@ class SchedulingQueue:
     def pop(self) -> QueuedPodInfo | PoppedPodGroupInfo | None:
         """The next entity, its pods marked as in flight; None when nothing may be popped now."""
         waiting, in_flight = self.waiting, self.in_flight
-        while (entity := waiting.active.pop() or waiting.backoff.pop_early()) is not None:  # spec §2.5.2
+        while (entity := waiting.active.pop() or waiting.backoff.pop_early()) is not None:
             if isinstance(entity, QueuedPodInfo):
-                if in_flight.mark(entity.pod):  # else it is dropped, and the next is popped (spec §2.5.4)
+                if in_flight.mark(entity.pod):  # else it is dropped, and the next is popped
                     entity.attempts += 1
                     return entity
                 continue
@@ -310,7 +310,7 @@ class SchedulingQueue:
         if leaf is None:
             self._give_plain_back(info)
             return
-        # a member is pending until the cycle of its tree ends; what it has missed is not replayed (spec §2.6.4)
+        # a member is pending until the cycle of its tree ends; what it has missed is not replayed
         mark = in_flight.done(pod.uid)
         root = self.forest.roots.get(leaf)
         if root is None or root != self.last_popped:
@@ -360,7 +360,7 @@ class SchedulingQueue:
             depth, depth_of = self.popped_alike.depth, self.forest.depth
             if all(depth_of(leaf) == depth for leaf in leaves):
                 entity.alike = self.popped_alike
-        if root_status.ok:  # decided by the root alone (spec §2.11 AddAttempted, B-02)
+        if root_status.ok:  # decided by the root alone
             entity.unschedulable_count = entity.consecutive_errors = 0
             if entity.size == sum(not attempted for attempted in unasked.values()):
                 entity.timestamp = self.clock.time

@@ -1,4 +1,4 @@
-"""What can be set at the queue (spec §2.3). Durations in nanoseconds."""
+"""What can be set at the queue. Durations in nanoseconds."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The queue as a user may see it: every container, frozen (conformance README §4)."""
+"""The queue as a user may see it: every container, frozen."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The three containers of entities, and the moves between them (spec §2.1, §2.7.6d, §2.8.1)."""
+"""The three containers of entities, and the moves between them."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ from gangsched_queue.wakeup.requeue import AFTER_BACKOFF, IMMEDIATELY, SKIP, Str
 
 
 class Place(Enum):
-    """A container, and the strategy that leads back to it (spec §2.11 Add 3c)."""
+    """A container, and the strategy that leads back to it."""
 
     ACTIVE = IMMEDIATELY
     BACKOFF = AFTER_BACKOFF
@@ -137,7 +137,7 @@ class WaitingEntities:
         return entity
 
     def enter(self, info: QueuedPodInfo) -> None:
-        """Take in a plain pod that is new: active, or parked when PreEnqueue holds it back (spec §2.11 Add 2)."""
+        """Take in a plain pod that is new: active, or parked when PreEnqueue holds it back."""
         if self._pre_enqueue.passes(info):
             info.initial_attempt_timestamp = info.timestamp
             self.active.enter(info)
@@ -149,8 +149,8 @@ class WaitingEntities:
 
         Or he is the first of one that is nowhere yet.
 
-        The long way is ``insert``, ``requeue`` to where it is (spec §2.11 Add 3c), and for a parked one ``requeue``
-        anew, as the event is worth ``AFTER_BACKOFF`` at least: nobody has rejected the newcomer (§2.7.3a).
+        The long way is ``insert``, ``requeue`` to where it is, and for a parked one ``requeue``
+        anew, as the event is worth ``AFTER_BACKOFF`` at least: nobody has rejected the newcomer.
         """
         gate = entity.gating_plugin
         if self._pre_enqueue.passes_with(entity, leaf, info):
@@ -159,7 +159,7 @@ class WaitingEntities:
             self._move(entity, place, PARKED)
 
     def requeue(self, entity: Entity, strategy: Strategy, origin: Place | None = None) -> Place:
-        """Move an entity from ``origin`` (None = it is nowhere) to where the strategy leads (spec §2.7.6d, §2.8.3).
+        """Move an entity from ``origin`` (None = it is nowhere) to where the strategy leads.
 
         PreEnqueue runs unless the entity is skipped, a gated one is parked.
         """
@@ -196,7 +196,7 @@ class WaitingEntities:
             elif place is ACTIVE:
                 self.active.refresh(entity)
                 self._note_first_attempt(entity)
-            # the order of the backoff queue is fixed by the expiration, which is not computed anew (spec §2.4.6)
+            # the order of the backoff queue is fixed by the expiration, which is not computed anew
             return
         if origin is not None:
             self._containers[origin].remove(entity.key)
@@ -223,7 +223,7 @@ class WaitingEntities:
             self.backoff.add(info)
 
     def flush_backoff(self) -> None:
-        """Release everybody whose penalty is over (spec §2.4.10)."""
+        """Release everybody whose penalty is over."""
         now = self._clock.time
         while (entity := self.backoff.pop_served(now)) is not None:
             if self._settings.pop_from_backoff:
@@ -232,7 +232,7 @@ class WaitingEntities:
                 self.requeue(entity, IMMEDIATELY)
 
     def _note_first_attempt(self, entity: Entity) -> None:
-        """The entity, and each of its members, are ready for the first time (spec §2.2.2)."""
+        """The entity, and each of its members, are ready for the first time."""
         if entity.initial_attempt_timestamp is None:
             now = entity.initial_attempt_timestamp = self._clock.time
             if not isinstance(entity, QueuedPodInfo):

@@ -1,4 +1,4 @@
-"""Key-value stores of a cycle (spec podgroup-scheduling.md §7.2)."""
+"""Key-value stores of a cycle."""
 
 from __future__ import annotations
 

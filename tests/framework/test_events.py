@@ -1,4 +1,4 @@
-"""Cluster events and registrations (spec podgroup-scheduling.md §2.7, node-plugins.md §7)."""
+"""Cluster events and registrations."""
 
 from __future__ import annotations
 

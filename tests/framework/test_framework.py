@@ -139,7 +139,7 @@ def test_a_plugin_that_only_scores_registers_nothing() -> None:
     assert build("score", plugin("Scores", score=lambda *_: 0)).registrations == {}
 
 
-# --- PreFilter (node-plugins.md §4.1) ---------------------------------------------------------------------------
+# --- PreFilter ---------------------------------------------------------------------------
 
 
 @frozen
@@ -223,7 +223,7 @@ def test_pre_filter(case: PreFilterCase) -> None:
     assert state.skip_filter == case.skipped
 
 
-# --- Filter (node-plugins.md §4.2) ------------------------------------------------------------------------------
+# --- Filter ------------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize(
@@ -373,7 +373,7 @@ def test_post_filter(
     assert framework.has_post_filter is bool(answers)
 
 
-# --- Score (node-plugins.md §5) ---------------------------------------------------------------------------------
+# --- Score ---------------------------------------------------------------------------------
 
 TWO = make_snapshot([make_node("n1").obj(), make_node("n2").obj()])
 

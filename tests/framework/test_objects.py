@@ -1,4 +1,4 @@
-"""API objects, pod specs and queue records as values (spec podgroup-scheduling.md §1)."""
+"""API objects, pod specs and queue records as values."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Request vectors of pods (spec node-plugins.md §3.3-3.5)."""
+"""Request vectors of pods."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Quantities (spec node-plugins.md §3.2), against the 217 recorded strings and as arithmetic."""
+"""Quantities, against the 217 recorded strings and as arithmetic."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ from gangsched_framework.quantity import (
 RECORD = Path(__file__).parents[2].parent / "shared/conformance/node-plugins/quantities.json"
 
 # Recorded numbers that are bugs of the real parser: what leaves int64 wraps, and negative numbers in need of more than
-# nano digits or 2**63 nano-units come out wrong (spec §3.2.4). Ours are mathematically exact.
+# nano digits or 2**63 nano-units come out wrong. Ours are mathematically exact.
 DEVIATIONS = {
     "1E": {"milli"},
     "1Ei": {"milli"},

@@ -1,4 +1,4 @@
-"""Resource vectors (spec node-plugins.md §3.3)."""
+"""Resource vectors."""
 
 from __future__ import annotations
 

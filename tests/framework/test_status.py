@@ -1,4 +1,4 @@
-"""Verdicts and the texts made of them (spec podgroup-scheduling.md §7.3-7.4)."""
+"""Verdicts and the texts made of them."""
 
 from __future__ import annotations
 

@@ -168,7 +168,7 @@ def check_configuration(document: Mapping[str, Any]) -> None:
     assert 0 <= document["percentageOfPlacementsToScore"] <= 100
     initial, maximum = document["podInitialBackoffSeconds"], document["podMaxBackoffSeconds"]
     assert initial > 0
-    assert maximum >= initial or maximum == 0  # none at all (podgroup-scheduling.md §2.4.2)
+    assert maximum >= initial or maximum == 0  # none at all
     assert document["nodeOrder"] in ("name", "upstream")
     assert document["profiles"]
     for profile in document["profiles"].values():

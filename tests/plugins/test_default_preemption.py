@@ -1,4 +1,4 @@
-"""DefaultPreemption: spec podgroup-scheduling.md §5, rows 161-176 of §8.5, node-plugins.md §7.13 and §8.3."""
+"""DefaultPreemption."""
 
 from __future__ import annotations
 

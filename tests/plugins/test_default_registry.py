@@ -1,4 +1,4 @@
-"""The in-tree plugins against the recorded facts: points and registered events (spec node-plugins.md §1)."""
+"""The in-tree plugins against the recorded facts: points and registered events."""
 
 from __future__ import annotations
 
@@ -18,8 +18,8 @@ from tests.plugins.judge import registered_events
 
 FACTS = Path(__file__).resolve().parents[3] / "shared" / "conformance" / "node-plugins" / "facts.json"
 GROUP_GATES = ("GenericWorkload", "TopologyAwareWorkloadScheduling", "CompositePodGroup")
-GROUP_PLUGINS = {names.GANG_SCHEDULING}  # registers more than upstream, on purpose (DIV-16)
-NO_PERMIT = {"permit": {names.GANG_SCHEDULING}}  # DIV-9
+GROUP_PLUGINS = {names.GANG_SCHEDULING}  # registers more than upstream, on purpose
+NO_PERMIT = {"permit": {names.GANG_SCHEDULING}}
 
 
 @pytest.fixture(scope="module")

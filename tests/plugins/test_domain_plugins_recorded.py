@@ -1,4 +1,4 @@
-"""PodTopologySpread and InterPodAffinity alone against the recordings: every row of node-plugins.md §7.9 and §7.10.
+"""PodTopologySpread and InterPodAffinity alone against the recordings.
 
 The conformance test plays the same cases through the whole pipeline; here a failure points at the plugin.
 """
@@ -103,7 +103,7 @@ class Recorded:
                 self._check_node(entry, self._refusal(self.node(entry["node"]), awake))
 
     def _refusal(self, node: NodeInfo, awake: list[Any]) -> Status | None:
-        """With the node's nominated pods of at least the pod's priority counted in, then without (spec §4.2.2)."""
+        """With the node's nominated pods of at least the pod's priority counted in, then without."""
         snapshot, mark, state = self.handle.snapshot, self.handle.snapshot.mark(), self.state.clone()
         others = [p for p in self.handle.nominations.nominated_pods(node.name) if p.priority >= self.pod.priority]
         for other in others:

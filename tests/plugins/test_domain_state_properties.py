@@ -1,4 +1,4 @@
-"""Counts kept in step with pods added and removed in thought equal a fresh count (node-plugins.md §7.9.7, §7.10.2)."""
+"""Counts kept in step with pods added and removed in thought equal a fresh count."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""GangScheduling: spec podgroup-scheduling.md §3.6, §3.7, §4.8 and rows 1-52 of §8.1 a plugin alone can show."""
+"""GangScheduling."""
 
 from __future__ import annotations
 
@@ -85,7 +85,7 @@ def test_without_composite_groups_a_parent_is_ignored_and_a_missing_group_is_nam
 
 
 FEASIBLE = [
-    # minimum, remaining, scheduled, code, message (spec §4.8 and its call traces)
+    # minimum, remaining, scheduled, code, message
     (2, 3, 0, Code.WAIT, "minCount (2) is not yet satisfied: 0 scheduled, 3 remaining"),
     (2, 1, 2, Code.SUCCESS, ""),
     (2, 1, 0, Code.UNSCHEDULABLE, "minCount (2) cannot be satisfied: 0 scheduled, 1 remaining"),

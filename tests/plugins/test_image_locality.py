@@ -1,4 +1,4 @@
-"""ImageLocality: spec node-plugins.md §7.8, rows 125-134."""
+"""ImageLocality."""
 
 from __future__ import annotations
 

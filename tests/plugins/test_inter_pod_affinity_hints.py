@@ -1,4 +1,4 @@
-"""What InterPodAffinity makes of events when a selector is malformed (spec node-plugins.md §7.10.5)."""
+"""What InterPodAffinity makes of events when a selector is malformed."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""NodeAffinity: spec node-plugins.md §7.4, rows 31-57."""
+"""NodeAffinity."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""NodeName: spec node-plugins.md §7.1, rows 1-4."""
+"""NodeName."""
 
 from __future__ import annotations
 

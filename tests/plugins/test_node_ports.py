@@ -1,4 +1,4 @@
-"""NodePorts: spec node-plugins.md §7.5, rows 58-69."""
+"""NodePorts."""
 
 from __future__ import annotations
 

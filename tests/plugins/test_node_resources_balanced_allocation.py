@@ -1,4 +1,4 @@
-"""NodeResourcesBalancedAllocation: spec node-plugins.md §7.7, rows 117-124."""
+"""NodeResourcesBalancedAllocation."""
 
 from __future__ import annotations
 

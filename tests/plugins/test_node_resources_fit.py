@@ -1,4 +1,4 @@
-"""NodeResourcesFit, who fits: spec node-plugins.md §7.6.1 and §7.6.7, rows 70-100 and 116."""
+"""NodeResourcesFit, who fits."""
 
 from __future__ import annotations
 

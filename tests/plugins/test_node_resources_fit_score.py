@@ -1,4 +1,4 @@
-"""NodeResourcesFit, whose fit is best: spec node-plugins.md §7.6.2-7.6.5, rows 70-115 (their scores)."""
+"""NodeResourcesFit, whose fit is best."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""NodeUnschedulable: spec node-plugins.md §7.2, rows 5-11."""
+"""NodeUnschedulable."""
 
 from __future__ import annotations
 

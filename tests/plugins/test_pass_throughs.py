@@ -1,4 +1,4 @@
-"""Plugins that concern no pod without claims: spec node-plugins.md §1.1, §7.13, §8.1, §8.2, §8.4."""
+"""Plugins that concern no pod without claims."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""PodGroupPodsCount: spec podgroup-scheduling.md §6.5."""
+"""PodGroupPodsCount."""
 
 from __future__ import annotations
 

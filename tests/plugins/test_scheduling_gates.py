@@ -1,4 +1,4 @@
-"""SchedulingGates: spec node-plugins.md §7.11, rows 204-205."""
+"""SchedulingGates."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""TaintToleration: spec node-plugins.md §7.3, rows 12-29 (row 30 is about profiles)."""
+"""TaintToleration."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""TopologyPlacementGenerator: spec podgroup-scheduling.md §6.1, rows 180-185 of §8.6."""
+"""TopologyPlacementGenerator."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What must hold whatever happens (spec podgroup-scheduling.md §8.7, §4.5, §5), told apart from how it is done.
+"""What must hold whatever happens, told apart from how it is done.
 
 Everything is counted anew from the objects the story delivered and the decisions it saw.
 """
@@ -89,7 +89,7 @@ def check_report(story: Story, entity: QueuedPodInfo | PoppedPodGroupInfo, repor
 
 
 def _somebody_was_replaced(story: Story, seen: Seen) -> bool:
-    """A pod of another uid took the place of a popped one: the failure handler stops (spec §4.9.6)."""
+    """A pod of another uid took the place of a popped one: the failure handler stops."""
     current = {key: story.core.pod(key) for key in seen.popped}
     return any(now is not None and now.uid != seen.popped[key].uid for key, now in current.items())
 
@@ -125,7 +125,7 @@ def _no_gang_is_bound_below_its_minimum(story: Story, binds: list[Bind], report:
 
 
 def _failed_at_submit(status: Status) -> bool:
-    """The pod had found its place, but someone else assigned it, or Permit refused it (spec §8.3 row 147)."""
+    """The pod had found its place, but someone else assigned it, or Permit refused it."""
     return "can't be assumed" in status.message or status.message.endswith("1 not now.")
 
 
@@ -225,7 +225,7 @@ def check_core(core: Scheduler, *, between_cycles: bool) -> None:
 
 
 def check_state(story: Story) -> None:
-    """Spec §8.7 rows 1-4 and 8, and who may hold a nomination."""
+    """The invariants of the queue, and who may hold a nomination."""
     state = story.core.queue_state()
     _every_waiting_pod_is_in_one_place(story, state)
     _incomplete_pods_have_no_root(story, state)

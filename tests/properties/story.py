@@ -186,7 +186,7 @@ class Story:
         self.tell("update", evolve(group, generation=group.generation + 1))
 
     def a_group_moves(self, rng: Random) -> None:
-        """A deletion and a creation under another parent, seen as one change (spec §3.4)."""
+        """A deletion and a creation under another parent, seen as one change."""
         group = self._some_group(rng) if self.variety.has("shapes") else None
         if group is not None:
             moved = self._draw_group(rng, group.namespace, group.name)

@@ -1,4 +1,4 @@
-"""A stateful machine drives the whole engine; every invariant holds after each step (spec §8.7).
+"""A stateful machine drives the whole engine; every invariant holds after each step.
 
 The rules are those of ``story.py``; ``python -m tests.properties.drive`` plays them for longer (docs/testing.md).
 """

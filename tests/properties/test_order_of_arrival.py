@@ -1,4 +1,4 @@
-"""Any order of the same creations ends in the same places (spec §8.7.5)."""
+"""Any order of the same creations ends in the same places."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Preemption comes to an end: victims come back as new pods at once, and nobody evicts anybody for ever (spec §5)."""
+"""Preemption comes to an end: victims come back as new pods at once, and nobody evicts anybody for ever."""
 
 from __future__ import annotations
 

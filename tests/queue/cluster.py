@@ -1,4 +1,4 @@
-"""The caller of the queue as the engine is: known objects, the forest, and the order of steps of spec §2.12."""
+"""The caller of the queue as the engine is: known objects, the forest, and the order of event handling."""
 
 from __future__ import annotations
 
@@ -164,7 +164,7 @@ class Cluster:
         self.queue.activate([self.known.get(f"default/{name}") or pod(name) for name in names])
 
     def advance(self, nanoseconds: int) -> None:
-        """The clock stops at every whole second on the way (conformance README §3)."""
+        """The clock stops at every whole second on the way."""
         target = self.clock.time + nanoseconds
         while (second := self.clock.time - self.clock.time % SECOND + SECOND) <= target:
             self.clock.time = second

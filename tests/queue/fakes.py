@@ -42,7 +42,7 @@ class Gates:
 
 @define(eq=False)
 class Preemption:
-    """PreEnqueue: entities in ``held`` wait; deletions un-gate through other plugins' hints (spec §5.6)."""
+    """PreEnqueue: entities in ``held`` wait; deletions un-gate through other plugins' hints."""
 
     forest: Forest
     held: set[EntityKey] = field(factory=set)
@@ -59,7 +59,7 @@ class Preemption:
 
 @define(eq=False)
 class Gang:
-    """PreEnqueue: the root's quorum (spec §3.6-3.7)."""
+    """PreEnqueue: the root's quorum."""
 
     forest: Forest
     scoped: bool

@@ -1,4 +1,4 @@
-"""Spec podgroup-scheduling.md §8.1: arrival order, readiness, gating. One test a row, as far as the queue shows it."""
+"""Arrival order, readiness, gating. One test a row, as far as the queue shows it."""
 
 from __future__ import annotations
 
@@ -407,7 +407,7 @@ def test_row_51_a_leaf_added_to_a_tree_in_backoff_moves_nothing() -> None:
 def test_row_52_a_tree_stays_schedulable_through_a_sibling_when_a_leaf_loses_its_last_pod() -> None:
     cluster = told(group("R", 1), group("a", 1, "R"), group("b", 1, "R"), pod("p", "a", gates=1), pod("q", "b"))
     cluster.delete_pod("p")
-    assert cluster.where == {"q": "gated"}  # a removal does not run PreEnqueue (spec §2.8.8)
+    assert cluster.where == {"q": "gated"}  # a removal does not run PreEnqueue
     cluster.advance(331 * SECOND)
     assert cluster.where == {"q": "active"}
     cluster.pop()

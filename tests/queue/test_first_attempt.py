@@ -1,4 +1,4 @@
-"""When a pod or a tree was in the active queue for the first time (spec §2.2.2): set once, for each member, too."""
+"""When a pod or a tree was in the active queue for the first time: set once, for each member, too."""
 
 from __future__ import annotations
 

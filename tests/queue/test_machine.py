@@ -1,6 +1,6 @@
 """Random stories told to the queue, with and without declared scopes, and to the naive model: the same after each step.
 
-``Cluster.state`` also runs every ``_check()``: spec §8.7 rows 1-4 hold throughout (issue: proof by a naive model).
+``Cluster.state`` also runs every ``_check()``: the queue's invariants hold throughout.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Spec podgroup-scheduling.md §8.2: queue mechanics. One test a row; 91 and 92 need pre-hints, whose gate is off."""
+"""Queue mechanics. One test a row; 91 and 92 need pre-hints, whose gate is off."""
 
 from __future__ import annotations
 
@@ -165,7 +165,7 @@ def test_a_changed_priority_of_a_group_counts_when_it_next_becomes_active() -> N
     assert popped_key(cluster) == "g"
 
 
-# rows 63-65: test_backoff.py
+# test_backoff.py
 
 
 @pytest.mark.parametrize("began", [10_300_000_000, 10_000_000_000], ids=["row 66: at 10.3 s", "row 67: at 10.0 s"])
@@ -294,7 +294,7 @@ def test_row_77_it_does_so_beside_plugins_that_reject_for_good() -> None:
     assert cluster.where == {"p": "active"}
 
 
-# row 78: a hint cannot return an error here; an exception is a bug and ends the run (interface.py)
+# A hint cannot return an error here; an exception is a bug and ends the run (interface.py)
 
 
 def test_row_79_a_registration_without_hint_always_queues() -> None:
@@ -634,7 +634,7 @@ def test_row_108_the_nomination_of_a_gated_pod_counts() -> None:
     assert [other.name for other in cluster.nominator.nominated_pods("n1")] == ["p"]
 
 
-# row 109: test_nominator.py
+# test_nominator.py
 
 
 def test_row_110_members_go_by_attempts_falling_then_time_then_name() -> None:
@@ -681,7 +681,7 @@ def test_the_next_flush_is_the_one_that_moves_the_first() -> None:
     assert cluster.queue.next_due() == 3 * SECOND
 
 
-# --- spec §2.11: where a newcomer's tree is, there it stays ---------------------------------------------------------
+# --- where a newcomer's tree is, there it stays ---------------------------------------------------------
 
 PLACES: dict[str, Callable[[Cluster], object]] = {
     "active": lambda cluster: None,

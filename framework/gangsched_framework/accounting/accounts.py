@@ -1,9 +1,9 @@
-"""Accounts: what tenants and jobs hold and ask for, as integers (architecture.md §6; fair-share.md §4.1).
+"""Accounts: what tenants and jobs hold and ask for, as integers.
 
 **Committed** amounts follow cluster events and submit at once: a pod that is assigned or assumed is *allocated*, one
-that is known is *requested*, and finished ones are not known; a pod on its way out counts nowhere (P5r). **Tentative**
+that is known is *requested*, and finished ones are not known; a pod on its way out counts nowhere. **Tentative**
 amounts are those of the running cycle. A *job* is a root entity, a *tenant* a Queue; a pod without a known root and
-without an annotation of its own is an orphan and counts for nobody (P18r).
+without an annotation of its own is an orphan and counts for nobody.
 
 Policies listen and keep what they derive in step; nothing here knows a policy. ``moved`` collects for the queue whose
 amounts changed, and whom else a policy names. A pod that comes, is placed or goes is counted among its like, and the
@@ -29,7 +29,7 @@ from gangsched_framework.state.snapshot import Step
 class Accounts:
     """The books of one core. ``tenants`` holds every Queue and every tenant with pods; ``jobs`` those with pods.
 
-    A Queue named ``default`` of weight 1 exists unless there is a real one (architecture.md §11). Whoever is in one of
+    A Queue named ``default`` of weight 1 exists unless there is a real one. Whoever is in one of
     the lists ``on_…`` is called after each change of that kind; a policy notes what to work out anew when it is asked.
     """
 

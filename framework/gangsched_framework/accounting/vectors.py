@@ -1,4 +1,4 @@
-"""Amounts of many resources as tuples of integers: the unit is fair sharing's (fair-share.md §1.1)."""
+"""Amounts of many resources as tuples of integers: the unit is fair sharing's."""
 
 from __future__ import annotations
 
@@ -16,9 +16,9 @@ Vector = tuple[int, ...]
 
 
 def stored_amounts(resources: Resources, pods: int = 0) -> dict[str, int]:
-    """Amounts by name in the units of fair sharing: milli-CPU, bytes, pods, thousandths of everything else (R3).
+    """Amounts by name in the units of fair sharing: milli-CPU, bytes, pods, thousandths of everything else.
 
-    ``pods``: what a pod adds to its request (R8). Names of quota counts are dropped.
+    ``pods``: what a pod adds to its request. Names of quota counts are dropped.
     """
     amounts = {CPU: resources.milli_cpu, MEMORY: resources.memory}
     if resources.ephemeral_storage:

@@ -1,4 +1,4 @@
-"""Phase binding: Reserve, Permit, PreBind, Bind of one pod at submit (spec §4.9.5)."""
+"""Phase binding: Reserve, Permit, PreBind, Bind of one pod at submit."""
 
 from __future__ import annotations
 

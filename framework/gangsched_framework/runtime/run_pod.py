@@ -1,4 +1,4 @@
-"""Phase pod: PreFilter, Filter, PostFilter, PreScore, Score of one pod (spec node-plugins.md §4, §5)."""
+"""Phase pod: PreFilter, Filter, PostFilter, PreScore, Score of one pod."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ class Unprepared:
 def run_pre_filter(
     plugins: Sequence[PreFilterPlugin], state: CycleState, pod: Pod, nodes: Sequence[NodeInfo]
 ) -> PreFilterOutcome:
-    """PreFilter of every plugin; narrowed sets are intersected (spec §4.1.2-4.1.4). The state learns who skipped."""
+    """PreFilter of every plugin; narrowed sets are intersected. The state learns who skipped."""
     skipped: list[str] = []
     outcome = _ask_pre_filter(plugins, state, pod, nodes, skipped)
     state.skip_filter, state.prepared = frozenset(skipped), True
@@ -93,7 +93,7 @@ def _no_common_node(narrowed: list[str]) -> Status:
 
 
 def run_filter(plugins: Sequence[FilterPlugin], state: CycleState, pod: Pod, node: NodeInfo) -> Status | None:
-    """The first refusal of the not-skipped plugins, signed; an unexpected status becomes an Error (spec §4.2.1)."""
+    """The first refusal of the not-skipped plugins, signed; an unexpected status becomes an Error."""
     skipped = state.skip_filter
     for plugin in plugins:
         if plugin.name in skipped:
@@ -124,7 +124,7 @@ def run_extension(
 def run_post_filter(
     plugins: Sequence[PostFilterPlugin], state: CycleState, pod: Pod, statuses: Mapping[str, Status]
 ) -> tuple[PostFilterResult | None, Status | None]:
-    """Ask until one succeeds or answers UU; Unschedulable reasons are collected (spec §7.1)."""
+    """Ask until one succeeds or answers UU; Unschedulable reasons are collected."""
     reasons: list[str] = []
     kept: PostFilterResult | None = None
     rejector = ""
@@ -153,7 +153,7 @@ class ScoreTable:
 def run_pre_score(
     plugins: Sequence[PreScorePlugin], state: CycleState, pod: Pod, nodes: Sequence[NodeInfo]
 ) -> Status | None:
-    """PreScore; plugins that answer Skip are left out of Score (spec §5.2)."""
+    """PreScore; plugins that answer Skip are left out of Score."""
     skipped: list[str] = []
     for plugin in plugins:
         status = plugin.pre_score(state, pod, nodes)
@@ -169,7 +169,7 @@ def run_pre_score(
 def run_score(
     plugins: Sequence[tuple[ScorePlugin, int]], state: CycleState, pod: Pod, nodes: Sequence[NodeInfo]
 ) -> ScoreTable | Status:
-    """Score, normalise, weigh, sum (spec §5.3-5.4). ``plugins`` come with their weights."""
+    """Score, normalise, weigh, sum. ``plugins`` come with their weights."""
     table = ScoreTable([0] * len(nodes))
     for plugin, weight in plugins:
         name = plugin.name

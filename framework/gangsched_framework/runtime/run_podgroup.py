@@ -1,4 +1,4 @@
-"""Phase group: scores of placements, and the post-filter of a root (spec §4.8, §6, §7.1)."""
+"""Phase group: scores of placements, and the post-filter of a root."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def run_placement_score(
     group: PodGroupInfo,
     candidates: Sequence[Candidate],
 ) -> PlacementScores | Status:
-    """Score every candidate, normalise, weigh, sum (spec §6.5)."""
+    """Score every candidate, normalise, weigh, sum."""
     raw: list[list[int]] = []
     for plugin, _ in plugins:
         scores: list[int] = []
@@ -84,7 +84,7 @@ def run_pod_group_post_filter(
     root: PoppedPodGroupInfo,
     schedule: SchedulingFunction,
 ) -> tuple[PodGroupPostFilterResult | None, Status | None]:
-    """In order: Success or UU ends, Unschedulable reasons are collected, anything else is an Error (spec §7.1)."""
+    """In order: Success or UU ends, Unschedulable reasons are collected, anything else is an Error."""
     reasons: list[str] = []
     for plugin in plugins:
         result, status = plugin.pod_group_post_filter(state, root, schedule)

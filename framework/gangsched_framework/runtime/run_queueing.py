@@ -1,4 +1,4 @@
-"""Phase queueing: PreEnqueue and the registrations of events and hints (spec §2.7-§2.8)."""
+"""Phase queueing: PreEnqueue and the registrations of events and hints."""
 
 from __future__ import annotations
 

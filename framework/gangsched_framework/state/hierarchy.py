@@ -1,4 +1,4 @@
-"""The one Forest: every observed group, parent and child links, and the pods of each leaf (spec §1.4, §2.1, §3).
+"""The one Forest: every observed group, parent and child links, and the pods of each leaf.
 
 Queue, readiness, plugins and cycle share it. Links are by name: a child is linked under its parent's key even while the
 parent is not observed (a *placeholder*), so that order of arrival does not matter. Readiness counters are kept in step
@@ -18,7 +18,7 @@ from gangsched_framework.state.readiness import Record, tree_of
 from gangsched_framework.state.tally import Tally
 
 MAX_PARENT_LINKS = 4
-"""Deepest legal path: four parent links from a leaf to its root (DIV-18)."""
+"""Deepest legal path: four parent links from a leaf to its root."""
 
 _LEGAL_DEPTHS = range(1, MAX_PARENT_LINKS + 2)
 
@@ -91,7 +91,7 @@ class Forest:
         self._records[group.key].group = group
 
     def delete_group(self, key: EntityKey) -> None:
-        """Forget a group's object; its pods and children stay under its name (spec §3.4). O(depth + leaves below)."""
+        """Forget a group's object; its pods and children stay under its name. O(depth + leaves below)."""
         self._latest = None
         record = self._records[key]
         if record.parent is not None:
@@ -113,7 +113,7 @@ class Forest:
                 self.roots.pop(leaf, None)
 
     def _order(self, group: Group) -> tuple[object, ...]:
-        # DIV-3: by name, then type; `creation` is v1.37.2's order (whole seconds, then name).
+        # By name, then type; `creation` is v1.37.2's order (whole seconds, then name).
         if self._child_order == "creation":
             return (group.creation_timestamp // 1_000_000_000, group.name, group.key.kind)
         return (group.name, group.key.kind)
@@ -187,7 +187,7 @@ class Forest:
         self._prune(record)
 
     def assume(self, pod: Pod, node_name: str) -> None:
-        """A waiting member is being bound to a node: it counts as scheduled (spec §3.8)."""
+        """A waiting member is being bound to a node: it counts as scheduled."""
         record = self._records.get(pod.group_key) if pod.group_key is not None else None
         if record is not None and pod.uid in record.pods:
             record.scheduled[pod.uid] = node_name
@@ -284,7 +284,7 @@ class Forest:
     def quorum(self, leaf: EntityKey) -> tuple[Group, bool]:
         """The root of a leaf, and whether it meets its quorum. O(depth).
 
-        Fails closed beyond four parent links (DIV-18). Raises HierarchyError.
+        Fails closed beyond four parent links. Raises HierarchyError.
         """
         record = self._records.get(leaf)
         for _ in _LEGAL_DEPTHS:
@@ -297,12 +297,12 @@ class Forest:
         raise HierarchyError(f"hierarchy of {leaf} is deeper than maximum of {MAX_PARENT_LINKS} or has a cycle")
 
     def ready(self, key: EntityKey) -> bool:
-        """Whether a group meets its quorum (spec §3.2). O(1)."""
+        """Whether a group meets its quorum. O(1)."""
         record = self._records.get(key)
         return record is not None and record.group is not None and record.ready
 
     def same_hierarchy(self, a: EntityKey, b: EntityKey) -> bool:
-        """Whether two groups stand under one root; False when either is unresolved (spec §3.5.4)."""
+        """Whether two groups stand under one root; False when either is unresolved."""
         root = self.root(a)
         return root is not None and (a == b or root == self.root(b))
 

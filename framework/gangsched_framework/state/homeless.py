@@ -18,7 +18,7 @@ class Homeless:
     """``pods`` by node and ``namespace/name``, in order of arrival; no node without any.
 
     ``ports``: the host ports in use on such a node. A set as on a row: one leaving pod frees the triple, though another
-    has it, too (spec node-plugins.md §7.5.3).
+    has it, too.
     """
 
     pods: dict[str, dict[str, Pod]] = field(factory=dict)

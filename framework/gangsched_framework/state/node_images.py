@@ -1,4 +1,4 @@
-"""Which images the nodes hold: one size per name for the whole cluster (spec node-plugins.md §3.6)."""
+"""Which images the nodes hold: one size per name for the whole cluster."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""NodeInfo: a node as plugins see it. A view of one row of the node table, never a second store (architecture §5)."""
+"""NodeInfo: a node as plugins see it. A view of one row of the node table, never a second store."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from gangsched_framework.state.node_rows import NodeRows
 class NodeInfo:
     """Read-only view of a node: the API object, the pods on it, and the sums over them.
 
-    Amounts: milli-CPU, bytes, counts. ``requested`` sums §3.4 of node-plugins.md, ``nonzero_*`` its §3.5; assigned,
+    Amounts: milli-CPU, bytes, counts. ``requested`` sums pod requests, ``nonzero_*`` with scoring defaults; assigned,
     assumed and terminating pods count.
     """
 
@@ -70,11 +70,11 @@ class NodeInfo:
 
     @property
     def used_ports(self) -> Mapping[tuple[str, str, int], int]:
-        """Host ports in use, ``(ip, protocol, port)``. A set (spec node-plugins.md §7.5.3): values carry no meaning."""
+        """Host ports in use, ``(ip, protocol, port)``. A set: values carry no meaning."""
         return self._rows.ports.get(self.row, _NO_PORTS)
 
     def image_size(self, name: str) -> int:
-        """Size in bytes of image ``name`` if this node has it, else 0: the first reporter's size (§3.6)."""
+        """Size in bytes of image ``name`` if this node has it, else 0: the first reporter's size."""
         return self._rows.images.size(self.name, name)
 
     def __repr__(self) -> str:

@@ -20,7 +20,7 @@ def by_name(table: NodeTable) -> Sequence[int]:
 
 
 def upstream(table: NodeTable) -> Sequence[int]:
-    """``nodeOrder: upstream``: one node of each zone in turn, zones by first appearance (node-plugins.md §3.7)."""
+    """``nodeOrder: upstream``: one node of each zone in turn, zones by first appearance."""
     zones: dict[tuple[str, str], list[int]] = {}
     for node in table.known_nodes():
         zones.setdefault(zone_of(node), []).append(table.row_of[node.name])

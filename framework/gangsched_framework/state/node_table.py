@@ -1,4 +1,4 @@
-"""The node table: the one owner of node state (architecture.md §5).
+"""The node table: the one owner of node state.
 
 Columns over rows, rows in name order. Amounts live in ``array('q')`` so that scalar code reads them at list speed and
 numpy sees them without a copy. Every change of a row is logged in ``row_log``; adding or removing nodes starts a new
@@ -136,7 +136,7 @@ class NodeTable:
         self._stale = True
 
     def update_node(self, node: Node, *, moved_to_end: bool = False) -> None:
-        """Replace the object of a known node. ``moved_to_end``: its zone changed, so it counts as added last (§3.7)."""
+        """Replace the object of a known node. ``moved_to_end``: its zone changed, so it counts as added last."""
         old = self._known[node.name]
         if moved_to_end:
             del self._known[node.name]
@@ -290,7 +290,7 @@ class NodeTable:
         changed = False
         if old is not like:
             changed = old.labels is not pod.labels or old.deletion_timestamp != pod.deletion_timestamp
-            again = changed and pod.spec.host_ports  # which another that left may have taken along (spec §7.5.3)
+            again = changed and pod.spec.host_ports  # which another that left may have taken along
             resized = (old.status.allocated or pod.status.allocated) and old.usage != pod.usage
             if old.spec is not pod.spec or old.priority != pod.priority or resized or again:
                 self._take(row, key)
@@ -322,7 +322,7 @@ class NodeTable:
         if spec.host_ports and row in self.ports:
             ports = self.ports[row]
             for port in spec.host_ports:
-                ports.pop(port, None)  # a set upstream: one leaving pod frees the triple (spec §7.5.3)
+                ports.pop(port, None)  # a set upstream: one leaving pod frees the triple
             if not ports:
                 del self.ports[row]
         if self.move_log is not None:

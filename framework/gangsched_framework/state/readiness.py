@@ -1,4 +1,4 @@
-"""Readiness (quorum) of groups: counters that move only when a threshold is crossed (spec §3.1-§3.4).
+"""Readiness (quorum) of groups: counters that move only when a threshold is crossed.
 
 A leaf is ready when it knows at least M pods, waiting or scheduled; a composite group when at least M direct children
 are ready. A crossing changes the parent's counter by one and may travel on: O(depth). A cycle of parents is harmless,
@@ -38,7 +38,7 @@ class Record:
     )
     """In order; a leaf never has any, so all leaves share one empty list."""
     required: int = field(init=False, default=1)
-    """M (spec §3.1)."""
+    """M."""
     alone: PodGroupInfo | None = field(init=False, default=None)
     """The tree of the group while it has no children."""
 

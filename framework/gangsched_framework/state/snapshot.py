@@ -1,4 +1,4 @@
-"""Snapshot: the world of one cycle, with one undo log (architecture.md §2).
+"""Snapshot: the world of one cycle, with one undo log.
 
 It reads the node table itself: nothing is copied. While a cycle runs the engine keeps cluster events away from the
 table, so the snapshot is frozen but for the cycle's own tentative steps, which ``rollback`` takes back, last in first
@@ -100,7 +100,7 @@ class Snapshot:
         return [infos[row] for row in sorted(self.table.affinity_pods)]
 
     def scheduled(self, leaf: EntityKey) -> int:
-        """Scheduled count of a PodGroup: assigned + assumed pods, tentative steps included (spec §3.8)."""
+        """Scheduled count of a PodGroup: assigned + assumed pods, tentative steps included."""
         return self.forest.scheduled_count(leaf) + self._group_delta.get(leaf, 0)
 
     # --- tentative steps ------------------------------------------------------------------------------------------

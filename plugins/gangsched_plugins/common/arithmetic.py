@@ -1,4 +1,4 @@
-"""Arithmetic as the real scheduler does it, where Python's differs (spec node-plugins.md §9)."""
+"""Arithmetic as the real scheduler does it, where Python's differs."""
 
 from __future__ import annotations
 

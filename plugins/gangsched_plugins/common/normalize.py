@@ -1,4 +1,4 @@
-"""The default way to map raw node scores to 0…100 (spec node-plugins.md §5.6)."""
+"""The default way to map raw node scores to 0…100."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """Sums over the pods of each node and of each topology domain, kept in step by the node table's log of moves.
 
 A measure maps a pod to a number that depends on the pod alone. A pod that comes or goes costs one measure for each sum
-that is asked for again, whatever the number of nodes, pods and domains (spec node-plugins.md §7.9.9, §7.10.7).
+that is asked for again, whatever the number of nodes, pods and domains.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Label selectors and node selectors, compiled once and asked often (spec node-plugins.md §7.4.4-7, §7.9.2, §7.10.1).
+"""Label selectors and node selectors, compiled once and asked often.
 
 A compiled form is immutable and depends on the selector's value alone, so it may be kept and shared.
 """
@@ -28,7 +28,7 @@ class SelectorError(ValueError):
 
 
 def parse_int64(text: str) -> int | None:
-    """A signed 64-bit decimal as ``+6`` or ``007``; None for anything else (spec §7.4.6)."""
+    """A signed 64-bit decimal as ``+6`` or ``007``; None for anything else."""
     if not _INTEGER.fullmatch(text):
         return None
     number = int(text)
@@ -108,7 +108,7 @@ class NodeTerm:
     (key, value, whether it must be equal), all ANDed.
 
     ``errors`` is non-empty for a malformed term, which never matches. A term without expressions and fields matches
-    nothing either (spec §7.4.5).
+    nothing either.
     """
 
     __slots__ = ("empty", "errors", "fields", "tests")
@@ -136,7 +136,7 @@ class NodeTerm:
             if not test(labels):
                 return False
         for key, value, want in self.fields:
-            # Fields other than the name are unknown and read as the empty text (spec §7.4.7).
+            # Fields other than the name are unknown and read as the empty text.
             if ((node.name if key == NAME_FIELD else "") == value) is not want:
                 return False
         return True
@@ -164,7 +164,7 @@ def matches_any(terms: Iterable[NodeTerm], node: Node) -> bool:
 
 
 def matches_selector(selector: Iterable[tuple[str, str]], labels: Labels) -> bool:
-    """``spec.nodeSelector`` as pairs: each label exists with exactly that value (spec §7.4.4)."""
+    """``spec.nodeSelector`` as pairs: each label exists with exactly that value."""
     for key, value in selector:
         if labels.get(key) != value:
             return False

@@ -1,4 +1,4 @@
-"""Which taints a pod tolerates (spec node-plugins.md §7.3.1)."""
+"""Which taints a pod tolerates."""
 
 from __future__ import annotations
 

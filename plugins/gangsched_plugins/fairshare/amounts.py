@@ -1,7 +1,7 @@
-"""Amounts of resources as fair sharing counts them (spec fair-share.md §1.1-§1.3).
+"""Amounts of resources as fair sharing counts them.
 
-cpu in milli, memory in bytes, every other resource in milli, except ``pods`` in whole units (R1, R3). All are doubles;
-whole numbers may be ints. "No map of scalars" and "an empty map" are equal, but some rules tell them apart (R2).
+cpu in milli, memory in bytes, every other resource in milli, except ``pods`` in whole units. All are doubles;
+whole numbers may be ints. "No map of scalars" and "an empty map" are equal, but some rules tell them apart.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ class Amounts:
 
     @classmethod
     def of(cls, resources: Resources, pods: int = 0) -> Amounts:
-        """Integer resources in the units of this module (R3). ``pods``: what a task adds to its request (R8)."""
+        """Integer resources in the units of this module. ``pods``: what a task adds to its request."""
         return cls.named(stored_amounts(resources, pods))
 
     @classmethod
@@ -44,11 +44,11 @@ class Amounts:
 
     @classmethod
     def written(cls, nano_units: Mapping[str, int] | None) -> Amounts | None:
-        """What an API object says, in nano-units by name (R3); None = nothing."""
+        """What an API object says, in nano-units by name; None = nothing."""
         return None if nano_units is None else cls.named(written_amounts(nano_units))
 
     def get(self, name: str) -> float:
-        """The amount of resource ``name``, 0 when it is missing (R6)."""
+        """The amount of resource ``name``, 0 when it is missing."""
         if name == CPU:
             return self.cpu
         if name == MEMORY:
@@ -61,13 +61,13 @@ class Amounts:
         return self.scalars or {}
 
     def names(self) -> tuple[str, ...]:
-        """Resources of at least ε: cpu, memory, then scalars by name (R5)."""
+        """Resources of at least ε: cpu, memory, then scalars by name."""
         fixed = [(CPU, self.cpu), (MEMORY, self.memory), *sorted(self.others.items())]
         return tuple(name for name, amount in fixed if amount >= EPSILON)
 
     @property
     def is_empty(self) -> bool:
-        """Whether nothing counts; ``pods`` is not looked at (R10)."""
+        """Whether nothing counts; ``pods`` is not looked at."""
         return (
             self.cpu < EPSILON
             and self.memory < EPSILON
@@ -77,7 +77,7 @@ class Amounts:
     # --- arithmetic -------------------------------------------------------------------------------------------------
 
     def plus(self, other: Amounts) -> Amounts:
-        """The sum of every resource (R12)."""
+        """The sum of every resource."""
         scalars = dict(self.others)
         for name, amount in other.others.items():
             scalars[name] = scalars.get(name, 0) + amount
@@ -85,7 +85,7 @@ class Amounts:
         return Amounts(self.cpu + other.cpu, self.memory + other.memory, scalars if named else None)
 
     def minus(self, other: Amounts) -> Amounts:
-        """The difference, which may be negative; without a map of its own, ``other``'s scalars are ignored (R14)."""
+        """The difference, which may be negative; without a map of its own, ``other``'s scalars are ignored."""
         scalars = self.scalars
         if scalars is not None and other.scalars:
             scalars = dict(scalars)
@@ -94,12 +94,12 @@ class Amounts:
         return Amounts(self.cpu - other.cpu, self.memory - other.memory, scalars)
 
     def times(self, factor: float) -> Amounts:
-        """Every resource scaled (R15)."""
+        """Every resource scaled."""
         scalars = self.scalars and {name: amount * factor for name, amount in self.scalars.items()}
         return Amounts(self.cpu * factor, self.memory * factor, scalars)
 
     def capped_by(self, limit: Amounts, missing: Missing) -> Amounts:
-        """The minimum of every resource (R18).
+        """The minimum of every resource.
 
         cpu and memory missing in ``limit`` really are 0; a scalar missing there is 0, or no limit for ``infinity``.
         """
@@ -111,7 +111,7 @@ class Amounts:
         return Amounts(min(self.cpu, limit.cpu), min(self.memory, limit.memory), scalars)
 
     def raised_to(self, floor: Amounts) -> Amounts:
-        """The maximum of every resource; negative scalars are dropped (R19)."""
+        """The maximum of every resource; negative scalars are dropped."""
         cpu, memory = max(self.cpu, floor.cpu), max(self.memory, floor.memory)
         if self.scalars is None and floor.scalars is None:
             return Amounts(cpu, memory)
@@ -125,6 +125,6 @@ NO_AMOUNTS = Amounts()
 
 
 def capability_of(written: Amounts) -> Amounts:
-    """A capability as it limits: cpu and memory of 0 or less, or absent, are unlimited (P3r)."""
+    """A capability as it limits: cpu and memory of 0 or less, or absent, are unlimited."""
     cpu = written.cpu if written.cpu > 0 else UNLIMITED
     return Amounts(cpu, written.memory if written.memory > 0 else UNLIMITED, written.scalars)

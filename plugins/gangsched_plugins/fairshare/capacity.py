@@ -1,4 +1,4 @@
-"""Fixed quotas: what a tenant deserves is written down, nothing is water-filled (spec fair-share.md §4.6, K2-K4)."""
+"""Fixed quotas: what a tenant deserves is written down, nothing is water-filled."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ CapacityRank = tuple[float, bool]
 
 
 def quota(deserved: Amounts, real_capability: Amounts, guarantee: Amounts) -> Amounts:
-    """What a tenant deserves: as written, at most its real capability, at least its guarantee (K2).
+    """What a tenant deserves: as written, at most its real capability, at least its guarantee.
 
     Its request does not limit it; weights are not used.
     """
@@ -18,10 +18,10 @@ def quota(deserved: Amounts, real_capability: Amounts, guarantee: Amounts) -> Am
 
 
 def capacity_share(allocated: Amounts, deserved: Amounts) -> float:
-    """As the share of Proportion, but always 1 for a tenant that deserves nothing (K3)."""
+    """As the share of Proportion, but always 1 for a tenant that deserves nothing."""
     return 1 if deserved.is_empty else share_of_deserved(allocated, deserved)
 
 
 def capacity_rank(allocated: Amounts, deserved: Amounts) -> CapacityRank:
-    """Lower share first; of equal ones the tenant that deserves something (K4)."""
+    """Lower share first; of equal ones the tenant that deserves something."""
     return capacity_share(allocated, deserved), deserved.is_empty

@@ -1,4 +1,4 @@
-"""Capacity, live: written quotas, of single tenants or of a hierarchy (spec fair-share.md §4.6)."""
+"""Capacity, live: written quotas, of single tenants or of a hierarchy."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ class CapacityBook(Book):
     """What each tenant deserves and may have at most; both change with Queues and nodes only.
 
     ``hierarchical``: quotas form a tree by ``parent``, ancestors count what is below them. An ancestor's share is
-    always that of its present allocation (upstream's is stale, K13).
+    always that of its present allocation (upstream's is stale).
     """
 
     def __init__(self, accounts: Accounts, *, hierarchical: bool) -> None:
@@ -43,7 +43,7 @@ class CapacityBook(Book):
     def _on_requested(self, job: JobAccount) -> None:
         branch = (self._branches or {}).get(job.tenant.name)
         if self._not_ready or (self.hierarchical and branch is not None and branch.children):
-            self._branches = None  # jobs in an inner queue break the hierarchy (K12)
+            self._branches = None  # jobs in an inner queue break the hierarchy
 
     def _start_anew(self) -> None:
         self._branches = None
@@ -64,21 +64,21 @@ class CapacityBook(Book):
     # --- answers ----------------------------------------------------------------------------------------------------
 
     def key(self, tenant: str) -> Key:
-        """Priority, then the share of its quota; in a hierarchy that of each ancestor first (K4)."""
+        """Priority, then the share of its quota; in a hierarchy that of each ancestor first."""
         branch = self.branches().get(tenant) or Branch(Quota(tenant))  # pods may name a Queue that does not exist
         if self.hierarchical:
             return order_key(branch)
         return (-branch.quota.priority, *branch.rank)
 
     def refusal(self, tenant: str) -> str:
-        """Why nobody is served, or this tenant is not (K6, K12); '' = it is."""
+        """Why nobody is served, or this tenant is not; '' = it is."""
         branch = self.branches().get(tenant)
         if self._not_ready:
             return f"the hierarchy of queues is not ready: {self._not_ready}"
         return f"queue {tenant} is not a leaf of the hierarchy" if branch is not None and branch.children else ""
 
     def beyond(self, tenant: TenantAccount, request: Vector, *, tentative: bool = False) -> str:
-        """Why a tenant may not take ``request``: it or an ancestor would exceed its real capability (K6)."""
+        """Why a tenant may not take ``request``: it or an ancestor would exceed its real capability."""
         branch = self.branches().get(tenant.name)
         if branch is None:
             return ""

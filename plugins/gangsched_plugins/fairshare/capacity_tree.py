@@ -1,7 +1,7 @@
-"""Quotas of a hierarchy of tenants (spec fair-share.md §4.6, K4, K12).
+"""Quotas of a hierarchy of tenants.
 
 Jobs belong to leaves; an ancestor counts what is below it. A broken hierarchy is reported as a text, and then nobody is
-served (K12 "not ready").
+served (Volcano's "not ready").
 """
 
 from __future__ import annotations
@@ -65,7 +65,7 @@ class NotReady(Exception):
 
 
 def build_tree(quotas: Sequence[Quota], demands: Mapping[str, Demand], cluster: Amounts) -> dict[str, Branch]:
-    """Every tenant of the hierarchy by name. ``demands``: those of leaves with jobs. Raises NotReady (K12)."""
+    """Every tenant of the hierarchy by name. ``demands``: those of leaves with jobs. Raises NotReady."""
     branches = {quota.name: Branch(quota) for quota in sorted(quotas, key=lambda quota: quota.name)}
     root = branches.get(ROOT)
     if root is None:
@@ -141,7 +141,7 @@ def _inherited(written: Amounts | None, parent: Amounts) -> Amounts:
 
 
 def compare_branches(left: Branch, right: Branch) -> int:
-    """-1, 0 or 1: who is served first (K4). Not transitive: ancestors that tie let their leaves' ages decide."""
+    """-1, 0 or 1: who is served first. Not transitive: ancestors that tie let their leaves' ages decide."""
     if left.quota.priority != right.quota.priority:
         return -1 if left.quota.priority > right.quota.priority else 1
     if bool(left.children) != bool(right.children):

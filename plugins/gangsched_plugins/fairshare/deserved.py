@@ -1,4 +1,4 @@
-"""What each tenant deserves: weighted water-filling with guarantees and limits (spec fair-share.md §4.2, P8r).
+"""What each tenant deserves: weighted water-filling with guarantees and limits.
 
 In rounds, what remains is offered to all tenants not yet met, by weight. A tenant keeps of its offer what its real
 capability and its request allow, but never less than its guarantee; what it did not take is offered again. This is the
@@ -18,7 +18,7 @@ from gangsched_plugins.fairshare.differences import difference, excess
 
 @frozen
 class Claim:
-    """What one tenant brings to the division. ``weight`` is taken as it is: 0 and negative ones too (P10r)."""
+    """What one tenant brings to the division. ``weight`` is taken as it is: 0 and negative ones too."""
 
     name: str
     weight: int
@@ -47,9 +47,9 @@ class Division:
 
 
 def divide(total: Amounts, claims: Sequence[Claim]) -> Division:
-    """Water-fill ``total``. Give the claims by name: their order moves last bits of sums (P9r).
+    """Water-fill ``total``. Give the claims by name: their order moves last bits of sums.
 
-    A last bit may cost a round more, which moves less than ε of anything but ``pods``, for which no round waits (R10).
+    A last bit may cost a round more, which moves less than ε of anything but ``pods``, for which no round waits.
     """
     deserved = {claim.name: NO_AMOUNTS for claim in claims}
     unmet = list(claims)

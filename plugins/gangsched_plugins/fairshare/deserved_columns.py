@@ -1,4 +1,4 @@
-"""Water-filling for many tenants at once: ``deserved`` over numpy columns, bit for bit (spec fair-share.md §4.2, P8r).
+"""Water-filling for many tenants at once: ``deserved`` over numpy columns, bit for bit.
 
 Rows are tenants in name order, columns resources. Whether a scalar is named at all matters to one rule (an amount that
 did not change means "met"), so a mask goes with every matrix; what is not named is 0.
@@ -54,7 +54,7 @@ class DeservedTable:
     _fixed: Mask = field(init=False)
     """cpu and memory, which every amount names."""
     _counted: Mask = field(init=False)
-    """All but ``pods``: what is left of them does not keep the rounds going (R10)."""
+    """All but ``pods``: what is left of them does not keep the rounds going."""
     _named_at_first: tuple[Mask, Mask] = field(init=False)
     """What the total names, and what tenants do before the first round."""
     _deserved: Matrix = field(init=False)
@@ -182,7 +182,7 @@ class DeservedTable:
             given = _sum(np.maximum(after - before, 0.0))
             returned = _sum(np.maximum(before - after, 0.0))
             remaining = np.maximum((offered + returned) - given, 0.0)
-            remaining_named = (remaining > 0.0) | fixed  # a difference names what is left of something only (R30)
+            remaining_named = (remaining > 0.0) | fixed  # a difference names what is left of something only
             if max(remaining[self._counted].tolist()) < EPSILON:
                 break
             if remaining.tolist() == offered.tolist() and remaining_named.tolist() == offered_named.tolist():
@@ -191,7 +191,7 @@ class DeservedTable:
             first = False
 
     def _raise(self, after: Matrix, named: Mask, rows: NDArray[np.intp], fixed: Mask) -> tuple[Matrix, Mask]:
-        """Step d: the maximum with the guarantee, where negative scalars are dropped (R19)."""
+        """Step d: the maximum with the guarantee, where negative scalars are dropped."""
         if not self._any_guarantee:
             return np.maximum(after, 0), named & ((after >= 0) | fixed)
         floor, floor_named = self._guarantee[rows], self._guaranteed[rows]

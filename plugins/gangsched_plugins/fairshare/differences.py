@@ -1,15 +1,15 @@
-"""How far two amounts are apart, and ratios (spec fair-share.md §1.5)."""
+"""How far two amounts are apart, and ratios."""
 
 from __future__ import annotations
 
 from gangsched_plugins.fairshare.amounts import Amounts, Missing
 
 ABSENT = -1.0
-"""Marks a scalar that one side does not name, when a missing one counts as infinity (R30)."""
+"""Marks a scalar that one side does not name, when a missing one counts as infinity."""
 
 
 def difference(left: Amounts, right: Amounts, missing: Missing) -> tuple[Amounts, Amounts]:
-    """(increase, decrease) from right to left; both always hold a map of scalars (R30)."""
+    """(increase, decrease) from right to left; both always hold a map of scalars."""
     more: dict[str, float] = {}
     less: dict[str, float] = {}
     for name in sorted({**left.others, **right.others}):
@@ -29,12 +29,12 @@ def difference(left: Amounts, right: Amounts, missing: Missing) -> tuple[Amounts
 
 
 def excess(left: Amounts, right: Amounts) -> Amounts:
-    """What the left has above the right, never negative (R31)."""
+    """What the left has above the right, never negative."""
     return difference(left, right, "zero")[0]
 
 
 def share(part: float, whole: float) -> float:
-    """``part / whole``; of nothing, nothing is 0 and anything is 1 (R33)."""
+    """``part / whole``; of nothing, nothing is 0 and anything is 1."""
     if whole == 0:
         return 0 if part == 0 else 1
     return part / whole

@@ -1,4 +1,4 @@
-"""DRF, live: the dominant share of each job, by what its bound pods hold (spec fair-share.md §3.1)."""
+"""DRF, live: the dominant share of each job, by what its bound pods hold."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ class DominantBook(Book):
         self.accounts.moved.jobs.update(self.jobs_holding())
 
     def share(self, job: EntityKey) -> float:
-        """max over the cluster's resources of allocated / total (D2)."""
+        """max over the cluster's resources of allocated / total."""
         account = self.accounts.jobs.get(job)
         if account is None or not account.allocated:
             return 0

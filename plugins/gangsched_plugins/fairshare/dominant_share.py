@@ -1,4 +1,4 @@
-"""Dominant share: the largest part of any one resource somebody holds (spec fair-share.md §3.1; Ghodsi et al. 2011)."""
+"""Dominant share: the largest part of any one resource somebody holds (Ghodsi et al. 2011)."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ class DominantShare:
 
 
 def dominant_share(allocated: Amounts, total: Amounts) -> DominantShare:
-    """max over the resources of ``total`` of allocated / total (D2).
+    """max over the resources of ``total`` of allocated / total.
 
     Ties keep the earlier of cpu, memory, others by name. ``pods`` is a resource like any other; resources that
     ``total`` does not have are ignored.

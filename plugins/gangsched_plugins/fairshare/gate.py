@@ -117,7 +117,7 @@ class TenantGate:
     def _refusal(self, pod: Pod, *, tentative: bool) -> str:
         job = self.accounts.job_of(pod.key)
         if job is None:
-            return ""  # an orphan counts for nobody (P18r)
+            return ""  # an orphan counts for nobody
         tenant, vector = job.tenant, self.accounts.vector(pod)
         if tentative and (reserved := self._reserved(job)):
             vector = tuple(total if own else 0 for own, total in zip(vector, plus(vector, reserved), strict=False))

@@ -1,4 +1,4 @@
-"""Hierarchical DRF: the tree of shares (spec fair-share.md §3.4, D12-D17, D19; Bhattacharya et al. 2013).
+"""Hierarchical DRF: the tree of shares (Bhattacharya et al. 2013).
 
 Leaves are jobs, inner nodes are tenants and departments. What a parent holds is the sum of its children, in which every
 child that still can use more is scaled down to the least share among these, so that a child with much of one resource
@@ -83,7 +83,7 @@ class HdrfTree:
     # --- changes ----------------------------------------------------------------------------------------------------
 
     def place(self, path: Sequence[str], weights: Sequence[float]) -> HdrfNode:
-        """The inner node at ``path`` below the root, made if need be. An existing node keeps its first weight (D14)."""
+        """The inner node at ``path`` below the root, made if need be. An existing node keeps its first weight."""
         node = self.root
         for name, weight in zip(path, weights, strict=True):
             child = node.children.get(name)
@@ -161,7 +161,7 @@ class HdrfTree:
             node = node.parent
 
     def _combine(self, node: HdrfNode) -> bool:
-        """Sum up one inner node (D16). False when nothing came of it."""
+        """Sum up one inner node. False when nothing came of it."""
         before = node.allocated, node.share, node.saturated
         holding: list[HdrfNode] = list(node.holding.values())
         least = min([self._weighed(child) for child in holding if child.share and not child.saturated], default=1.0)
@@ -203,11 +203,11 @@ class HdrfTree:
         if self.mode == "paper":
             rest = [(wanted > held, free) for held, wanted, free in rows]
             return not any(more for more, _ in rest) or any(more and not free for more, free in rest)
-        # D15: only what is held is looked at, and one satisfied or exhausted resource is enough
+        # Only what is held is looked at, and one satisfied or exhausted resource is enough
         return any(held >= EPSILON and wanted != 0 and (held >= wanted or not free) for held, wanted, free in rows)
 
     def _find_demanding(self) -> list[bool]:
-        """Which resources the cluster has some of left (D15)."""
+        """Which resources the cluster has some of left."""
         pairs = zip(self.allocated, self.total, strict=True)
         return [total >= EPSILON and held < total for held, total in pairs]
 

@@ -1,4 +1,4 @@
-"""Hierarchical DRF, live: the tree of all jobs, and the place of each tenant in it (spec fair-share.md §3.4)."""
+"""Hierarchical DRF, live: the tree of all jobs, and the place of each tenant in it."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ class HdrfBook(Book):
     """Keeps the tree in step: an event costs the siblings that hold something, on the way up.
 
     ``refusal`` says why a tenant has no place: its path runs through another tenant's, or gives a level another weight
-    than an earlier one by name did (E54, D13).
+    than an earlier one by name did.
     """
 
     def __init__(self, accounts: Accounts, mode: Mode) -> None:
@@ -53,7 +53,7 @@ class HdrfBook(Book):
         return self._tree
 
     def key(self, tenant: str) -> HdrfKey:
-        """(saturated, share / weight) of each level (D18)."""
+        """(saturated, share / weight) of each level."""
         return path_key(self.tree, self._path(tenant)[0])
 
     def branch(self, tenant: str) -> Branch:
@@ -160,5 +160,5 @@ def _written_path(name: str, queue: Queue | None) -> tuple[Path, str]:
     try:
         path = parse_hierarchy(annotations.get(HIERARCHY, ""), annotations.get(HIERARCHY_WEIGHTS, ""))
     except ValueError as problem:
-        return own, f"queue {name}: its hierarchy has {problem}"  # E55
+        return own, f"queue {name}: its hierarchy has {problem}"
     return (path, "") if path[0] else (own, "")

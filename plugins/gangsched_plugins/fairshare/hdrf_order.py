@@ -1,4 +1,4 @@
-"""Who is served first in hierarchical DRF (spec fair-share.md §3.4, D18-D20)."""
+"""Who is served first in hierarchical DRF."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ HdrfKey = tuple[tuple[bool, float], ...]
 
 
 def parse_hierarchy(path: str, weights: str) -> tuple[tuple[str, ...], tuple[float, ...]]:
-    """The two annotations of a tenant, without the root: names of the levels and their weights (D13-D14).
+    """The two annotations of a tenant, without the root: names of the levels and their weights.
 
     A weight that is no number is 0, and 0 counts as 1 when the node is made. Raises ValueError when there are fewer
     weights than levels, which crashes upstream.
@@ -29,7 +29,7 @@ def _number(text: str) -> float:
 
 
 def compare_paths(tree: HdrfTree, left: Sequence[str], right: Sequence[str]) -> float:
-    """< 0: left first, 0: no opinion, > 0: right first (D18). ``left``, ``right``: levels below the root.
+    """< 0: left first, 0: no opinion, > 0: right first. ``left``, ``right``: levels below the root.
 
     Not transitive for paths of different depth: those that tie at the shorter depth are left to age and name. It serves
     the comparison with recorded orders; ``path_key`` orders.

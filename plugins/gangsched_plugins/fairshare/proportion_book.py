@@ -1,4 +1,4 @@
-"""Proportion, live: what tenants deserve by water-filling, and what they may still take (spec fair-share.md §4)."""
+"""Proportion, live: what tenants deserve by water-filling, and what they may still take."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _MOST_REQUESTS = 10_000
 
 
 class ProportionBook(Book):
-    """Deserved amounts and shares of every tenant with a Queue and pods; others deserve nothing (P2r).
+    """Deserved amounts and shares of every tenant with a Queue and pods; others deserve nothing.
 
     Binding changes what a tenant holds and neither its request nor the division, so a bind costs one tenant's share.
     The division is made anew when a request changed in a way that matters (``DeservedTable.set_request``), when nodes
@@ -54,7 +54,7 @@ class ProportionBook(Book):
     # --- answers ----------------------------------------------------------------------------------------------------
 
     def share(self, tenant: TenantAccount) -> float:
-        """max over what is deserved of allocated / deserved (P11r)."""
+        """max over what is deserved of allocated / deserved."""
         if not self._settled:
             self.settle()
         divisors = self._divisors.get(tenant.name)
@@ -68,7 +68,7 @@ class ProportionBook(Book):
         return self._deserved.get(tenant) or self.padded(())
 
     def overused(self, tenant: TenantAccount) -> str:
-        """Why a tenant is overused: everything it deserves is used up, ``pods`` included (P13r); '' = it is not."""
+        """Why a tenant is overused: everything it deserves is used up, ``pods`` included; '' = it is not."""
         name, deserved, held = tenant.name, self.deserved(tenant.name), tenant.allocated
         count, shown = len(held), -1
         for index, most in enumerate(deserved):
@@ -83,7 +83,7 @@ class ProportionBook(Book):
         return f"queue {name} is overused: {resource} {used} of deserved {part}"
 
     def beyond(self, tenant: TenantAccount, request: Vector, *, tentative: bool = False) -> str:
-        """Why a tenant may not take ``request``: in some resource it would exceed what it deserves (P14r); '' = it may.
+        """Why a tenant may not take ``request``: in some resource it would exceed what it deserves; '' = it may.
 
         ``tentative``: the steps of the running cycle count too.
         """
@@ -101,7 +101,7 @@ class ProportionBook(Book):
         return ""
 
     def _wanted(self, request: Vector) -> tuple[tuple[int, int], ...]:
-        """(resource, amount) of what is requested; ``pods`` is never looked at (R23)."""
+        """(resource, amount) of what is requested; ``pods`` is never looked at."""
         found = self._of_request.get(request)
         if found is None:
             if len(self._of_request) > _MOST_REQUESTS:

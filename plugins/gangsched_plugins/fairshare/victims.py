@@ -1,4 +1,4 @@
-"""Whom fairness lets give way to another (spec fair-share.md §3.2, §3.5, §4.3 P17r).
+"""Whom fairness lets give way to another.
 
 Each rule answers a list of candidates with those it accepts, in their order; which of them must really go is decided by
 whoever asks.
@@ -17,7 +17,7 @@ from gangsched_plugins.fairshare.hdrf import HdrfTree, Vector
 from gangsched_plugins.fairshare.hdrf_order import compare_paths
 
 SHARE_TOLERANCE = 1e-6
-"""How much two dominant shares may differ and still count as equal (D9)."""
+"""How much two dominant shares may differ and still count as equal."""
 
 
 @frozen
@@ -32,7 +32,7 @@ class Candidate:
 def drf_victims(
     preemptor: Amounts, candidates: Sequence[Candidate], allocated: Mapping[str, Amounts], total: Amounts
 ) -> list[str]:
-    """Tasks whose job would, without them, still have the preemptor's share or more (D8-D10).
+    """Tasks whose job would, without them, still have the preemptor's share or more.
 
     ``preemptor``: what its job holds plus what it asks for. Every candidate of a job counts as gone for the next ones,
     even one that was refused. Candidates of jobs not in ``allocated`` are left out.
@@ -53,7 +53,7 @@ def drf_victims(
 def proportion_victims(
     candidates: Sequence[Candidate], allocated: Mapping[str, Amounts], deserved: Mapping[str, Amounts]
 ) -> list[str]:
-    """Tasks of tenants that hold more than they deserve in some resource, until they no longer do (P17r).
+    """Tasks of tenants that hold more than they deserve in some resource, until they no longer do.
 
     The last one may take a tenant below what it deserves; guarantees are not looked at.
     """
@@ -78,7 +78,7 @@ class Reclaim:
 
 
 def hdrf_victims(tree: HdrfTree, reclaimer: Reclaim, candidates: Sequence[tuple[str, Reclaim]]) -> list[str]:
-    """Tasks without which their tenant would still be served after the reclaimer's (D22-D25).
+    """Tasks without which their tenant would still be served after the reclaimer's.
 
     Each candidate is judged by itself, so all of equal ones are named. The tree is left as it was.
     """

@@ -1,4 +1,4 @@
-"""InterPodAffinity: pods that want to be near other pods, or away from them (spec node-plugins.md §7.10)."""
+"""InterPodAffinity: pods that want to be near other pods, or away from them."""
 
 from gangsched_plugins.inter_pod_affinity.plugin import InterPodAffinity
 

@@ -1,4 +1,4 @@
-"""The columnar form of inter-pod affinity: ``filtering`` and ``scoring`` over domains (spec node-plugins.md §7.10.2-4).
+"""The columnar form of inter-pod affinity: ``filtering`` and ``scoring`` over domains.
 
 A key whose domains are single nodes makes anti-affinity a matter of the node alone; everything else is asked per
 domain.
@@ -114,8 +114,8 @@ class Rules:
     """The required terms that bear on a pod.
 
     ``near``: counts of pods that match all own affinity terms, per key; ``alone``: with no such pod anywhere the pod
-    may be the first of its group; ``anywhere``: a match outside every domain counts as one (hostname fast path, spec
-    §7.10.6). ``away``: of pods that match an own anti-affinity term; ``repelling``: of terms that keep the pod away.
+    may be the first of its group; ``anywhere``: a match outside every domain counts as one (hostname fast path).
+    ``away``: of pods that match an own anti-affinity term; ``repelling``: of terms that keep the pod away.
     """
 
     near: Sequence[_Count]

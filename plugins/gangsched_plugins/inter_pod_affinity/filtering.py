@@ -1,4 +1,4 @@
-"""Counts of matching pods per topology domain, kept in step with pods added in thought (§7.10.2, §7.10.3)."""
+"""Counts of matching pods per topology domain, kept in step with pods added in thought."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ class FilterState:
     """What PreFilter leaves for Filter.
 
     ``terms`` are the incoming pod's, resolved; ``namespace_labels`` its namespace's. ``matching`` counts the pods that
-    match all affinity terms, domain or not: it matters with the hostname fast path only (spec §7.10.6).
+    match all affinity terms, domain or not: it matters with the hostname fast path only.
     """
 
     pod: Pod
@@ -109,7 +109,7 @@ class FilterState:
         return satisfied or self._first_of_group()
 
     def _first_of_group(self) -> bool:
-        # "nobody matches" is about the map, so a match outside every domain does not count (spec §7.10.3)
+        # "nobody matches" is about the map, so a match outside every domain does not count
         nobody = not self.affinity and not (self.fast_path and self.matching)
         return nobody and matches_all(self.terms.required_affinity, self.pod, self.namespace_labels)
 

@@ -1,4 +1,4 @@
-"""Which events may help a pod that its required terms, or those of others, rejected (spec node-plugins.md §7.10.5).
+"""Which events may help a pod that its required terms, or those of others, rejected.
 
 In hints a namespaceSelector is tested against empty labels: the namespaces are not looked up. Preferences, malformed
 ones too, say nothing.
@@ -32,7 +32,7 @@ def _after_assigned_pod(pod: Pod, old: object, new: object) -> Hint:
         return Hint.SKIP
     near, away = _near(pod), _away(pod)
     if near is None or away is None:
-        return Hint.QUEUE  # a hint that fails counts as Queue (spec podgroup-scheduling.md §2.7.1)
+        return Hint.QUEUE  # a hint that fails counts as Queue
     if old is None:
         return _queue_if(matches_all(near, other))
     assert isinstance(old, Pod)

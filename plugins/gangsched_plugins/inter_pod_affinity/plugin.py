@@ -75,7 +75,7 @@ class InterPodAffinity:
         return None, None
 
     def _watches_hostnames(self, nodes: Sequence[NodeInfo]) -> bool:
-        """With the fast path, any anti-affinity term on the hostname keeps Filter awake (spec §7.10.6)."""
+        """With the fast path, any anti-affinity term on the hostname keeps Filter awake."""
         return self._fast_path and any(
             term.key == HOSTNAME
             for node in nodes
@@ -94,7 +94,7 @@ class InterPodAffinity:
         return None
 
     def filter(self, state: CycleState, pod: Pod, node: NodeInfo) -> Status | None:
-        """Own affinity first, then own anti-affinity, then that of running pods (spec §7.10.3)."""
+        """Own affinity first, then own anti-affinity, then that of running pods."""
         data = self._read(state)
         labels = node.labels
         if not data.satisfies_affinity(labels):
@@ -138,7 +138,7 @@ class InterPodAffinity:
         labels = self._namespace_labels(pod)
         regards = self._templates.regards(pod, labels)
         if not pod.spec.has_affinity:
-            # with the fast path, nominated pods may repel the pod although no running one does (spec §7.10.6)
+            # with the fast path, nominated pods may repel the pod although no running one does
             return regards or (self._fast_path and bool(table.affinity_pods)) or None
         terms = compiled.resolved(self._handle.namespaces)
         return (meaning_of(terms), matches_all(terms.required_affinity, pod, labels), regards)

@@ -1,4 +1,4 @@
-"""Scores of preferred terms, those of the incoming pod and those of running pods (spec node-plugins.md §7.10.4)."""
+"""Scores of preferred terms, those of the incoming pod and those of running pods."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ class Opinions:
 
 
 class Weigher:
-    """Sums the weights per domain. Nodes without any label do not count (spec §7.10.4): they have no domain."""
+    """Sums the weights per domain. Nodes without any label do not count: they have no domain."""
 
     def __init__(self) -> None:
         self.sums: Sums = {}

@@ -1,7 +1,7 @@
-"""The kinds of affinity terms that running pods have, and what they say about an incoming pod (§7.10.2, §7.10.4).
+"""The kinds of affinity terms that running pods have, and what they say about an incoming pod.
 
 Pods of one template share their terms, so a cluster has few kinds; each is matched against an incoming pod's namespace
-and labels once, not once per running pod (spec node-plugins.md §7.10.7).
+and labels once, not once per running pod.
 """
 
 from __future__ import annotations

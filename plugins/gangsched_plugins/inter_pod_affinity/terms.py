@@ -1,4 +1,4 @@
-"""Affinity terms, compiled, and what it means that one matches a pod (spec node-plugins.md §7.10.1)."""
+"""Affinity terms, compiled, and what it means that one matches a pod."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""NodeResourcesFit: does the pod fit, and which fit is best (spec node-plugins.md §7.6)."""
+"""NodeResourcesFit: does the pod fit, and which fit is best."""
 
 from gangsched_plugins.node_resources_fit.plugin import NodeResourcesFit
 

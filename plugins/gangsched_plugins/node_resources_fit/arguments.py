@@ -1,4 +1,4 @@
-"""Arguments of NodeResourcesFit, checked when the plugin is built and not at load (spec node-plugins.md §2.7)."""
+"""Arguments of NodeResourcesFit, checked when the plugin is built and not at load."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ class FitArguments:
     ignored_groups: frozenset[str]
 
     def ignores(self, resource: str) -> bool:
-        """Whether Filter leaves a scalar out; only extended resources can be ignored (spec §7.6.1.4)."""
+        """Whether Filter leaves a scalar out; only extended resources can be ignored."""
         if "/" not in resource or "kubernetes.io/" in resource:
             return False
         return resource in self.ignored or resource.split("/", 1)[0] in self.ignored_groups

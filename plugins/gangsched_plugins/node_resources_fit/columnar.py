@@ -1,4 +1,4 @@
-"""The columnar form of Fit's Filter: ``fitting`` over whole columns (spec node-plugins.md §7.6.1)."""
+"""The columnar form of Fit's Filter: ``fitting`` over whole columns."""
 
 from __future__ import annotations
 

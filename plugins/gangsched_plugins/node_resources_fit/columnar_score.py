@@ -1,4 +1,4 @@
-"""The columnar form of Fit's Score: ``strategies`` over whole columns (spec node-plugins.md §7.6.2-7.6.3).
+"""The columnar form of Fit's Score: ``strategies`` over whole columns.
 
 ``//`` of int64 is the oracle's division for the non-negative amounts that occur here; so are quotients of exact floats,
 cut.
@@ -167,7 +167,7 @@ def _least_of_two(amounts: Sequence[int], capacities: Capacities) -> Callable[[F
 
 
 def _growth(resource: str, requests: PodRequests) -> int:
-    """What a pod that has come to a node adds to its used amount, which may be more than it asks (spec §3.5)."""
+    """What a pod that has come to a node adds to its used amount, which may be more than it asks."""
     if resource == CPU:
         return requests.nonzero_milli_cpu
     if resource == MEMORY:

@@ -1,4 +1,4 @@
-"""What a node lacks for a pod (spec node-plugins.md §7.6.1)."""
+"""What a node lacks for a pod."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ class Demand:
             for name, amount in requested.scalars.items()
             if amount and not (ignored is not None and ignored(name))
         )
-        # A scalar named with amount 0 asks for nothing but is not "no request" (spec §7.6.1.2).
+        # A scalar named with amount 0 asks for nothing but is not "no request".
         return cls(not (cpu or memory or storage or requested.scalars), cpu, memory, storage, scalars)
 
 
@@ -71,7 +71,7 @@ def refusal(demand: Demand, node: NodeInfo) -> Status | None:
 @lru_cache(maxsize=256)
 def refusal_status(reasons: tuple[str, ...], hopeless: bool) -> Status:
     """The status of these reasons."""
-    # One reason that evicting cannot lift makes the whole node unresolvable (spec §7.6.1.5).
+    # One reason that evicting cannot lift makes the whole node unresolvable.
     verdict = unresolvable if hopeless else unschedulable
     return verdict(*reasons, plugin=NODE_RESOURCES_FIT)
 

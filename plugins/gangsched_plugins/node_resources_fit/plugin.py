@@ -1,4 +1,4 @@
-"""The plugin: Filter, Score and PlacementScore over ``fitting`` and ``strategies``, and its hints (§7.6.7)."""
+"""The plugin: Filter, Score and PlacementScore over ``fitting`` and ``strategies``, and its hints."""
 
 from __future__ import annotations
 
@@ -103,7 +103,7 @@ class NodeResourcesFit:
     def score_placement(
         self, state: PlacementCycleState, group: PodGroupInfo, placement: Placement, assignments: Sequence[Assignment]
     ) -> int | Status:
-        """How full the placement's nodes would be together with the newly placed pods (group document §6.5)."""
+        """How full the placement's nodes would be together with the newly placed pods."""
         infos = self._handle.snapshot.all_nodes
         nodes = infos if placement.rows is None else [infos[row] for row in placement.rows]
         return score_placement(shares_of([a.pod for a in assignments], self._arguments.resources), nodes)
@@ -174,5 +174,5 @@ def _after_node_change(pod: Pod, old: object, new: object) -> Hint:
 
 
 def _after_device_class_change(pod: Pod, old: object, new: object) -> Hint:
-    # Extended resources served by a DeviceClass are not modelled (spec §7.6.6), so no class helps a pod.
+    # Extended resources served by a DeviceClass are not modelled, so no class helps a pod.
     return Hint.SKIP

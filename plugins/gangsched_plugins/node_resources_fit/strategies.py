@@ -1,4 +1,4 @@
-"""Ways to turn the use of a resource into a score, and their weighted mean (spec node-plugins.md §7.6.2-7.6.4).
+"""Ways to turn the use of a resource into a score, and their weighted mean.
 
 A strategy maps ``(used + asked, capacity)`` of one resource, capacity > 0, to 0…100.
 """
@@ -42,7 +42,7 @@ def most_allocated(total: int, capacity: int) -> int:
 
 
 def asked_of(pod: Pod, resource: str) -> int:
-    """What an incoming pod asks of a resource when it is scored: defaults counted, pod level not (spec §3.5)."""
+    """What an incoming pod asks of a resource when it is scored: defaults counted, pod level not."""
     requests = pod.incoming
     if resource == CPU:
         return requests.score_milli_cpu
@@ -98,7 +98,7 @@ def score_node(shares: Iterable[Share], node: NodeInfo, strategy: Strategy, *, r
 
 
 def score_placement(shares: Iterable[Share], nodes: Sequence[NodeInfo]) -> int:
-    """MostAllocated over the sums of all ``nodes``, whatever the node strategy (spec §7.6.5).
+    """MostAllocated over the sums of all ``nodes``, whatever the node strategy.
 
     What is used on a node without capacity does not count (v1.37.2).
     """

@@ -1,4 +1,4 @@
-"""PodTopologySpread: keep matching pods evenly spread over topology domains (spec node-plugins.md §7.9)."""
+"""PodTopologySpread: keep matching pods evenly spread over topology domains."""
 
 from gangsched_plugins.pod_topology_spread.plugin import PodTopologySpread
 

@@ -1,4 +1,4 @@
-"""The columnar form of topology spread: ``filtering`` and ``scoring`` over domains (spec node-plugins.md §7.9.3-7.9.6).
+"""The columnar form of topology spread: ``filtering`` and ``scoring`` over domains.
 
 What the per-node form finds for one node after another is found here for all items of a view at once: the same counts,
 the same float operations in the same order.
@@ -72,7 +72,7 @@ class _Part:
         return items
 
     def minimum(self) -> int:
-        """The smallest count of a domain with a counting node (spec §7.9.4)."""
+        """The smallest count of a domain with a counting node."""
         if self.existing < self.constraint.min_domains:
             return 0
         counts = self.sums.totals[:-1]
@@ -132,7 +132,7 @@ class SpreadSums:
         return _Part(constraint, domains, rows, sums, present, exists, int(exists.sum()))
 
     def _rows(self, table: NodeTable, namespace: str, constraint: Constraint) -> RowSums:
-        """Pods that the selector counts: its namespace, not terminating; ``{}`` counts nobody (spec §7.9.2)."""
+        """Pods that the selector counts: its namespace, not terminating; ``{}`` counts nobody."""
         matcher = constraint.matcher
         everything = matcher.everything
 
@@ -146,7 +146,7 @@ class SpreadSums:
 
 
 def _with_missing(domains: Domains) -> Domains:
-    """The domains where nodes without the label share that of the empty value (spec §7.9.6)."""
+    """The domains where nodes without the label share that of the empty value."""
     empty = domains.values.index("") if "" in domains.values else domains.count
     ids = np.where(domains.present, domains.ids, empty)
     return Domains(ids, domains.values if empty < domains.count else (*domains.values, ""), single=False)

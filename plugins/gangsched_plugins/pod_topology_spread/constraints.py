@@ -1,4 +1,4 @@
-"""Spread constraints of a pod, compiled: its own, or the profile's defaults (spec node-plugins.md §7.9.1-7.9.3)."""
+"""Spread constraints of a pod, compiled: its own, or the profile's defaults."""
 
 from __future__ import annotations
 
@@ -139,7 +139,7 @@ class OwnerIndex:
 
 
 class NodeInclusion:
-    """Which nodes a constraint counts pods on, apart from having the keys (spec §7.9.3)."""
+    """Which nodes a constraint counts pods on, apart from having the keys."""
 
     def __init__(self, pod: Pod, comparison: bool) -> None:
         spec = pod.spec
@@ -178,7 +178,7 @@ def has_keys(constraints: Iterable[Constraint], labels: Mapping[str, str]) -> bo
 
 
 class MatchCounts:
-    """Pods that a selector counts, per row: its namespace, not terminating. ``{}`` counts nobody (spec §7.9.2)."""
+    """Pods that a selector counts, per row: its namespace, not terminating. ``{}`` counts nobody."""
 
     def __init__(self) -> None:
         self._rows = RowCounts()

@@ -1,4 +1,4 @@
-"""Counts per topology domain for the hard constraints, kept in step with pods added in thought (§7.9.4-7.9.7)."""
+"""Counts per topology domain for the hard constraints, kept in step with pods added in thought."""
 
 from __future__ import annotations
 
@@ -71,7 +71,7 @@ class FilterState:
             try:
                 values = [labels[key] for key in keys]
             except KeyError:
-                continue  # a node without one of the keys counts for no constraint (spec §7.9.3)
+                continue  # a node without one of the keys counts for no constraint
             for (constraint, unlimited, domains, column), value in zip(parts, values, strict=True):
                 if unlimited or inclusion.admits(constraint, node.node):
                     domains[value] = domains.get(value, 0) + column[row]
@@ -85,7 +85,7 @@ class FilterState:
     def change(self, other: Pod, node: Node, amount: int) -> None:
         """A pod comes (+1) to a node or leaves it (−1).
 
-        Terminating pods and the selector ``{}`` count here, unlike in ``of`` (spec §7.9.7).
+        Terminating pods and the selector ``{}`` count here, unlike in ``of``.
         """
         if other.namespace != self.pod.namespace or not has_keys(self.constraints, node.labels):
             return
@@ -94,7 +94,7 @@ class FilterState:
                 domains.add(node.labels[constraint.key], amount)
 
     def violation(self, node: NodeInfo) -> str | None:
-        """``missing`` label or ``skew`` of the first constraint that keeps the pod off the node (spec §7.9.5)."""
+        """``missing`` label or ``skew`` of the first constraint that keeps the pod off the node."""
         labels = node.labels
         for constraint, domains, own in zip(self.constraints, self.counts, self.own, strict=True):
             domain = labels.get(constraint.key)

@@ -1,4 +1,4 @@
-"""Which events may help a pod that its hard constraints rejected (spec node-plugins.md §7.9.8)."""
+"""Which events may help a pod that its hard constraints rejected."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def _hint(constraints_of: Callable[[Pod], Constraints], rule: Rule) -> HintFunct
         try:
             constraints = constraints_of(pod)
         except SelectorError:
-            return Hint.QUEUE  # a hint that fails counts as Queue (spec podgroup-scheduling.md §2.7.1)
+            return Hint.QUEUE  # a hint that fails counts as Queue
         return Hint.QUEUE if rule(constraints, pod, old, new) else Hint.SKIP
 
     return hint

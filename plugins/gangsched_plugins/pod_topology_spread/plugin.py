@@ -59,7 +59,7 @@ class PodTopologySpread:
         self._defaults = SYSTEM_DEFAULTS if self._system else parse_defaults(args)
 
     def _constraints(self, pod: Pod, action: str) -> tuple[Constraint, ...]:
-        """The pod's constraints of one kind; the defaults only when it has none of either kind (spec §7.9.1)."""
+        """The pod's constraints of one kind; the defaults only when it has none of either kind."""
         own = pod.spec.topology_spread_constraints
         if own:
             return compile_constraints(own, action, pod)
@@ -161,7 +161,7 @@ class PodTopologySpread:
         return None
 
     def _needs_all_keys(self, pod: Pod) -> bool:
-        """Whether a node without one of the keys is not scored (spec §7.9.6)."""
+        """Whether a node without one of the keys is not scored."""
         return bool(pod.spec.topology_spread_constraints) or not self._system
 
     def score(self, state: CycleState, pod: Pod, node: NodeInfo) -> int | Status:

@@ -1,4 +1,4 @@
-"""Scores of the soft constraints: fewer matching pods in a node's domains is better (spec node-plugins.md §7.9.6)."""
+"""Scores of the soft constraints: fewer matching pods in a node's domains is better."""
 
 from __future__ import annotations
 
@@ -82,7 +82,7 @@ class ScoreState:
             if domain is None:
                 continue
             count = column[node.row] if constraint.key == HOSTNAME else domains[domain]
-            # float64 in this order of operations, as the real scheduler (spec §9)
+            # float64 in this order of operations, as the real scheduler
             score += count * weight + float(constraint.max_skew - 1)
         return round_half_away(score)
 

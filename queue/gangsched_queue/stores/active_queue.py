@@ -1,4 +1,4 @@
-"""Entities ready to be popped (spec §2.1, §2.9.1)."""
+"""Entities ready to be popped."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ class ActiveQueue(EntityHeap):
             self.enter(entity)
 
     def touch(self, entity: Entity) -> None:
-        """Its place in the queue stays (spec §2.9.1)."""
+        """Its place in the queue stays."""
 
     def why_not(self, entity: Entity) -> str:
         """Nobody is ever passed over."""

@@ -1,4 +1,4 @@
-"""How long an entity stays away after a failed attempt: pure arithmetic (spec §2.4). Times in nanoseconds."""
+"""How long an entity stays away after a failed attempt: pure arithmetic. Times in nanoseconds."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from gangsched_queue.settings import SECOND, QueueSettings
 
 
 def backoff_count(params: QueueingParams) -> int:
-    """Failed attempts that count: consecutive errors if there are any, else rejections (spec §2.4.1)."""
+    """Failed attempts that count: consecutive errors if there are any, else rejections."""
     return params.consecutive_errors or params.unschedulable_count
 
 
@@ -19,7 +19,7 @@ def backoff_duration(count: int, members: int, settings: QueueSettings) -> int:
         return 0
     maximum = settings.max_backoff
     if members > 1:
-        maximum = int(float(maximum) * math.sqrt(members))  # spec §2.4.3, in float64 as the real scheduler
+        maximum = int(float(maximum) * math.sqrt(members))  # in float64 as the real scheduler
     doublings = count - 1
     if settings.initial_backoff > maximum >> doublings:
         return maximum
@@ -27,13 +27,13 @@ def backoff_duration(count: int, members: int, settings: QueueSettings) -> int:
 
 
 def expiration(timestamp: int, duration: int, settings: QueueSettings) -> int:
-    """When a penalty that began at ``timestamp`` is served: with early pops the start of that second (spec §2.4.6)."""
+    """When a penalty that began at ``timestamp`` is served: with early pops the start of that second."""
     end = timestamp + duration
     return end - end % SECOND if settings.pop_from_backoff else end
 
 
 def is_served(expires: int, now: int, settings: QueueSettings) -> bool:
-    """Whether a penalty is over: with early pops the whole second of its end must have passed (spec §2.4.7-8)."""
+    """Whether a penalty is over: with early pops the whole second of its end must have passed."""
     return expires < (now - now % SECOND if settings.pop_from_backoff else now)
 
 
@@ -43,7 +43,7 @@ def release_time(expires: int) -> int:
 
 
 def count_failure(entity: QueueingParams, error: bool) -> None:
-    """An error and a rejection are counted apart (spec §2.4.11)."""
+    """An error and a rejection are counted apart."""
     if error:
         entity.consecutive_errors += 1
     else:

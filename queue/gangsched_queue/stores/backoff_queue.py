@@ -1,4 +1,4 @@
-"""Entities that serve a penalty (spec §2.4): one heap for rejected pods, one for errors and for all groups."""
+"""Entities that serve a penalty: one heap for rejected pods, one for errors and for all groups."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ class BackoffQueue:
         self.heaps = (self.entity_heap, self.error_heap)
 
     def is_backing_off(self, entity: Entity, now: int) -> bool:
-        """Whether a penalty is open; its end is computed once and kept in the entity (spec §2.4.6)."""
+        """Whether a penalty is open; its end is computed once and kept in the entity."""
         if entity.backoff_expiration is None:
             count = entity.consecutive_errors if self._settings.on_release else backoff_count(entity)
             if count == 0 or self._settings.max_backoff == 0:
@@ -43,7 +43,7 @@ class BackoffQueue:
 
     def add(self, entity: Entity) -> None:
         """Enter an entity that is backing off."""
-        # spec §2.4.12: the plugin sets of a group entity are never filled, so groups stand in the error heap
+        # The plugin sets of a group entity are never filled, so groups stand in the error heap
         if isinstance(entity, QueuedPodInfo) and (entity.unschedulable_plugins or entity.pending_plugins):
             self.entity_heap.enter(entity)
         else:
@@ -64,7 +64,7 @@ class BackoffQueue:
         return self.entity_heap.head() if self._settings.pop_from_backoff else None
 
     def pop_early(self) -> Entity | None:
-        """The head of the entity heap, served or not (spec §2.5.2)."""
+        """The head of the entity heap, served or not."""
         return self.entity_heap.pop() if self._settings.pop_from_backoff else None
 
     def pop_served(self, now: int) -> Entity | None:

@@ -1,4 +1,4 @@
-"""Pods between pop and the end of their attempt, and the events they have missed (spec §2.6)."""
+"""Pods between pop and the end of their attempt, and the events they have missed."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ class InFlight:
         return True
 
     def begin(self, leaves: Leaves) -> Leaves:
-        """The attempts of members begin, all at one position; those under way already are left out (spec §2.5.4)."""
+        """The attempts of members begin, all at one position; those under way already are left out."""
         marks, position = self.marks, self.position
         self.position = position + 1
         if marks:
@@ -107,7 +107,7 @@ class InFlight:
             self._drop_seen(before - len(marks))
 
     def _drop_seen(self, ended: int) -> None:
-        """Drop events that every pod in flight has seen (spec §2.6.1), once as many attempts ended as go on: O(1)."""
+        """Drop events that every pod in flight has seen, once as many attempts ended as go on: O(1)."""
         self._ended += ended
         if self._ended < len(self.marks):
             return

@@ -1,4 +1,4 @@
-"""Members whose chain of groups is not fully observed, or is a cycle (spec §2.1). Never popped, gated or asked."""
+"""Members whose chain of groups is not fully observed, or is a cycle. Never popped, gated or asked."""
 
 from __future__ import annotations
 

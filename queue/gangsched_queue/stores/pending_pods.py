@@ -1,4 +1,4 @@
-"""Members that showed up, new or failed, while their root is the entity being scheduled (spec §2.1)."""
+"""Members that showed up, new or failed, while their root is the entity being scheduled."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ class PendingPods:
         return bool(self._leaves)
 
     def add(self, leaf: EntityKey, info: QueuedPodInfo, attempted: bool, unchanged: bool) -> bool:
-        """``attempted``: the pod failed in this cycle, False = it arrived meanwhile (spec §2.11, AddAttempted).
+        """``attempted``: the pod failed in this cycle, False = it arrived meanwhile.
 
         ``unchanged``: its object is the one that was popped. False, and nothing is done, when it is here already.
         """

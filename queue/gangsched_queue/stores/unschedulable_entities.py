@@ -1,4 +1,4 @@
-"""Entities parked until an event, an update or the flush: rejected plain pods, and all gated ones (spec §2.1)."""
+"""Entities parked until an event, an update or the flush: rejected plain pods, and all gated ones."""
 
 from __future__ import annotations
 
@@ -14,9 +14,9 @@ from gangsched_queue.wakeup.registrations import Audience
 class UnschedulableEntities:
     """By key, and indexed by the plugins whose events an entity waits for, so that an event visits those alone.
 
-    A gated entity waits for the events of the plugin that gates it (spec §2.7.6c), any other for those of all its
+    A gated entity waits for the events of the plugin that gates it, any other for those of all its
     rejectors. An entity is *open* when it has a member nobody rejected: then each of these events wakes it, whatever
-    the hints say (spec §2.7.3a), and when it is not gated, any event at all.
+    the hints say, and when it is not gated, any event at all.
     """
 
     def __init__(self) -> None:

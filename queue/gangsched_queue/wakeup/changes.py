@@ -48,7 +48,7 @@ def pod_update_events(old: Pod, new: Pod) -> tuple[ClusterEvent, ...]:
 def _scaled(old: Pod, new: Pod) -> tuple[bool, bool]:
     """Whether some request went down, and whether some went up; a name that comes or goes counts, too.
 
-    What the status shows of a resize in place counts as on the node (spec §3.5).
+    What the status shows of a resize in place counts as on the node.
     """
     if old.spec is new.spec and not old.status.allocated and not new.status.allocated:
         return False, False

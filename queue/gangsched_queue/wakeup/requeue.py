@@ -1,4 +1,4 @@
-"""Where an entity goes after an event: pure judgement from rejectors, event and hints (spec §2.7)."""
+"""Where an entity goes after an event: pure judgement from rejectors, event and hints."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from gangsched_queue.wakeup.registrations import Registrations
 
 
 class Strategy(IntEnum):
-    """What an event is worth, in rising order (spec §2.7.2)."""
+    """What an event is worth, in rising order."""
 
     SKIP = 0
     AFTER_BACKOFF = 1
@@ -41,7 +41,7 @@ class Occurrence:
 
 
 def strategy_of_pod(info: QueuedPodInfo, happened: Occurrence, registrations: Registrations) -> Strategy:
-    """What one event is worth to one pod (spec §2.7.3)."""
+    """What one event is worth to one pod."""
     if not info.unschedulable_plugins and not info.pending_plugins:
         return AFTER_BACKOFF
     if happened.event.wildcard:
@@ -63,10 +63,10 @@ def strategy_of_pod(info: QueuedPodInfo, happened: Occurrence, registrations: Re
 
 
 def strategy_of_group(entity: QueuedPodGroupInfo, happened: Occurrence, registrations: Registrations) -> Strategy:
-    """Maximum over the members (spec §2.7.4), asking only members whose rejectors registered the event."""
+    """Maximum over the members, asking only members whose rejectors registered the event."""
     best = AFTER_BACKOFF if entity.rejected.unrejected else SKIP
     if best is not SKIP and not entity.rejected.pending:
-        return best  # whatever happened (spec §2.7.3a)
+        return best  # whatever happened
     if happened.event.wildcard:
         if happened.pod_uid == "" or any(info.pod.uid == happened.pod_uid for info in entity.members()):
             return AFTER_BACKOFF
@@ -96,7 +96,7 @@ def strategy_of(entity: Entity, happened: Occurrence, registrations: Registratio
 def strategy_of_update(
     entity: Entity, info: QueuedPodInfo, happened: Occurrence, registrations: Registrations
 ) -> Strategy:
-    """What a change of one of its pods is worth to an entity: other members are not asked (spec §2.11 Update 5)."""
+    """What a change of one of its pods is worth to an entity: other members are not asked."""
     own = strategy_of_pod(info, happened, registrations)
     if isinstance(entity, QueuedPodGroupInfo) and entity.rejected.unrejected:
         return max(own, AFTER_BACKOFF)
@@ -104,7 +104,7 @@ def strategy_of_update(
 
 
 def strategy_of_missed(info: QueuedPodInfo, missed: list[MissedEvent], registrations: Registrations) -> Strategy:
-    """What the events of its attempt are worth to a plain pod that failed (spec §2.6.3)."""
+    """What the events of its attempt are worth to a plain pod that failed."""
     if not info.unschedulable_plugins and not info.pending_plugins:
         return AFTER_BACKOFF
     best = SKIP

@@ -1,4 +1,4 @@
-"""KubeSchedulerConfiguration v1 and feature gates, read strictly into profiles (spec node-plugins.md §1-2)."""
+"""KubeSchedulerConfiguration v1 and feature gates, read strictly into profiles."""
 
 from gangsched.config.describe import Description, PluginRow, Setting, describe
 from gangsched.config.gates import FeatureGates

@@ -1,4 +1,4 @@
-"""The node affinity that NodeAffinity's arguments may add to every pod: shape and checks (spec §7.4)."""
+"""The node affinity that NodeAffinity's arguments may add to every pod: shape and checks."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Arguments of the in-tree plugins: their shapes, defaults (spec §1.2) and ranges (spec §2.9)."""
+"""Arguments of the in-tree plugins: their shapes, defaults and ranges."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ class Arguments:
 
     ``with_defaults(args)`` gives the effective arguments; ``problems`` of those tells what is out of range, with
     paths that begin inside the arguments. ``checked_when_built``: not before a profile with the plugin is built, in
-    messages without the beginning of the path (spec §2.7).
+    messages without the beginning of the path.
     """
 
     shape: Fields

@@ -1,4 +1,4 @@
-"""The default plugin list of a profile, and the defaults of the settings (spec node-plugins.md §1)."""
+"""The default plugin list of a profile, and the defaults of the settings."""
 
 from __future__ import annotations
 

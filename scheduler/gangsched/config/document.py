@@ -44,7 +44,7 @@ _DOCUMENT = Fields(
         "podMaxBackoffSeconds": Int(64),
         "profiles": ListOf(_PROFILE),
         SECTION: GROUP_SCHEDULING,  # ours (docs/choices.md)
-        "nodeOrder": OneOf(get_args(NodeOrder)),  # ours (architecture.md §4)
+        "nodeOrder": OneOf(get_args(NodeOrder)),  # ours
         "retry": OneOf(get_args(Retry)),  # ours (docs/policies.md)
         "extenders": ListOf(FreeMap()),
         # Known, and without meaning for decisions: read and left.
@@ -191,7 +191,7 @@ def _entries(items: Sequence[Mapping[str, Any]], path: ValuePath) -> tuple[Entry
 
 
 def _plugin_args(item: Mapping[str, Any], path: ValuePath, source: Source) -> PluginArgs:
-    """Decode the arguments of an in-tree plugin; those of others pass unread (spec §2.8)."""
+    """Decode the arguments of an in-tree plugin; those of others pass unread."""
     name, args = item.get("name", ""), item.get("args", {})
     here = (*path, "args")
     if name not in ARGUMENTS:

@@ -1,4 +1,4 @@
-"""From default and written plugin lists to the plugins of every extension point (spec node-plugins.md §2.3-2.6)."""
+"""From default and written plugin lists to the plugins of every extension point."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ class BuildError(Exception):
 
 
 def merge(defaults: Sequence[Entry], written: PluginSet) -> tuple[Entry, ...]:
-    """The multiPoint list: defaults kept or replaced in their places, then the other enabled ones (spec §2.3)."""
+    """The multiPoint list: defaults kept or replaced in their places, then the other enabled ones."""
     # Of a name enabled twice the last entry replaces; the first is appended, and refused as a repetition later.
     enabled = {entry.name: entry for entry in written.enabled}
     kept = [enabled.get(entry.name, entry) for entry in defaults if not written.disables(entry.name)]
@@ -43,7 +43,7 @@ def expand(
 ) -> dict[str, tuple[Entry, ...]]:
     """The plugins of each extension point that has any, in call order, with their weights of that point.
 
-    Raises BuildError for what the scheduler refuses when it builds a profile (spec §2.6), in its words.
+    Raises BuildError for what the scheduler refuses when it builds a profile, in its words.
     """
     order = (*_BUILD_ORDER, *(point for point in POINTS if point not in _BUILD_ORDER))
     for point in order:
@@ -74,7 +74,7 @@ def _check_exists(entry: Entry, point: str, registry: Registry) -> None:
 
 
 def _at_point(point: str, multi_point: Sequence[Entry], own: PluginSet, registry: Registry) -> tuple[Entry, ...]:
-    """Overrides in the order of the point, then what multiPoint brings, then the point's other plugins (spec §2.4)."""
+    """Overrides in the order of the point, then what multiPoint brings, then the point's other plugins."""
     if any(entry.name == "*" for entry in own.disabled):
         return own.enabled
     mine = {entry.name for entry in own.enabled}

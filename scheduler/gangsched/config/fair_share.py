@@ -1,4 +1,4 @@
-"""The dynamic form of queueSort in a profile: several tiers, and what they bring (spec fair-share.md §2.3, §8)."""
+"""The dynamic form of queueSort in a profile: several tiers, and what they bring."""
 
 from __future__ import annotations
 

@@ -8,7 +8,7 @@ from typing import ClassVar
 from gangsched_framework.errors import ConfigurationError, did_you_mean
 from gangsched_framework.plain import plain_document
 
-# Defaults of v1.37 (node-plugins.md §0.1, podgroup-scheduling.md §0.3).
+# Defaults of v1.37.
 _UPSTREAM: dict[str, bool] = {
     "CompositePodGroup": False,
     "DRAExtendedResource": True,
@@ -37,7 +37,7 @@ _UPSTREAM: dict[str, bool] = {
     "TopologyAwareWorkloadScheduling": False,
 }
 
-# What the recordings run with, and so the product (conformance README §2, architecture.md §9).
+# What the recordings run with, and so the product.
 _BASE: dict[str, bool] = {
     **_UPSTREAM,
     "GenericWorkload": True,
@@ -49,7 +49,7 @@ _BASE: dict[str, bool] = {
     "NominatedNodeNameForExpectation": False,
 }
 
-# Locked by upstream; and the one whose plugin (DeferredPodScheduling) is not built (node-plugins.md §0.1).
+# Locked by upstream; and the one whose plugin (DeferredPodScheduling) is not built.
 _LOCKED = (
     "DRAExtendedResource",
     "DynamicResourceAllocation",
@@ -60,7 +60,7 @@ _LOCKED = (
 )
 _UNSUPPORTED = ("InPlacePodVerticalScalingSchedulerPreemption",)
 
-# What these switch is always done here, so off would be a lie (node-plugins.md §0.1).
+# What these switch is always done here, so off would be a lie.
 _ALWAYS_ON = (
     "InPlacePodLevelResourcesVerticalScaling",
     "MatchLabelKeysInPodTopologySpread",
@@ -69,7 +69,7 @@ _ALWAYS_ON = (
     "PodLevelResourcesFixDefaulting",
 )
 
-# podgroup-scheduling.md §0.3
+# The gates that each gate depends on.
 _NEEDS = {"CompositePodGroup": ("GenericWorkload", "TopologyAwareWorkloadScheduling")}
 
 _TRUE = ("1", "t", "T", "true", "TRUE", "True")

@@ -204,7 +204,7 @@ class _Builder:
         return Profile(name, refs, args, nodes, placements)
 
     def _arguments(self, written: WrittenProfile, name: str, needed: set[str]) -> dict[str, Mapping[str, Any]]:
-        """Effective arguments of the plugins that have any, in name order; checks those checked when built (§2.7)."""
+        """Effective arguments of the plugins that have any, in name order; checks those checked when built."""
         given = {item.name: item for item in written.plugin_config}
         result: dict[str, Mapping[str, Any]] = {}
         for plugin in sorted(needed):
@@ -231,7 +231,7 @@ class _Builder:
         return f"{self._document.source.name}:{self._lines[path]}"
 
     def _misspelt(self) -> Iterator[str]:
-        """Names that upstream lets pass in silence, though they are probably misspelt (spec §2.3, §2.8)."""
+        """Names that upstream lets pass in silence, though they are probably misspelt."""
         for profile in self._document.profiles:
             disabled = (entry for plugins in profile.plugins.values() for entry in plugins.disabled)
             named = [(entry.name, (*entry.path, "name")) for entry in disabled]
@@ -260,7 +260,7 @@ class _Builder:
 
 
 def _reference(entry: Entry, point: str) -> PluginRef:
-    """Weight 0 or absent counts as 1 (spec §2.5)."""
+    """Weight 0 or absent counts as 1."""
     return PluginRef(entry.name, (entry.weight or 1) if point in WEIGHTED else 1)
 
 
@@ -273,7 +273,7 @@ def _check_when_built(plugin: str, found: Sequence[Problem], path: ValuePath) ->
 
 
 def _check_same_sort(first: Profile, other: Profile, path: ValuePath) -> None:
-    """The queue is shared, whatever list brought the plugin that orders it (spec §2.10)."""
+    """The queue is shared, whatever list brought the plugin that orders it."""
     sort, other_sort = ([ref.name for ref in profile.points["queueSort"]] for profile in (first, other))
     if sort != other_sort or any(first.args.get(name) != other.args.get(name) for name in sort):
         shown = f'queue sort plugin "{", ".join(other_sort)}"'

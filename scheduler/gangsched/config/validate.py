@@ -1,4 +1,4 @@
-"""Checks of the values of a whole document, made when it is loaded (spec node-plugins.md §2.7-2.10)."""
+"""Checks of the values of a whole document, made when it is loaded."""
 
 from __future__ import annotations
 
@@ -42,8 +42,8 @@ def _backoff_problems(settings: Mapping[str, int], written: Mapping[str, int]) -
     initial, maximum = settings["podInitialBackoffSeconds"], settings["podMaxBackoffSeconds"]
     if initial <= 0:
         yield invalid(("podInitialBackoffSeconds",), initial, "must be greater than 0")
-    # Upstream refuses a maximum of 0, though its queue reads it as "no backoff" (podgroup-scheduling.md §2.4.2);
-    # architecture.md §3 counts on it, so it is let through.
+    # Upstream refuses a maximum of 0, though its queue reads it as "no backoff";
+    # gangsched accepts it, so that a simulation can switch backoff off.
     if maximum < initial and maximum != 0:
         problem = invalid(
             ("podMaxBackoffSeconds",), maximum, "must be greater than or equal to PodInitialBackoffSeconds"
@@ -60,7 +60,7 @@ def _percentage_problems(path: ValuePath, value: int | None) -> Iterator[Problem
 
 
 def _profile_problems(profile: WrittenProfile, count: int) -> Iterator[Problem]:
-    # spec §2.2: only a single profile without the field gets the default name
+    # Only a single profile without the field gets the default name
     if profile.scheduler_name == "" or (profile.scheduler_name is None and count > 1):
         yield required((*profile.path, "schedulerName"))
     yield from _percentage_problems((*profile.path, "percentageOfNodesToScore"), profile.percentage_of_nodes_to_score)
@@ -95,7 +95,7 @@ def _are_tiers(entries: Sequence[Entry], registry: Registry) -> bool:
 
 
 def _queue_sort_problems(profiles: tuple[WrittenProfile, ...], registry: Registry) -> Iterator[Problem]:
-    """All profiles share one queue, so its order must be theirs (spec §2.10)."""
+    """All profiles share one queue, so its order must be theirs."""
     if not profiles:
         return
     first, first_args = _queue_sort(profiles[0])

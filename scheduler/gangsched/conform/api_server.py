@@ -1,6 +1,6 @@
 """A stand-in for the API server: stores manifests, applies defaults and patches, and tells what became visible.
 
-Rules: conformance README §3. Changes made by a scenario step are delivered at once; what the scheduler writes during a
+Changes made by a scenario step are delivered at once; what the scheduler writes during a
 cycle is stored at once and becomes visible with ``publish``, pods first, then groups, each by ``namespace/name``.
 """
 
@@ -63,7 +63,7 @@ class ApiServer:
     # --- steps of a scenario ----------------------------------------------------------------------------------------
 
     def create(self, manifest: Mapping[str, Any]) -> None:
-        """Store a new object with the defaults of README §3."""
+        """Store a new object with the defaults of the recordings."""
         stored = copy.deepcopy(dict(manifest))
         kind = str(stored.get("kind"))
         _check_shape(kind, stored)
@@ -161,7 +161,7 @@ class ApiServer:
             self._unseen.append(self._mark_deleting(identity))
 
     def publish(self) -> None:
-        """Make the writes since the last call visible (README §3, step 7)."""
+        """Make the writes since the last call visible."""
         events, self._unseen = self._unseen, []
         for event in sorted(events, key=lambda e: (_PUBLISH_ORDER[e.identity.kind], e.identity.full_name)):
             self._deliver(event)

@@ -76,7 +76,7 @@ class Bench:
         return decoded
 
     def run(self) -> Record:
-        """One run of the whole algorithm, the search going on where the last one ended (spec §4.3)."""
+        """One run of the whole algorithm, the search going on where the last one ended."""
         start, count = self.algorithm.next_start, len(self.nodes)
         found = self.algorithm.find_feasible(self.framework, CycleState(), self.pod, self.nodes)
         if isinstance(found, FitError | Status):

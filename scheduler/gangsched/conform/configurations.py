@@ -1,4 +1,4 @@
-"""Play a recorded configuration file, and the recorded facts of the default profile (node-plugins.md §1-2)."""
+"""Play a recorded configuration file, and the recorded facts of the default profile."""
 
 from __future__ import annotations
 
@@ -17,10 +17,10 @@ from gangsched_plugins.default_registry import default_registry
 
 _WEIGHTED = ("score", "placementScore")
 _OURS = ("permit",)
-"""Points that differ by decision: GangScheduling has no Permit here (DIV-9)."""
+"""Points that differ by decision: GangScheduling has no Permit here."""
 
 _OUR_EVENTS = {"GangScheduling": ("scheduling.k8s.io/CompositePodGroup/Update",)}
-"""Registrations v1.37.2 lacks by decision (DIV-16)."""
+"""Registrations v1.37.2 lacks by decision."""
 
 
 def compare_configuration(scenario: Scenario, options: Options) -> list[Difference]:

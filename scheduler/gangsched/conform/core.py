@@ -21,7 +21,7 @@ SILENT = {"apiVersion": "kubescheduler.config.k8s.io/v1", "kind": "KubeScheduler
 """A configuration document that says nothing."""
 
 NOT_MODELLED = ("NominatedNodeNameForExpectation", "SchedulerAsyncAPICalls", "SchedulerPreQueueingHints")
-"""Gates whose effect on what a kube scenario records is not built (spec podgroup-scheduling.md §0.3)."""
+"""Gates whose effect on what a kube scenario records is not built."""
 
 
 @frozen
@@ -37,7 +37,7 @@ class Setup:
 
     @classmethod
     def of_scenario(cls, config: Mapping[str, Any], file: str | None = None, plugins: tuple[str, ...] = ()) -> Setup:
-        """The ``config`` of a kube scenario (conformance README §2). ``file`` stands in where it brings no document."""
+        """The ``config`` of a kube scenario. ``file`` stands in where it brings no document."""
         gates = FeatureGates(config.get("gates"))
         for name in NOT_MODELLED:
             if gates[name]:

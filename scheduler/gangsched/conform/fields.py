@@ -11,7 +11,7 @@ from attrs import frozen
 from gangsched.conform.errors import ConformError
 
 NOT_BINDING = frozenset({"trace"})
-"""Recorded for explanation only (conformance README §5)."""
+"""Recorded for explanation only."""
 
 
 @frozen

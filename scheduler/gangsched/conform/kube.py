@@ -1,4 +1,4 @@
-"""Play a recorded kube-scheduler scenario: drive the core as conformance README §3 says, show records as §4 says."""
+"""Play a recorded kube-scheduler scenario on the core, and report each step in the form of the recording."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ def compare_scenario(scenario: Scenario, options: Options) -> list[Difference]:
 
 
 def _comparable(record: Record) -> Record:
-    """Conditions of composite groups are an extension of ours (README §5), so they are left out."""
+    """Conditions of composite groups are an extension of ours, so they are left out."""
     conditions = record.get("groupConditions")
     if not conditions:
         return record
@@ -127,9 +127,9 @@ class KubePlayer:
             self._api.delete(step["kind"], step.get("namespace"), step["name"], graceful=graceful)
 
     def _deliver(self, event: Event) -> None:
-        """Hand a visible change to the core; a pod that has ended is gone for it (README §3, patch)."""
+        """Hand a visible change to the core; a pod that has ended is gone for it."""
         known, manifest = self._known.get(event.identity), event.manifest
-        if not self._groups:  # without their gate groups are unheard of, and pods belong to none (spec §0.3)
+        if not self._groups:  # without their gate groups are unheard of, and pods belong to none
             if event.identity.kind in ("PodGroup", "CompositePodGroup"):
                 return
             manifest = _alone(manifest)
@@ -154,7 +154,7 @@ class KubePlayer:
         return played
 
     def _cycle(self, step: Mapping[str, Any]) -> list[Record]:
-        """One cycle by README §3; empty when there is nothing to pop."""
+        """One cycle; empty when there is nothing to pop."""
         cycle = self.core.pop()
         if cycle is None:
             return []
@@ -220,7 +220,7 @@ class Host:
                 self.events.append(f"{decision.type} {decision.reason} {decision.regarding}: {decision.note}")
 
     def evict_waiting(self) -> None:
-        """The evictions that run beside the cycle, after its bindings (README §3, step 6)."""
+        """The evictions that run beside the cycle, after its bindings."""
         for eviction in self._evictions:
             self._api.evict(eviction.pod, eviction.uid, at_once=self._at_once)
         self._evictions = []

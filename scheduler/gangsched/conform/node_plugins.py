@@ -1,4 +1,4 @@
-"""Play a node-plugin case: the Framework on one snapshot, point by point (conformance/node-plugins/README.md)."""
+"""Play a node-plugin case: the Framework on one snapshot, point by point."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.status import FitError, Status
 
 NOT_BUILT_FIELDS = ("signature",)
-"""Upstream's pod signature is too coarse to be of use (spec node-plugins.md §6.4)."""
+"""Upstream's pod signature is too coarse to be of use."""
 
 
 def compare_case(scenario: Scenario, options: Options) -> list[Difference]:
@@ -141,7 +141,7 @@ def _status(status: Status) -> Record:
 def _leave_out_chance(expected: Record, got: Record) -> None:
     """Leave out what the recording calls meaningless or random."""
     if len(expected.get("best", ())) > 1 and "chosen" not in expected:
-        got.pop("chosen", None)  # random among nodes that PreFilter narrowed to (spec §4.1.6)
+        got.pop("chosen", None)  # random among nodes that PreFilter narrowed to
     for record in (expected, got):
         if "postFilter" in record:
             record["postFilter"].pop("plugin", None)

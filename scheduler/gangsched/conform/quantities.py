@@ -1,4 +1,4 @@
-"""Play a recorded quantity string: what it means, or why it is refused (spec node-plugins.md §3.2)."""
+"""Play a recorded quantity string: what it means, or why it is refused."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ _COMPARED = ("value", "milli", "canonical", "format", "sign", "error")
 
 
 def compare_quantity(scenario: Scenario, options: Options) -> list[Difference]:
-    """Numbers that the real parser wraps are not compared: ours are exact and refused later (spec §3.2.4)."""
+    """Numbers that the real parser wraps are not compared: ours are exact and refused later."""
     document = scenario.document
     expected = {key: document[key] for key in _COMPARED if key in document}
     try:
@@ -35,5 +35,5 @@ def compare_quantity(scenario: Scenario, options: Options) -> list[Difference]:
 
 
 def _wrongly_negative(quantity: Quantity) -> bool:
-    """A negative quantity in need of 2**63 nano-units or of digits beyond nano (spec §3.2.4)."""
+    """A negative quantity in need of 2**63 nano-units or of digits beyond nano."""
     return quantity.nano < 0 and (abs(quantity.nano) > MAX_INT64 or abs(quantity.nano) == 1)

@@ -1,4 +1,4 @@
-"""What the engine and the API server show, in the form of the recordings (conformance README §4)."""
+"""What the engine and the API server show, in the form of the recordings."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The error of a reader: where, which object, which field, what was found, what is allowed (architecture.md §7)."""
+"""The error of a reader: where, which object, which field, what was found, what is allowed."""
 
 from __future__ import annotations
 

@@ -3,7 +3,7 @@
 What Kubernetes' own readers refuse or what could hurt is refused: duplicate keys, tags, recursive aliases, aliases that
 expand to very much, deep nesting, numbers that are not finite. Documents are built from the parser's events in one
 loop, so no input can exhaust the stack, and nothing about places is kept: only when an error is to be reported does
-``yaml_lines`` read the text again (architecture.md §7: parse fast first).
+``yaml_lines`` read the text again (parse fast first).
 """
 
 from __future__ import annotations

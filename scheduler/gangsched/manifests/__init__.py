@@ -1,4 +1,4 @@
-"""Manifests of Kubernetes objects, YAML or JSON, to objects of the framework, strictly (architecture.md §1, §7)."""
+"""Manifests of Kubernetes objects, YAML or JSON, to objects of the framework, strictly."""
 
 from gangsched.documents.errors import InputError
 from gangsched.documents.patch import apply_merge_patch

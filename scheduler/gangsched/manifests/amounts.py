@@ -1,4 +1,4 @@
-"""Quantities of manifests: text or number to nano-units (spec node-plugins.md §3.2)."""
+"""Quantities of manifests: text or number to nano-units."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ def amount_of(value: object) -> int:
 
 
 def amounts_of(raw: object, *, round_up: bool) -> dict[str, int]:
-    """Resource name -> nano-units of a map of quantities; ``round_up`` to whole milli-units (spec §3.1.3)."""
+    """Resource name -> nano-units of a map of quantities; ``round_up`` to whole milli-units."""
     if not raw:
         return {}
     assert isinstance(raw, Mapping)  # the shape was checked

@@ -83,7 +83,7 @@ def read_namespace(_context: Context, _manifest: Raw, meta: Metadata) -> Namespa
 
 
 def read_selector_owner(context: Context, manifest: Raw, meta: Metadata) -> SelectorOwner:
-    """A Service, ReplicationController, ReplicaSet or StatefulSet: its selector (spec node-plugins.md §7.9.1)."""
+    """A Service, ReplicationController, ReplicaSet or StatefulSet: its selector."""
     kind = manifest["kind"]
     if context.strict:
         validate_selector_owner(manifest)

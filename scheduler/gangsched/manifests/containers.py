@@ -1,4 +1,4 @@
-"""Containers and pod-level resources, with what the API server fills in (spec node-plugins.md §3.1)."""
+"""Containers and pod-level resources, with what the API server fills in."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def containers(spec: Raw, field: str, defaulting: bool) -> tuple[Container, ...]
 
 
 def resource_amounts(raw: Raw, defaulting: bool) -> tuple[dict[str, int], dict[str, int]]:
-    """(requests, limits) in nano-units; a limit without request becomes the request (spec §3.1.2)."""
+    """(requests, limits) in nano-units; a limit without request becomes the request."""
     requests = part(raw, "requests", lambda value: amounts_of(value, round_up=defaulting)) or {}
     limits = part(raw, "limits", lambda value: amounts_of(value, round_up=defaulting)) or {}
     if defaulting:
@@ -43,12 +43,12 @@ def resource_amounts(raw: Raw, defaulting: bool) -> tuple[dict[str, int], dict[s
 def _port(raw: Raw, host_network: bool) -> ContainerPort:
     container_port, host_port = raw.get("containerPort") or 0, raw.get("hostPort") or 0
     if host_network and not host_port:
-        host_port = container_port  # spec §3.1.1
+        host_port = container_port
     return ContainerPort(host_port, container_port, raw.get("protocol") or "TCP", raw.get("hostIP") or "")
 
 
 def with_pod_level(spec: PodSpec, raw: Raw, defaulting: bool) -> PodSpec:
-    """``spec`` with the pod-level requests of ``raw`` (its ``resources``), defaulted from its limits (spec §3.1.4)."""
+    """``spec`` with the pod-level requests of ``raw`` (its ``resources``), defaulted from its limits."""
     requests = part(raw, "requests", lambda value: amounts_of(value, round_up=defaulting)) or {}
     limits = part(raw, "limits", lambda value: amounts_of(value, round_up=defaulting)) or {}
     if defaulting:
@@ -65,7 +65,7 @@ def with_pod_level(spec: PodSpec, raw: Raw, defaulting: bool) -> PodSpec:
 
 
 def _huge_page_limits(spec: PodSpec) -> dict[str, int]:
-    """Huge pages that only containers limit: their aggregate becomes the pod's limit (spec §3.1.4)."""
+    """Huge pages that only containers limit: their aggregate becomes the pod's limit."""
     limited = evolve(
         spec,
         containers=tuple(evolve(c, requests=c.limits) for c in spec.containers),

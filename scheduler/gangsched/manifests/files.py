@@ -1,4 +1,4 @@
-"""Files of manifests to objects: read fast, and again with positions only to report an error (architecture.md §7)."""
+"""Files of manifests to objects: read fast, and again with positions only to report an error."""
 
 from __future__ import annotations
 

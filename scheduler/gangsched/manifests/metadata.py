@@ -92,7 +92,7 @@ def _controller(owners: list[Raw]) -> tuple[str, str] | None:
     for owner in owners:
         if owner.get("controller"):
             kind, version = owner.get("kind") or "", owner.get("apiVersion")
-            # a kind of that name in another API is another kind, whose selector nobody reads (spec §7.9.1)
+            # a kind of that name in another API is another kind, whose selector nobody reads
             foreign = version != _SELECTOR_OWNERS.get(kind, version)
             return f"{version}/{kind}" if foreign else kind, owner.get("name") or ""
     return None

@@ -1,4 +1,4 @@
-"""Nodes (spec node-plugins.md §3.6)."""
+"""Nodes."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from gangsched_framework.resources import Resources
 
 
 def read_node(context: Context, manifest: Raw, meta: Metadata) -> Node:
-    """A node; ``allocatable`` absent reads as ``capacity`` (spec §3.1.2)."""
+    """A node; ``allocatable`` absent reads as ``capacity``."""
     if context.strict:
         validate_node(manifest)
     spec: Raw = manifest.get("spec") or {}

@@ -18,7 +18,7 @@ _SILENT = StatusAmounts()
 def read_status(
     context: Context, raw: Any, node_name: str, now: int, current: object | None, *, pod_level: bool = False
 ) -> PodStatus:
-    """The status of a pod. An assigned one without ``startTime`` started when it was created (conformance README §3).
+    """The status of a pod. An assigned one without ``startTime`` started when it was created.
 
     ``pod_level``: whether the pod's spec requests resources for the pod as a whole.
 
@@ -61,7 +61,7 @@ def read_condition(context: Context, raw: Raw) -> Condition:
 
 
 def _allocated(raw: Raw, pod_level: bool) -> dict[str, StatusAmounts]:
-    """What the status shows of each container, and of the pod ('') if that counts (spec §3.5).
+    """What the status shows of each container, and of the pod ('') if that counts.
 
     The pod's own amounts count when it has ``resources`` beside a request of its own, or both amounts without [run].
     An infeasible resize leaves the spec out: then the status counts although it shows nothing.

@@ -130,7 +130,7 @@ class PodReader:
         return bare, node_name, group_name
 
     def _priority(self, template: Template) -> tuple[int, str]:
-        """Priority and preemption policy, with what the pod's class says (spec §3.1.6-7)."""
+        """Priority and preemption policy, with what the pod's class says."""
         known = self.context.class_of(template.priority_class_name, template.priority)
         priority = template.priority
         if priority is None:

@@ -38,7 +38,7 @@ def match_labels(raw: Mapping[str, str | None] | None) -> tuple[tuple[str, str],
 def with_label_keys(
     selector: LabelSelector | None, keys: tuple[str, ...], labels: Mapping[str, str], operator: str
 ) -> LabelSelector | None:
-    """``selector`` with a line for each of ``keys`` the pod has a label of (spec node-plugins.md §3.1.5)."""
+    """``selector`` with a line for each of ``keys`` the pod has a label of."""
     if selector is None or not keys:
         return selector
     added = tuple(Requirement(key, operator, (labels[key],)) for key in keys if key in labels)

@@ -1,4 +1,4 @@
-"""The shape of the API: which fields an object has and of which type (architecture.md §7).
+"""The shape of the API: which fields an object has and of which type.
 
 ``kubernetes_fields.txt`` lists the fields of every type. A shape checks a decoded document: wrong types are errors,
 the caller judges unknown fields, and ``null`` stands for an absent field, as in Kubernetes.

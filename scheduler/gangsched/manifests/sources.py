@@ -1,4 +1,4 @@
-"""Files, directories and standard input as texts with documents in them (architecture.md §7).
+"""Files, directories and standard input as texts with documents in them.
 
 A document is read by the fast parser; only when something is wrong the text is read again to find the line.
 """

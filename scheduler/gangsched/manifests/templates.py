@@ -1,4 +1,4 @@
-"""Pod specs to ``PodSpec`` values, one per distinct content: the pods of a template share one (architecture.md §5)."""
+"""Pod specs to ``PodSpec`` values, one per distinct content: the pods of a template share one."""
 
 from __future__ import annotations
 
@@ -72,7 +72,7 @@ class Templates:
         return known
 
     def spec_for(self, template: Template, labels: Mapping[str, str]) -> PodSpec:
-        """The spec of a pod of ``template`` with ``labels``, which some selectors take in (spec §3.1.5)."""
+        """The spec of a pod of ``template`` with ``labels``, which some selectors take in."""
         if not template.label_keys:
             return template.spec
         key = tuple(labels.get(name) for name in template.label_keys)
@@ -178,7 +178,7 @@ def _label_keys(raw: Raw) -> tuple[str, ...]:
 
 
 def _with_runtime_class(context: Context, spec: PodSpec, raw: Raw) -> PodSpec:
-    """What admission adds for a RuntimeClass; one that is not given is named in a warning (architecture.md §11)."""
+    """What admission adds for a RuntimeClass; one that is not given is named in a warning."""
     name = raw.get("runtimeClassName")
     if not name or context.from_server:
         return spec

@@ -1,4 +1,4 @@
-"""Times of manifests: RFC 3339 text to integer nanoseconds, through decimals only (architecture.md §4)."""
+"""Times of manifests: RFC 3339 text to integer nanoseconds, through decimals only."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Fields that decide in a real cluster and are not modelled here: each is named in a warning (architecture.md §7)."""
+"""Fields that decide in a real cluster and are not modelled here: each is named in a warning."""
 
 from __future__ import annotations
 
@@ -22,5 +22,5 @@ def unsupported_fields(spec: Raw) -> tuple[str, ...]:
     if any(container.get("restartPolicyRules") for container in owners):
         paths.append("containers[].restartPolicyRules")
     if spec.get("hostUsers") is False and spec.get("hostNetwork"):
-        paths.append("hostUsers")  # together they need a node feature (spec node-plugins.md §8.4)
+        paths.append("hostUsers")  # together they need a node feature
     return tuple(paths)

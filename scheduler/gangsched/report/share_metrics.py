@@ -46,7 +46,7 @@ class SharesCollector:
         self._gauge = _client("prometheus_client.core").GaugeMetricFamily
 
     def collect(self) -> Iterator[Family]:
-        """Every figure of every queue and job now. Amounts in Volcano's units (spec fair-share.md R1, R3)."""
+        """Every figure of every queue and job now. Amounts in Volcano's units."""
         view = self._shares()
         for kind, (title, amounts) in _AMOUNTS.items():
             yield from self._amounts(kind, title, {queue.name: amounts(queue) for queue in view.queues})

@@ -1,4 +1,4 @@
-"""The forest: links, readiness counters, scheduled pods (spec podgroup-scheduling.md §3 and §8.1)."""
+"""The forest: links, readiness counters, scheduled pods."""
 
 from __future__ import annotations
 
@@ -73,7 +73,7 @@ class World(Forest):
         return [group.name for group in self.groups()]
 
 
-# --- readiness (§3.2) -------------------------------------------------------------------------------------------
+# --- readiness -------------------------------------------------------------------------------------------
 
 
 def test_a_gang_is_ready_with_as_many_pods_as_its_minimum_waiting_or_scheduled() -> None:
@@ -107,7 +107,7 @@ def test_an_unobserved_group_is_never_ready_whatever_it_knows() -> None:
     assert not world.ready(key("unknown"))
 
 
-# --- transitions, one case per row of §3.4 ----------------------------------------------------------------------
+# --- transitions ----------------------------------------------------------------------
 
 
 def tree(pods: int = 0, minimum: int = 2) -> World:
@@ -246,7 +246,7 @@ def test_a_placeholder_ready_by_its_stand_in_minimum_does_not_count_for_a_parent
     assert world.ready_children("R") == 0
 
 
-# --- bad shapes (§3.5) ------------------------------------------------------------------------------------------
+# --- bad shapes ------------------------------------------------------------------------------------------
 
 
 def cycle() -> World:
@@ -349,7 +349,7 @@ def test_same_hierarchy_is_false_when_a_root_is_unknown() -> None:
     assert not world.same_hierarchy(key("a"), key("unknown"))
 
 
-# --- edge cases of §8.1 that concern the forest alone -----------------------------------------------------------
+# --- edge cases that concern the forest alone -----------------------------------------------------------
 
 
 def test_row_10_and_11_a_leaf_with_an_unknown_parent_waits_for_it() -> None:
@@ -452,7 +452,7 @@ def test_leaves_below_a_group_include_placeholders_and_survive_cycles() -> None:
     assert list(world.leaves_below(key("unknown"))) == []
 
 
-# --- scheduled pods (§3.8) --------------------------------------------------------------------------------------
+# --- scheduled pods --------------------------------------------------------------------------------------
 
 
 def test_assigned_and_assumed_pods_are_scheduled() -> None:

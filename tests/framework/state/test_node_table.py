@@ -1,4 +1,4 @@
-"""The node table: rows, sums, what is known of a node (spec node-plugins.md §3.6, architecture.md §5)."""
+"""The node table: rows, sums, what is known of a node."""
 
 from __future__ import annotations
 
@@ -274,7 +274,7 @@ def test_a_run_of_pods_cannot_stand_twice_on_a_node() -> None:
 
 def test_used_ports_are_a_set_one_leaving_pod_frees_the_triple() -> None:
     table = table_of(node("a"))
-    addresses = {"p": "", "q": "0.0.0.0"}  # one and the same (spec §7.5.2)
+    addresses = {"p": "", "q": "0.0.0.0"}  # one and the same
     first, second = (
         make_pod(name).host_port(80, "TCP", ip).host_port(81, "UDP", "10.0.0.1").obj() for name, ip in addresses.items()
     )

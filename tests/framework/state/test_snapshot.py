@@ -1,4 +1,4 @@
-"""The snapshot: tentative steps and their undoing, placements (architecture.md §2, spec §3.8)."""
+"""The snapshot: tentative steps and their undoing, placements."""
 
 from __future__ import annotations
 

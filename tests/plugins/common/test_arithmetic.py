@@ -1,4 +1,4 @@
-"""Arithmetic of the real scheduler, and the default normalising: spec node-plugins.md §5.6, §9."""
+"""Arithmetic of the real scheduler, and the default normalising."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Label selectors and node selector terms: spec node-plugins.md §7.4.4-7, §7.9.2, §7.10.1."""
+"""Label selectors and node selector terms."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Arithmetic and comparisons of amounts: spec fair-share.md §1 and its edge cases §9.1."""
+"""Arithmetic and comparisons of amounts."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def test_e1_epsilon_itself_is_outside_as_far_as_doubles_can_tell(a: float, b: fl
 
 @frozen
 class Matrix:
-    """One row of R29: Less, LessEqual, LessPartly, LessEqualPartly, each for zero / infinity."""
+    """Less, LessEqual, LessPartly, LessEqualPartly, each for zero / infinity."""
 
     name: str
     left: Amounts
@@ -93,7 +93,7 @@ def test_e6_what_is_not_requested_is_not_compared() -> None:
 
 def test_e7_without_a_map_of_scalars_only_cpu_and_memory_are_compared() -> None:
     assert exceeding_requested(amounts("1c"), amounts("1c"), amounts(gpu=1)) == ()
-    assert exceeding_requested(amounts(gpu=1), amounts(), amounts(gpu=1)) == ("gpu",)  # R23
+    assert exceeding_requested(amounts(gpu=1), amounts(), amounts(gpu=1)) == ("gpu",)
     assert exceeding_requested(amounts(gpu=1), amounts(), amounts(gpu=0)) == ()
 
 

@@ -1,4 +1,4 @@
-"""Water-filling: every worked vector of spec fair-share.md §4.4, the promises of P23r, and the columnar form."""
+"""Water-filling: worked examples, invariants, and the columnar form."""
 
 from __future__ import annotations
 
@@ -381,7 +381,7 @@ def test_a_scalar_guaranteed_to_others_is_not_to_be_had_but_upstream(upstream: b
     assert divide(total, claims).deserved["a"].get("gpu") == want
 
 
-# --- promises (P23r) ------------------------------------------------------------------------------------------------
+# --- promises ------------------------------------------------------------------------------------------------
 
 NAMES = ("cpu", "memory", "gpu", "pods", "rare")
 CPU_ONLY = st.integers(0, 40).map(lambda c: amounts(f"{c}c"))
@@ -455,7 +455,7 @@ def test_p9r_inside_a_round_the_order_of_tenants_does_not_matter(world: tuple[Am
 def test_p9r_over_all_rounds_it_moves_less_than_epsilon_of_everything_but_pods(
     world: tuple[Amounts, list[Tenant]],
 ) -> None:
-    """A last bit may cost one round more, but what counts is divided to less than ε when the rounds end (R10)."""
+    """A last bit may cost one round more, but what counts is divided to less than ε when the rounds end."""
     total, tenants = world
     claims = claims_of(total, tenants)
     again = divide(total, list(reversed(claims))).deserved
@@ -469,7 +469,7 @@ def test_p9r_over_all_rounds_it_moves_less_than_epsilon_of_everything_but_pods(
 def test_p9r_pods_are_moved_by_a_round_because_those_left_over_do_not_keep_the_rounds_going() -> None:
     """In one order a last bit of cpu is left after the first round, so q1, who has all else, is met a round later.
 
-    Until then it holds back its part of the pods. The end of the rounds does not wait for pods (R10).
+    Until then it holds back its part of the pods. The end of the rounds does not wait for pods.
     """
     total = amounts("23c", "35G", pods=28000)
     tenants = [

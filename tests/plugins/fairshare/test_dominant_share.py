@@ -1,4 +1,4 @@
-"""Dominant share and whom it lets preempt: spec fair-share.md §3.3 and §9.3."""
+"""Dominant share and whom it lets preempt."""
 
 from __future__ import annotations
 
@@ -98,7 +98,7 @@ def test_d10_candidates_of_unknown_jobs_are_left_out() -> None:
     assert drf_victims(NO_AMOUNTS, [Candidate("t", "gone", amounts("1c"))], {}, amounts("10c")) == []
 
 
-# --- what theory promises (Ghodsi et al. 2011, §3) ------------------------------------------------------------------
+# --- what theory promises (Ghodsi et al. 2011) ------------------------------------------------------------------
 
 LARGEST, GRAINS = 20, 60
 """A task needs 1 … LARGEST of either resource; GRAINS of the largest fill the cluster, so a task is a share of at most

@@ -1,4 +1,4 @@
-"""What tenants may take and give back: spec fair-share.md §4.5, the rest of §9.4 that is about shares."""
+"""What tenants may take and give back."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Hierarchical DRF: every worked example of spec fair-share.md §3.6, the edge cases of §9.3, incremental = anew."""
+"""Hierarchical DRF: worked examples, edge cases, incremental = anew."""
 
 from __future__ import annotations
 
@@ -163,7 +163,7 @@ def test_he10_a_department_is_taken_for_its_poorest_times_the_number_of_children
     assert of(paper.node("root/eng")) == (amounts("10c"), 0.1, False)
 
 
-# --- saturation (D15) -----------------------------------------------------------------------------------------------
+# --- saturation -----------------------------------------------------------------------------------------------
 
 
 @frozen
@@ -276,7 +276,7 @@ def test_d18_the_pairwise_order_runs_in_circles_and_the_key_does_not() -> None:
     assert sorted(keys, key=keys.__getitem__) == ["s", "q", "p"]
 
 
-# --- reclaim (§3.5) -------------------------------------------------------------------------------------------------
+# --- reclaim -------------------------------------------------------------------------------------------------
 
 
 @frozen

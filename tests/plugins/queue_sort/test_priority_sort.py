@@ -1,4 +1,4 @@
-"""PrioritySort: spec node-plugins.md §7.12."""
+"""PrioritySort."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Spec podgroup-scheduling.md §2.4: length, end and release of a penalty."""
+"""Length, end and release of a penalty."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Spec podgroup-scheduling.md §2.7.2-4: what an event is worth."""
+"""What an event is worth."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ ONE_POD = [
     ("f: the hint says Skip", member("p", FIT, fits="m"), NODE_ADD, SKIP),
     ("c: its rejector did not register the event", member("p", FIT), NODE_LABEL, SKIP),
     ("c: a registration of another plugin does not count", member("p", LOUD), NODE_ADD, SKIP),
-    ("§2.7.1: a registration without hint queues", member("p", LOUD), NODE_LABEL, AFTER_BACKOFF),
+    ("a registration without hint queues", member("p", LOUD), NODE_LABEL, AFTER_BACKOFF),
     ("d: a pending plugin queues at once", member("p", FIT, CLAIM), NODE_TAINT, IMMEDIATELY),
     (
         "e: a rejector queues, the pending plugin has nothing to say",
@@ -160,7 +160,7 @@ def test_what_missed_events_are_worth_to_a_plain_pod(
 
 
 def test_events_of_the_gang_plugin_wake_other_trees_only_through_a_member_nobody_rejected() -> None:
-    """Spec §2.7.3a holds for every event the gating plugin registered, also for one of another tree."""
+    """A member without rejectors is requeued by every event the gating plugin registered, even of another tree."""
     cluster = Cluster()
     for name in ("g", "h"):
         cluster.add_group(group(name, 9))

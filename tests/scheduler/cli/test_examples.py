@@ -1,4 +1,4 @@
-"""The examples do what examples/README.md says, to the word (spec podgroup-scheduling.md §4.12)."""
+"""The examples do what examples/README.md says, to the word."""
 
 from __future__ import annotations
 

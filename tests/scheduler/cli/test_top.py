@@ -94,7 +94,7 @@ def test_the_tree_of_hierarchical_drf(world: str, tmp_path: Path) -> None:
     config.write_text(CONFIG % ("Priority", "HDRF"), encoding="utf-8")
     lines = gangsched("top", "queues", "-c", str(config), "-f", world, "-o", "wide").stdout.splitlines()
     tree = lines[lines.index("tree of shares:") + 1 :]
-    assert tree[0] == "  root: weight 1, share 0.4000 of cpu"  # both children scaled to the lesser (D16)
+    assert tree[0] == "  root: weight 1, share 0.4000 of cpu"  # both children scaled to the lesser
     assert [line.split(":")[0].strip() for line in tree] == ["root", "a", "b", "nobody"]
     assert tree[1].endswith("12 jobs")
 

@@ -15,7 +15,7 @@ RECORDINGS = Path(__file__).resolve().parents[4] / "shared" / "conformance" / "n
 
 HEAD = {"apiVersion": "kubescheduler.config.k8s.io/v1", "kind": "KubeSchedulerConfiguration"}
 
-# Spec node-plugins.md §1.1, as facts.json has it for all group gates; GangScheduling without Permit (DIV-9).
+# The default profile, as facts.json has it for all group gates; GangScheduling without Permit.
 SERVES = {
     "SchedulingGates": "preEnqueue",
     "PrioritySort": "queueSort",

@@ -1,4 +1,4 @@
-"""Arguments of plugins: defaults (spec node-plugins.md §1.2), ranges (§2.9), and what passes unread (§2.8)."""
+"""Arguments of plugins: defaults, ranges, and what passes unread."""
 
 from __future__ import annotations
 

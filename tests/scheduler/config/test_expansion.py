@@ -1,4 +1,4 @@
-"""Every rule of spec node-plugins.md §2 on how a file becomes the plugins of each point."""
+"""How a file becomes the plugins of each point."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def weights(config: SchedulerConfig, point: str = "score") -> list[tuple[str, in
     return [(ref.name, ref.weight) for ref in config.profiles[0].points.get(point, ())]
 
 
-# --- the merge of one list (§2.3) and the expansion of multiPoint (§2.4, §2.5) --------------------------------------
+# --- the merge of one list and the expansion of multiPoint --------------------------------------
 
 SCORES = {
     "nothing written gives the default list": ("{}", SCORE),
@@ -142,7 +142,7 @@ def test_points_stand_in_their_fixed_order_and_never_empty(registry: Registry) -
     assert all(points.values())
 
 
-# --- what is refused when a profile is built (§2.5, §2.6) -----------------------------------------------------------
+# --- what is refused when a profile is built -----------------------------------------------------------
 
 OVERFLOW = "total score of Score plugins could overflow"
 BUILD_ERRORS = {
@@ -209,7 +209,7 @@ def test_two_binders_are_asked_in_order(registry: Registry) -> None:
     assert at(load(registry, "bind: {enabled: [{name: OtherBinder}]}"), "bind") == ["DefaultBinder", "OtherBinder"]
 
 
-# --- profiles and settings (§2.2, §2.9, §2.10) ----------------------------------------------------------------------
+# --- profiles and settings ----------------------------------------------------------------------
 
 
 def test_no_profiles_are_one_with_every_default_plugin(registry: Registry) -> None:

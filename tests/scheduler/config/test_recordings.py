@@ -37,7 +37,7 @@ def without_places(error: str) -> str:
 
 
 def ours(recorded: dict[str, Any], knows: set[str] | None = None) -> dict[str, Any]:
-    """Recorded profiles as ours must be: absent percentages are all nodes, no Permit of GangScheduling (DIV-9)."""
+    """Recorded profiles as ours must be: absent percentages are all nodes, no Permit of GangScheduling."""
     profiles = {}
     for name, want in recorded["profiles"].items():
         lists = {key: value for key, value in want.items() if key != "permit"}

@@ -1,4 +1,4 @@
-"""The stand-in for the API server: defaults, patches, deletions, and when writes become visible (README §3)."""
+"""The stand-in for the API server: defaults, patches, deletions, and when writes become visible."""
 
 from __future__ import annotations
 

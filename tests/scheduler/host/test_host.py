@@ -1,4 +1,4 @@
-"""What the host writes to pods: equal writes share one object, others do not (conformance README §3)."""
+"""What the host writes to pods: equal writes share one object, others do not."""
 
 from __future__ import annotations
 

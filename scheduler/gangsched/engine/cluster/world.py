@@ -256,7 +256,7 @@ class World:
         return known is not None and (known.node_name != "" or (pod.key in self._assumed and known.uid == pod.uid))
 
     def not_tried(self, pods: Sequence[Pod]) -> list[Pod]:
-        """Those of popped pods that are being deleted, or have a node by now (spec §4.4)."""
+        """Those of popped pods that are being deleted, or have a node by now."""
         known, assumed = self.pods, self._assumed
         left_out: list[Pod] = []
         for pod in pods:

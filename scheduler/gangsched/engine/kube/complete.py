@@ -1,7 +1,7 @@
-"""Complete (pure): every group and every pod of the tree gets exactly one verdict (spec §4.9).
+"""Complete (pure): every group and every pod of the tree gets exactly one verdict.
 
 Statuses are shared by identity where the real scheduler shares one object: a child that takes over its parent's status
-and that parent both show what is appended later, once per sharer (§4.9.2).
+and that parent both show what is appended later, once per sharer.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ Statuses = dict[EntityKey, Status]
 
 
 def complete_groups(tree: PodGroupInfo, evaluated: Mapping[EntityKey, GroupResult]) -> Statuses:
-    """Final status of every group, top-down (table of §4.9.3)."""
+    """Final status of every group, top-down."""
     final: Statuses = {tree.key: evaluated[tree.key].status}
     for parent in tree.walk():
         for child in parent.children:
@@ -44,7 +44,7 @@ def _complete_child(parent: Status, raw: Status | None) -> Status:
 
 
 def append_reasons(final: Mapping[EntityKey, Status], reason: str) -> Statuses:
-    """Append the post-filter's reason to every group, once per group that shares the status (spec §4.9.2)."""
+    """Append the post-filter's reason to every group, once per group that shares the status."""
     sharers: dict[int, int] = {}
     for status in final.values():
         sharers[id(status)] = sharers.get(id(status), 0) + 1
@@ -67,7 +67,7 @@ def complete_pods(
     leaves: Mapping[EntityKey, Sequence[QueuedPodInfo]],
     groups: Completed,
 ) -> list[End]:
-    """End of every queued pod, in tree and member order (table of §4.9.4)."""
+    """End of every queued pod, in tree and member order."""
     ends: list[End] = []
     for leaf in tree.leaves():
         infos = leaves.get(leaf.key)
@@ -97,7 +97,7 @@ def _refused(
     untried = Failure(groups.before[leaf])  # or pushed down
     ends: list[Failure] = []
     if result is not None and not result.ok:
-        if nominations is None:  # one status for all pods that fail with their leaf (spec §4.9.4 a)
+        if nominations is None:  # one status for all pods that fail with their leaf
             status = Status(status.code, (GROUP_UNSCHEDULABLE, *status.reasons), status.plugin)
         placed = Failure(status, NOMINATION_CLEARED)
         ends += [placed if each.status is None else own_failure(each) for each in result.pods]

@@ -1,4 +1,4 @@
-"""From a cluster event to world, queue and hints, in the order of spec podgroup-scheduling.md §2.12."""
+"""From a cluster event to world, queue and hints, in the order of upstream's eventhandlers.go."""
 
 from __future__ import annotations
 
@@ -133,7 +133,7 @@ class EventHandlers:
         forest = self.world.forest
         old = forest.group(new.key)
         if old is not None and (old.uid != new.uid or old.parent_name != new.parent_name):
-            self.delete(old)  # a deletion and a creation seen as one (§3.4)
+            self.delete(old)  # a deletion and a creation seen as one
             old = None
         if old is None:
             self._resume(new.parent_key)
@@ -158,7 +158,7 @@ class EventHandlers:
 
     def _tell_of_group(self, old: Group, new: Group, status_only: bool = False) -> None:
         self.queue.update_group(new, status_only)
-        # DIV-16: a changed CompositePodGroup is an event too (v1.37.2 sends none)
+        # A changed CompositePodGroup is an event too (v1.37.2 sends none)
         self.queue.move_all(_POD_GROUP_UPDATE if isinstance(new, PodGroup) else _COMPOSITE_UPDATE, old, new)
 
     # --- pods -------------------------------------------------------------------------------------------------------
@@ -234,7 +234,7 @@ class EventHandlers:
             self.world.delete_pod(pod)
             self.queue.move_all(_POD_DELETE, pod, None)
             return
-        # the queue hears of a waiting pod's deletion before the cache does (spec §2.12)
+        # the queue hears of a waiting pod's deletion before the cache does
         if self._responsible(pod):
             self.queue.delete(pod)
         self.world.delete_pod(pod)

@@ -1,4 +1,4 @@
-"""The cycle of a PodGroup or a tree, as a straight line a host may walk stage by stage (architecture.md §2-§3).
+"""The cycle of a PodGroup or a tree, as a straight line a host may walk stage by stage.
 
 ``pop → snapshot → reconcile → algorithm → complete → post-filter → submit → requeue``: ``Scheduler.pop`` makes the
 cycle, ``decide`` ends after the algorithm, ``submit`` does the rest.
@@ -170,7 +170,7 @@ class GroupCycle:
         return self._submit(self._complete(self._result))
 
     def _end_early(self) -> CycleReport:
-        """A broken tree fails every pod, nothing left to try ends in Success (spec §4.1, §4.4)."""
+        """A broken tree fails every pod, nothing left to try ends in Success."""
         failure = self._failure
         if failure is None:
             self.tools.queue.add_attempted(self.entity, SUCCESS)
@@ -258,12 +258,12 @@ class GroupCycle:
         return None
 
     def _post_filter(self, root: Status, before: Statuses, more_than: int = -1) -> PostFiltered:
-        """Only when the root is exactly Unschedulable (spec §4.9.2). ``more_than``: see ``_rerun``."""
+        """Only when the root is exactly Unschedulable. ``more_than``: see ``_rerun``."""
         if root.code is not _UNSCHEDULABLE:
             return Completed(before, before), None
         framework = self._framework
         entity = self.entity
-        if self._leaves is not entity.leaves:  # who is skipped holds no place for the tree any more (spec §4.1, §5.1.4)
+        if self._leaves is not entity.leaves:  # who is skipped holds no place for the tree any more
             entity = evolve(entity, leaves={leaf: list(infos) for leaf, infos in self._leaves.items() if infos})
         result, status = framework.run_pod_group_post_filter(self._state, entity, lambda: self._rerun(more_than))
         message = status.message if status is not None else ""

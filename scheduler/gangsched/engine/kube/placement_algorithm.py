@@ -1,4 +1,4 @@
-"""Choosing among the placements of one group (spec podgroup-scheduling.md §6.3-§6.6, §6.10).
+"""Choosing among the placements of one group.
 
 ``PlacementSearch`` receives the function that evaluates the group inside one placement, so the recursion over the
 tree needs no import circle.
@@ -112,7 +112,7 @@ def wanted_placements(framework: Framework, placements: Sequence[Placement]) -> 
 
 
 def infeasible(first: GroupResult, count: int) -> GroupResult:
-    """Built anew with the first reason of the first placement's own status only (spec §4.5.1, §6.4)."""
+    """Built anew with the first reason of the first placement's own status only."""
     reason = first.status.reasons[0] if first.status.reasons else ""
     status = Status(
         Code.UNSCHEDULABLE,

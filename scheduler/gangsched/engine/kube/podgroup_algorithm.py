@@ -1,4 +1,4 @@
-"""The recursion over a tree: leaf and composite algorithm with PlacementFeasible around each step (spec §4.5, §4.6).
+"""The recursion over a tree: leaf and composite algorithm with PlacementFeasible around each step.
 
 Everything is tentative: failed groups take back what they reserved, and the caller decides about the rest.
 """
@@ -52,7 +52,7 @@ class PodGroupAlgorithm:
     def run_root(
         self, tree: PodGroupInfo, leaves: Mapping[EntityKey, Sequence[QueuedPodInfo]], state: PodGroupCycleState
     ) -> GroupResult:
-        """Evaluate the whole tree (spec §4.9.1). What a success reserved stays: the caller keeps or reverts it."""
+        """Evaluate the whole tree. What a success reserved stays: the caller keeps or reverts it."""
         self._leaves = leaves
         self._begin_pass(self.choices.evaluation == "doubleRun")
         mark = self.transaction.snapshot.mark() if self._minimal else START
@@ -72,7 +72,7 @@ class PodGroupAlgorithm:
         self._sure = self._steady and not (minimal or self.transaction.trace.on)  # who traces wants to hear it
 
     def _evaluate(self, group: PodGroupInfo, state: PodGroupCycleState) -> GroupResult:
-        """The group in the best of its placements; the parent's is the only one of a group that wants no other (§6)."""
+        """The group in the best of its placements; the parent's is the only one of a group that wants no other."""
         transaction = self.transaction
         framework, snapshot = transaction.framework, transaction.snapshot
         if not framework.evaluates_placements:
@@ -135,7 +135,7 @@ class PodGroupAlgorithm:
     def _try_pods(
         self, result: GroupResult, pods: Sequence[QueuedPodInfo], state: PlacementCycleState, *, together: bool = False
     ) -> list[PodOutcome]:
-        """Place the next pod of a leaf; its Error is the leaf's (spec §4.5.2). ``together``: or some, which all find a
+        """Place the next pod of a leaf; its Error is the leaf's. ``together``: or some, which all find a
         node."""
         at = len(result.pods)
         tried = self.transaction.place(pods[at : at + (_BATCH if together else 1)], state)
@@ -228,7 +228,7 @@ class PodGroupAlgorithm:
 
 
 def _broken_by(child: GroupResult, group: PodGroupInfo) -> GroupResult:
-    """The Error of a child is its parent's, and the results below the parent are dropped (spec §4.6.3)."""
+    """The Error of a child is its parent's, and the results below the parent are dropped."""
     return GroupResult(
         group, error(f"composite pod group evaluation failed due to child error: {child.status.message}")
     )
@@ -239,7 +239,7 @@ def _stops(verdict: Status) -> bool:
 
 
 def _final(verdict: Status) -> Status:
-    """The group's status from its last PlacementFeasible answer (spec §4.5.4-5; DIV-5: UU aborts)."""
+    """The group's status from its last PlacementFeasible answer (UU aborts)."""
     if verdict.ok:
         return SUCCESS
     if verdict.code is _WAIT:
@@ -247,12 +247,12 @@ def _final(verdict: Status) -> Status:
     if verdict.code is _ERROR:
         return error(f"failed to evaluate placement feasibility: {verdict.message}")
     if verdict.code in _KNOWN:
-        return Status(verdict.code, verdict.reasons, verdict.plugin)  # never shared by accident (spec §4.9.2)
+        return Status(verdict.code, verdict.reasons, verdict.plugin)  # never shared by accident
     return error(f"unexpected status from PlacementFeasible plugin: {verdict.code.value}")
 
 
 def _pre_check(verdict: Status) -> Status:
-    """A leaf refused before its first pod gets two reasons, any other abort one (spec §4.5.1)."""
+    """A leaf refused before its first pod gets two reasons, any other abort one."""
     final = _final(verdict)
     if not final.rejected:
         return final

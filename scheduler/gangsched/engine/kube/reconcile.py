@@ -1,4 +1,4 @@
-"""Reconcile and validate a popped tree before anything is tried (spec §4.1-§4.4). Pure."""
+"""Reconcile and validate a popped tree before anything is tried. Pure."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ class TreeError(Exception):
 
 
 def reconcile(popped: PodGroupInfo, forest: Forest) -> PodGroupInfo:
-    """The popped tree with the snapshot's group objects (spec §4.2). Raises TreeError when the shapes differ."""
+    """The popped tree with the snapshot's group objects. Raises TreeError when the shapes differ."""
     if forest.shows(popped):
         return popped
     group = forest.group(popped.key)
@@ -47,7 +47,7 @@ def validate(
 ) -> str:
     """The schedulerName of the pods, '' when there are none. ``queued`` in tree and member order.
 
-    Raises TreeError unless groups and pods agree on priority, policy and schedulerName (spec §4.3). ``policy_gate``:
+    Raises TreeError unless groups and pods agree on priority, policy and schedulerName. ``policy_gate``:
     PodGroupPreemptionPolicy, compares policies with the root group instead of the first pod.
     """
     root = tree.group
@@ -84,7 +84,7 @@ def validate(
 
 
 def _validate_group(group: Group, root: Group, policy_gate: bool) -> None:
-    # DIV-20: every group of the tree is checked, not only the pods
+    # Every group of the tree is checked, not only the pods
     if group.effective_priority != root.effective_priority:
         raise TreeError(
             "all pod groups in a hierarchy should have the same priority as the root pod group's priority, got "
@@ -105,7 +105,7 @@ def _policy_of(group: Group) -> str:
 
 
 def _compared(tree: PodGroupInfo, queued: Sequence[Pod], forest: Forest) -> Sequence[Pod]:
-    """The queued pods, then the scheduled ones in tree order (spec §4.3)."""
+    """The queued pods, then the scheduled ones in tree order."""
     scheduled: list[Pod] = []
     for leaf in tree.leaves():
         if forest.scheduled_count(leaf.key):

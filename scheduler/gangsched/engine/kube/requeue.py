@@ -130,7 +130,7 @@ class Submitter:
         return Refused(failure.status, nominate or "", tuple(sorted(info.unschedulable_plugins)))
 
     def skip(self, pod: Pod) -> None:
-        """A deleting or already assumed pod leaves the cycle without a verdict (spec §4.4)."""
+        """A deleting or already assumed pod leaves the cycle without a verdict."""
         self.queue.done(pod.uid)
         self.world.nominator.leave(pod)
         if pod.deleting:

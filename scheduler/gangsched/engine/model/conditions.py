@@ -1,4 +1,4 @@
-"""Conditions the core writes (spec podgroup-scheduling.md §1.6, §4.10). Pure: object and status in, condition out."""
+"""Conditions the core writes. Pure: object and status in, condition out."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ SCHEDULER_ERROR = "SchedulerError"
 
 
 def failure_reason(status: Status) -> str:
-    """``Unschedulable`` for a rejection, else ``SchedulerError`` (spec §4.9.6)."""
+    """``Unschedulable`` for a rejection, else ``SchedulerError``."""
     return UNSCHEDULABLE if status.rejected else SCHEDULER_ERROR
 
 
@@ -30,7 +30,7 @@ INITIALLY_SCHEDULED = {
 
 
 def group_condition(group: Group, status: Status, now: int) -> Condition | None:
-    """``…InitiallyScheduled`` of a group after its cycle; None when nothing is to be written (spec §4.10.1-3).
+    """``…InitiallyScheduled`` of a group after its cycle; None when nothing is to be written.
 
     True never regresses: a later failure leaves it untouched, generation included.
     """

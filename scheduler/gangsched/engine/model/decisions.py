@@ -90,7 +90,7 @@ _SURELY_SHORT = 256
 
 
 def event_note(text: str) -> str:
-    """Cut to 1024 bytes with `` ...`` as the API does (spec §7.4)."""
+    """Cut to 1024 bytes with `` ...`` as the API does."""
     if len(text) > _SURELY_SHORT and len(raw := text.encode()) > 1024:
         return raw[:1020].decode(errors="ignore") + " ..."
     return text

@@ -45,7 +45,7 @@ class GroupVerdict:
 
 @value
 class CycleReport:
-    """One scheduling cycle (field meanings: conformance README §4).
+    """One scheduling cycle.
 
     ``time`` in engine nanoseconds. ``root`` (groups only) is the root's status before the post-filter; it decides the
     requeue. ``early``: it failed before the algorithm. ``raw``: code of every evaluated group. ``pods`` in the

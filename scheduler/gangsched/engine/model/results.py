@@ -24,7 +24,7 @@ NOMINATION_CLEARED = ""
 class PodOutcome:
     """A tried pod. ``status`` None = it found ``node``. ``fit_error`` explains a refusal by nodes.
 
-    ``clear_nomination``: the pod's nomination is dropped with this outcome (spec §4.7.4-5).
+    ``clear_nomination``: the pod's nomination is dropped with this outcome.
     """
 
     info: QueuedPodInfo
@@ -50,7 +50,7 @@ class PodOutcome:
 class GroupResult:
     """An evaluated group: its own status before completion, and what was evaluated below it.
 
-    ``pods`` of a leaf are a prefix of its queued pods (spec §4.5.6). ``any_scheduled``: something below was newly
+    ``pods`` of a leaf are a prefix of its queued pods. ``any_scheduled``: something below was newly
     placed and still stands. ``placement``: where a group that succeeded was evaluated, None = not kept.
     """
 
@@ -79,7 +79,7 @@ class GroupResult:
         return [p for p in self.pods if p.placed] + [p for child in self.children for p in child.placed()]
 
     def found(self) -> list[PodOutcome]:
-        """Every pod that found a node, those of failed subtrees included, in tree order (spec §5.7)."""
+        """Every pod that found a node, those of failed subtrees included, in tree order."""
         return [p for p in self.pods if p.placed] + [p for child in self.children for p in child.found()]
 
 
@@ -110,7 +110,7 @@ class Refusal:
 
     @cached_property
     def record(self) -> tuple[Hashable, ...]:
-        """What a decision log shows of it: codes and rejecting plugins, no texts (architecture.md §4)."""
+        """What a decision log shows of it: codes and rejecting plugins, no texts."""
         errors = ((pod.status.code, pod.fit_error) for pod in self.pods)
         pods = ((code, frozenset() if e is None else e.unschedulable_plugins) for code, e in errors)
         return (self.root.code, tuple(s.code for s in self.groups), tuple(pods))

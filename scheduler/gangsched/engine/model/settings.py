@@ -15,7 +15,7 @@ BASE_GATES = {
     "CompositePodGroup": True,
     "SchedulerPopFromBackoffQ": True,
 }
-"""Gates the core itself reads, with the product's defaults (conformance README §2)."""
+"""Gates the core itself reads, with the product's defaults."""
 
 
 Retry = Literal["backoff", "on-release"]
@@ -31,10 +31,10 @@ class GroupScheduling:
     """What upstream still debates about groups (KEP-6012, KEP-4671; docs/choices.md). The defaults are today's rules.
 
     ``evaluation``: ``doubleRun`` places every minimum of the tree before the first extra pod. ``child_order``: by name
-    (DIV-3), by creation as v1.37.2 does, the fewest waiting pods first, or the hardest to place first
-    (``child_order.py``). ``pre_check``: PlacementFeasible is asked before the first child, too (DIV-2).
+    (the default), by creation as v1.37.2 does, the fewest waiting pods first, or the hardest to place first
+    (``child_order.py``). ``pre_check``: PlacementFeasible is asked before the first child, too.
     ``extra_pod_preemption``: a satisfied tree preempts for further pods when none of them found a node, or, being a
-    gang, as soon as one found none (DIV-7).
+    gang, as soon as one found none.
     """
 
     evaluation: Evaluation = "greedy"
@@ -45,9 +45,9 @@ class GroupScheduling:
 
 @frozen
 class Settings:
-    """Times in engine nanoseconds (spec podgroup-scheduling.md §2.3).
+    """Times in engine nanoseconds.
 
-    ``node_order``: ``name`` (product default) or ``upstream`` (architecture.md §4). ``tracing`` keeps the steps of each
+    ``node_order``: ``name`` (product default) or ``upstream``. ``tracing`` keeps the steps of each
     cycle in its report. ``oracle`` uses the per-node form of every plugin, never columns; ``memo`` False evaluates
     every attempt anew. ``idle`` lets retries that would be refused again pass without being carried out (for replays,
     which move the clock with ``jump``). ``logging`` emits one structlog event per stage of a cycle.

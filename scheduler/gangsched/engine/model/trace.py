@@ -41,7 +41,7 @@ class TraceStep:
 
     @property
     def line(self) -> str:
-        """``KEY R=remaining S=scheduled M=minimum`` for a feasibility check (conformance README §4)."""
+        """``KEY R=remaining S=scheduled M=minimum`` for a feasibility check."""
         remaining, scheduled, minimum = self.progress or (0, 0, 0)
         return f"{self.subject} R={remaining} S={scheduled} M={minimum}"
 

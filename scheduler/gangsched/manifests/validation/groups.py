@@ -1,4 +1,4 @@
-"""Validation of PodGroups and CompositePodGroups (spec podgroup-scheduling.md §1.2-1.3)."""
+"""Validation of PodGroups and CompositePodGroups."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from gangsched.manifests.names import DNS_LABEL, DNS_SUBDOMAIN, require_qualifie
 from gangsched_framework.words import PREEMPTION_POLICIES
 
 MAX_USER_PRIORITY = 1_000_000_000
-"""Highest priority a user may give; above are the built-in classes (spec §1.2.7)."""
+"""Highest priority a user may give; above are the built-in classes."""
 
 
 def validate_group(manifest: Raw, minimum: str) -> None:

@@ -119,7 +119,7 @@ def test_a_run_disturbed_by(disturb: Callable[[Cluster], None]) -> None:
 
 @pytest.mark.usefixtures("early")
 def test_pods_that_ask_alike_and_count_otherwise_on_their_nodes_are_no_run() -> None:
-    """Requests of the whole pod replace the default of the container that asks no CPU (node-plugins.md §3.5)."""
+    """Requests of the whole pod replace the default of the container that asks no CPU."""
     plain = make_pod("t").container(cpu="500m", memory="1Gi").container(memory="1Gi")
     counts_less = plain.pod_level(cpu="500m").obj()
     clusters = [Cluster(), Cluster(oracle=True)]

@@ -1,4 +1,4 @@
-"""Events through the whole engine: row 78 of spec §8.2, and steps of §2.12 that no row names."""
+"""Events through the whole engine."""
 
 from __future__ import annotations
 
@@ -122,7 +122,7 @@ def test_a_deleted_pod_that_was_passed_over_keeps_a_place_before_pods_of_priorit
 
 
 def test_an_active_gang_that_loses_its_quorum_stays_active_until_it_is_popped() -> None:
-    # the queue hears of the deletion before the cache, so PreEnqueue still counts the deleted pod (spec §2.11)
+    # the queue hears of the deletion before the cache, so PreEnqueue still counts the deleted pod
     cluster = Cluster(node("n"), leaf("g", 2), pods("g", 2))
     cluster.delete("g-1")
     assert cluster.where == {"g-0": "active"}

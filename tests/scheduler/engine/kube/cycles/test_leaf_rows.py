@@ -1,4 +1,4 @@
-"""Whole cycles of one PodGroup: spec §8.3 rows 113-124 and 145-154."""
+"""Whole cycles of one PodGroup."""
 
 from __future__ import annotations
 
@@ -160,7 +160,7 @@ def test_row_122_an_error_of_placement_feasible_is_an_error_of_the_group() -> No
 
 
 def test_row_123_unresolvable_from_placement_feasible_aborts_at_once() -> None:
-    # DIV-5: the code went on; with placements on the group's own status is built anew, so preemption is asked after it
+    # The code went on; with placements on the group's own status is built anew, so preemption is asked after it
     report = feasible(None, unresolvable("hopeless")).cycle()
     assert tried(report) == ["g-0"]
     assert not binds(report)
@@ -186,7 +186,7 @@ def test_row_124_wait_after_the_last_pod_is_unschedulable() -> None:
 
 
 class FourStates:
-    """PlacementFeasible by the table of KEP-6012 (spec §4.8): what was refused may come to fit by preemption."""
+    """PlacementFeasible by the table of KEP-6012: what was refused may come to fit by preemption."""
 
     name = "FourStates"
 
@@ -210,7 +210,7 @@ class FourStates:
 def test_a_profile_may_answer_by_another_table_than_that_of_gang_scheduling(
     table: str, too_few: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    # DIV-6: the three states of the code by default; the point is disabled there and another plugin enabled
+    # The three states of the code by default; the point is disabled there and another plugin enabled
     registry = default_registry()
     registry.register(FourStates.name, FourStates)
     monkeypatch.setattr("gangsched.api.plugin_registry", lambda plugins: registry)

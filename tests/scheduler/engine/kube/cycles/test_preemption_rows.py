@@ -1,4 +1,4 @@
-"""Preemption for groups through whole cycles: spec §8.5 rows 161-179 (tests/plugins has the plugin's own tables)."""
+"""Preemption for groups through whole cycles (tests/plugins has the plugin's own tables)."""
 
 from __future__ import annotations
 
@@ -109,7 +109,7 @@ def test_rows_165_to_168_victims_go_by_units(unit: list[Group], expected: set[st
 
 
 def test_a_group_that_goes_as_a_whole_gets_no_condition_but_its_pods_do() -> None:
-    """Spec §1.6, as recorded of v1.37.2 (victim-unit-all-below-all), whatever §5.4 says of groups."""
+    """As recorded of v1.37.2 (victim-unit-all-below-all)."""
     cluster = Cluster(node("n", cpu=2), leaf("w", 1, whole=True), pods("w", 2, on="n"), high(), member("g-0"))
     cluster.host.evict = lambda evict: None
     report = cluster.cycle()

@@ -1,4 +1,4 @@
-"""Corners of whole cycles, as v1.37.2 was seen to turn them: spec §2.12, §4.1-§4.3, §4.9-§4.10, §5, §6.1."""
+"""Corners of whole cycles, as v1.37.2 was seen to turn them."""
 
 from __future__ import annotations
 
@@ -169,7 +169,7 @@ def test_a_plugin_may_be_a_class_whose_objects_compare_by_value() -> None:
     assert cluster.bound == {"p": "b"}
 
 
-# --- preemption (spec §5) ---------------------------------------------------------------------------------------------
+# --- preemption ---------------------------------------------------------------------------------------------
 
 
 def test_a_member_that_goes_alone_is_more_important_than_a_plain_pod() -> None:

@@ -1,4 +1,4 @@
-"""Topology placements through whole cycles: spec §8.6 rows 180-194."""
+"""Topology placements through whole cycles."""
 
 from __future__ import annotations
 
@@ -207,7 +207,7 @@ def nominated(name: str, to: str) -> Pod:
 
 
 def test_row_192_a_nomination_does_not_make_its_rack_win() -> None:
-    # v1.37.2 has no fast path (head of §8): the packed rack wins
+    # v1.37.2 has no fast path: the packed rack wins
     nodes = [*rack("r1", "a1", cpu=2), *rack("r2", "b1", cpu=8)]
     cluster = Cluster(nodes, leaf("g", 1, topology="rack"), nominated("g-0", "b1"))
     assert binds(cluster.cycle()) == {"g-0": "a1"}
@@ -259,7 +259,7 @@ def test_a_group_whose_racks_are_all_unlabelled_has_no_feasible_placement() -> N
     assert not tried(report)
 
 
-# --- percentageOfPlacementsToScore (§6.8) ---------------------------------------------------------------------------
+# --- percentageOfPlacementsToScore ---------------------------------------------------------------------------
 
 
 class ErrorOn:

@@ -1,4 +1,4 @@
-"""Whole cycles of trees: spec §8.3 rows 125-144, and §8.4 rows 155-160 on conditions."""
+"""Whole cycles of trees, and their conditions."""
 
 from __future__ import annotations
 
@@ -66,7 +66,7 @@ def test_row_127_a_child_that_fits_falls_with_its_parent_and_its_pods_stay_unbou
     raw = {key.name: code.value for key, code in report.raw.items()}
     assert raw == {"R": "Unschedulable", "a": "Success", "b": "Unschedulable"}
     assert groups(report) == {"R": "Unschedulable", "a": "Unschedulable", "b": "Unschedulable"}
-    # the status is shared, so the post-filter's reason shows once per sharer (§4.9.2)
+    # the status is shared, so the post-filter's reason shows once per sharer
     shown = {key.name: verdict.status.message for key, verdict in report.groups.items()}
     assert shown["R"] == shown["a"] == f"{text}, {NO_VICTIMS}, {NO_VICTIMS}"
     assert messages(report)["a-0"] == text
