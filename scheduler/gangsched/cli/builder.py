@@ -10,6 +10,7 @@ from importlib.util import find_spec
 
 import click
 
+from gangsched.extras import missing_extra
 from gangsched.manifests.sources import open_sources
 from gangsched_framework.errors import GangschedError
 
@@ -30,7 +31,7 @@ def builder(files: tuple[str, ...], more: tuple[str, ...], port: int, no_browser
     Serves one page on 127.0.0.1 and prints its address. Exit code 0 after Ctrl-C, 2 for bad input or a busy port.
     """
     if not (find_spec("starlette") and find_spec("uvicorn")):
-        raise GangschedError("the builder needs starlette and uvicorn; in the checkout, run pip install '.[builder]'")
+        raise missing_extra("the builder", "builder")
     from gangsched.builder.exchange import import_sources
     from gangsched.builder.server import listen, make_server
 

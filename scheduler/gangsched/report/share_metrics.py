@@ -11,8 +11,8 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from importlib import import_module
 from typing import Any
 
+from gangsched.extras import missing_extra
 from gangsched_framework.accounting.shares import JobShare, Natural, QueueShare, SharesView
-from gangsched_framework.errors import GangschedError
 from gangsched_framework.objects import POD_GROUP, EntityKey
 from gangsched_framework.resources import CPU, MEMORY, PODS
 
@@ -87,7 +87,7 @@ def _client(name: str) -> Any:
     try:
         return import_module(name)
     except ImportError:
-        raise GangschedError("metrics need prometheus-client: pip install 'gangsched[metrics]'") from None
+        raise missing_extra("exporting metrics", "metrics") from None
 
 
 def _job_shares(jobs: Iterable[JobShare]) -> dict[tuple[str, ...], float]:

@@ -64,4 +64,4 @@ def test_without_the_extra_the_message_says_what_to_install(world: str, monkeypa
     monkeypatch.setitem(sys.modules, "prometheus_client", None)
     result = gangsched("top", "queues", "-f", world, "-o", "metrics")
     assert result.exit_code != 0
-    assert "pip install 'gangsched[metrics]'" in result.stderr
+    assert "pip install 'prometheus-client" in result.stderr
