@@ -22,7 +22,8 @@ FOREVER = (1 << 63) - 1
 LONGEST = 60  # characters of a number; more digits than that mean nothing in a time
 _EXACT = Context(prec=100)
 _PARTS = re.compile(r"([0-9]+(?:\.[0-9]*)?|\.[0-9]+)(h|ms|m|s|us|µs|ns)")
-_UNITS = {"h": 3600 * SECOND, "m": 60 * SECOND, "s": SECOND, "ms": 10**6, "us": 1000, "µs": 1000, "ns": 1}
+_DURATION = re.compile(f"0|(?:{_PARTS.pattern})+")
+UNITS = {"h": 3600 * SECOND, "m": 60 * SECOND, "s": SECOND, "ms": 10**6, "us": 1000, "µs": 1000, "ns": 1}
 
 
 def duration_of(pod: Pod) -> int:
@@ -48,17 +49,20 @@ def parse_duration(text: str) -> int:
 
     Raises ValueError with the reason.
     """
-    if text == "0":
-        return 0
-    total, position = 0, 0
-    while position < len(text) <= LONGEST and (part := _PARTS.match(text, position)):
-        total += to_nanoseconds(Decimal(part[1]), _UNITS[part[2]])
-        position = part.end()
-    if not text or position < len(text):
+    parts = duration_parts(text) if len(text) <= LONGEST else None
+    if parts is None:
         raise ValueError("numbers with units h, m, s, ms, us or ns")
+    total = sum(to_nanoseconds(amount, unit) for amount, unit in parts)
     if total > LATEST:
         raise ValueError(f"longer than {LATEST // SECOND} s")
     return total
+
+
+def duration_parts(text: str) -> list[tuple[Decimal, int]] | None:
+    """Each number of an unsigned Go duration, with its unit in nanoseconds. None if the text is not a duration."""
+    if not _DURATION.fullmatch(text):
+        return None
+    return [(Decimal(number), UNITS[unit]) for number, unit in _PARTS.findall(text)]
 
 
 def to_nanoseconds(amount: Decimal, unit: int) -> int:

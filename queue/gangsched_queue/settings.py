@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from attrs import frozen
 
-SECOND = 1_000_000_000
+from gangsched_framework.durations import SECOND as SECOND
 
 
 @frozen

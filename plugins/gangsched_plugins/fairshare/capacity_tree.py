@@ -6,7 +6,7 @@ served (Volcano's "not ready").
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 
 from attrs import define, field, frozen
 
@@ -140,23 +140,7 @@ def _inherited(written: Amounts | None, parent: Amounts) -> Amounts:
     )
 
 
-def compare_branches(left: Branch, right: Branch) -> int:
-    """-1, 0 or 1: who is served first. Not transitive: ancestors that tie let their leaves' ages decide."""
-    if left.quota.priority != right.quota.priority:
-        return -1 if left.quota.priority > right.quota.priority else 1
-    if bool(left.children) != bool(right.children):
-        return 1 if left.children else -1
-    for one, other in _parting(left, right):
-        return (one.rank > other.rank) - (one.rank < other.rank)
-    return 0
-
-
-def _parting(left: Branch, right: Branch) -> Iterator[tuple[Branch, Branch]]:
-    """The first pair of ancestors in which the two paths differ."""
-    return ((one, other) for one, other in zip(left.path(), right.path(), strict=False) if one is not other)
-
-
 def order_key(branch: Branch) -> tuple[object, ...]:
-    """A total order that agrees with ``compare_branches`` unless ancestors tie: those go by name."""
+    """By priority, leaves first, then by the first ancestors that differ. Ancestors that tie go by name."""
     steps = tuple((*above.rank, above.name) for above in branch.path()[1:])
     return (-branch.quota.priority, bool(branch.children), steps)

@@ -36,16 +36,6 @@ def less(left: Amounts, right: Amounts, missing: Missing) -> bool:
     return all(a < b for _, a, b in _common(left, right, missing))
 
 
-def less_partly(left: Amounts, right: Amounts, missing: Missing) -> bool:
-    """Some resource strictly less, without ε."""
-    return _one_sided(left, right, missing) or any(a < b for _, a, b in _common(left, right, missing))
-
-
-def less_equal_partly(left: Amounts, right: Amounts, missing: Missing) -> bool:
-    """Some resource at most, with ε."""
-    return _one_sided(left, right, missing) or any(at_most(a, b) for _, a, b in _common(left, right, missing))
-
-
 def exceeding_requested(left: Amounts, right: Amounts, requested: Amounts, tolerance: float = 0) -> tuple[str, ...]:
     """The requested resources in which the left is above the right, by default strictly and without ε.
 
@@ -65,13 +55,8 @@ def less_equal_partly_requested(left: Amounts, right: Amounts, requested: Amount
     return any(at_most(a, b) for a, b in pairs if a >= EPSILON or b >= EPSILON)
 
 
-def greater_partly_requested(left: Amounts, right: Amounts, requested: Amounts) -> bool:
-    """Some requested resource strictly greater."""
-    return any(left.get(name) > right.get(name) for name in _requested(requested))
-
-
 def greater_partly_relevant(left: Amounts, right: Amounts, requested: Amounts) -> bool:
-    """As before, among resources the right speaks of: cpu and memory of at least ε, scalars it names."""
+    """Some requested resource strictly greater, among those the right has: cpu and memory from ε, named scalars."""
     spoken_of = {name for name in (CPU, MEMORY) if right.get(name) >= EPSILON} | right.others.keys()
     relevant = (name for name in _requested(requested) if name in spoken_of)
     return any(left.get(name) > right.get(name) for name in relevant)
@@ -91,13 +76,6 @@ def _common(left: Amounts, right: Amounts, missing: Missing) -> Iterator[tuple[s
     for name, amount in sorted(left.others.items()):
         if missing == "zero" or name in others:
             yield name, amount, others.get(name, 0)
-
-
-def _one_sided(left: Amounts, right: Amounts, missing: Missing) -> bool:
-    """Whether a scalar named on one side only makes the left less in part."""
-    if missing == "zero":
-        return any(name not in left.others for name in right.others)
-    return any(name not in right.others for name in left.others)
 
 
 def _requested(requested: Amounts) -> Iterator[str]:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterable
 
 from gangsched_framework.claims.stored import Stored
 from gangsched_framework.events import ClusterEvent
@@ -96,15 +95,6 @@ class InFlight:
         if mark is not None and self._events:
             self._drop_seen(1)
         return mark
-
-    def done_all(self, uids: Iterable[str]) -> None:
-        """``done`` of each."""
-        marks = self.marks
-        before = len(marks)
-        for uid in uids:
-            marks.pop(uid, None)
-        if self._events:
-            self._drop_seen(before - len(marks))
 
     def _drop_seen(self, ended: int) -> None:
         """Drop events that every pod in flight has seen, once as many attempts ended as go on: O(1)."""

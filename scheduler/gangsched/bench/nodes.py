@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from random import Random
 
+from gangsched_framework.gpus import GPU
 from gangsched_framework.objects import Node
 from gangsched_framework.testing import NodeBuilder, make_node
 
@@ -11,7 +12,6 @@ HOSTNAME = "kubernetes.io/hostname"
 ZONE = "topology.kubernetes.io/zone"
 RACK = "rack"
 POOL = "pool"
-GPU = "nvidia.com/gpu"
 ZONES = 3
 RACKS = 50
 RACK_NODES = 5

@@ -13,11 +13,11 @@ from gangsched.documents import strict_yaml
 from gangsched.documents.patch import apply_merge_patch
 from gangsched.manifests.queues import HIERARCHY, HIERARCHY_WEIGHTS
 from gangsched_framework.errors import GangschedError
+from gangsched_framework.gpus import GPU
 from gangsched_framework.objects import QUEUE_NAME
 
 Row = dict[str, str]
 
-GPU = "nvidia.com/gpu"
 NAME: Path = ("metadata", "name")
 ANNOTATIONS: Path = ("metadata", "annotations")
 _LABELS: Path = ("metadata", "labels")

@@ -10,11 +10,10 @@ from attrs import frozen
 from gangsched.config.expand import WEIGHTED
 from gangsched.config.group_scheduling import SECTION, fields_of
 from gangsched.config.model import SchedulerConfig
+from gangsched_framework.durations import SECOND
 from gangsched_framework.profile import POINTS, Profile
 from gangsched_framework.registry import Registry
 from gangsched_framework.volcano.tiers import PluginOption, VolcanoConfig
-
-_SECOND = 10**9
 
 
 @frozen
@@ -65,8 +64,8 @@ def describe(config: SchedulerConfig, registry: Registry) -> Description:
             ("parallelism", config.parallelism),
             ("percentageOfNodesToScore", config.percentage_of_nodes_to_score),
             ("percentageOfPlacementsToScore", config.percentage_of_placements_to_score),
-            ("podInitialBackoffSeconds", config.initial_backoff // _SECOND),
-            ("podMaxBackoffSeconds", config.max_backoff // _SECOND),
+            ("podInitialBackoffSeconds", config.initial_backoff // SECOND),
+            ("podMaxBackoffSeconds", config.max_backoff // SECOND),
             ("nodeOrder", config.node_order),
             *([("retry", config.retry)] if "retry" in config.origins else []),
         )

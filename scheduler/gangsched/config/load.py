@@ -27,6 +27,7 @@ from gangsched.config.volcano import VolcanoReader, is_volcano
 from gangsched.documents.strict_yaml import parse, read_text
 from gangsched.documents.yaml_lines import ValuePath, lines
 from gangsched.engine.model.settings import GroupScheduling
+from gangsched_framework.durations import SECOND
 from gangsched_framework.errors import ConfigurationError, InputError, did_you_mean
 from gangsched_framework.plain import plain_document
 from gangsched_framework.profile import PluginRef, Profile
@@ -36,7 +37,6 @@ from gangsched_plugins.default_registry import default_registry
 
 ConfigSource = str | os.PathLike[str] | Mapping[str, Any]
 
-_SECOND = 10**9
 _GIVEN = "configuration"
 """How a configuration that came as a mapping is called in messages."""
 
@@ -141,8 +141,8 @@ class _Builder:
         return SchedulerConfig(
             profiles=profiles,
             gates=self._gates,
-            initial_backoff=settings["podInitialBackoffSeconds"] * _SECOND,
-            max_backoff=settings["podMaxBackoffSeconds"] * _SECOND,
+            initial_backoff=settings["podInitialBackoffSeconds"] * SECOND,
+            max_backoff=settings["podMaxBackoffSeconds"] * SECOND,
             parallelism=settings["parallelism"],
             percentage_of_nodes_to_score=settings["percentageOfNodesToScore"],
             percentage_of_placements_to_score=settings["percentageOfPlacementsToScore"],

@@ -15,11 +15,11 @@ from attrs import frozen
 
 from gangsched.conform.errors import ConformError
 from gangsched.documents.patch import apply_merge_patch
+from gangsched_framework.durations import SECOND as SECOND
 from gangsched_framework.objects import DEFAULT_SCHEDULER, Condition
 
 Manifest = dict[str, Any]
 CLUSTER_WIDE = frozenset({"Node", "PriorityClass", "Namespace"})
-SECOND = 1_000_000_000
 START = datetime.datetime(2026, 1, 1, tzinfo=datetime.UTC)
 _PUBLISH_ORDER = {"Pod": 0, "PodGroup": 1, "CompositePodGroup": 2}
 

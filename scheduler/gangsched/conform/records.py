@@ -7,12 +7,12 @@ from typing import Any
 
 from gangsched.conform.api_server import ApiServer, Manifest
 from gangsched.engine.model.report import CycleReport
+from gangsched_framework.durations import SECOND as SECOND
 from gangsched_framework.objects import EntityKey
 from gangsched_framework.queue_state import EntityState, QueueState
 from gangsched_framework.status import Status
 
 Record = dict[str, Any]
-SECOND = 1_000_000_000
 
 
 def seconds(nanoseconds: int) -> int | float:

@@ -5,12 +5,12 @@ from __future__ import annotations
 import textwrap
 from collections.abc import Sequence
 
+from gangsched_framework.durations import SECOND
 from gangsched_framework.errors import on_one_line
 
 _GAP = 3
 _LEAST_TEXT = 30
 _UNITS = (("d", 86_400), ("h", 3_600), ("m", 60), ("s", 1))
-_SECOND = 1_000_000_000
 
 
 def columns(rows: Sequence[Sequence[str]], right: Sequence[int] = ()) -> str:
@@ -46,9 +46,9 @@ def fitted_columns(rows: Sequence[Sequence[str]], width: int, *, wrap: bool = Tr
 
 def duration(nanoseconds: int) -> str:
     """A duration for people: the two largest units (``2h 5m``), ``0s``; below a second ``0.25s``."""
-    seconds, rest = divmod(nanoseconds, _SECOND)
+    seconds, rest = divmod(nanoseconds, SECOND)
     if seconds == 0 and rest:
-        return f"{nanoseconds / _SECOND:.3g}s"
+        return f"{nanoseconds / SECOND:.3g}s"
     parts: list[str] = []
     for name, size in _UNITS:
         amount, seconds = divmod(seconds, size)

@@ -7,9 +7,7 @@ from datetime import date
 from functools import lru_cache
 
 from gangsched.documents.errors import describe, found
-
-SECOND = 10**9
-"""Nanoseconds in a second."""
+from gangsched_framework.durations import SECOND as SECOND
 
 _DAY = 86_400
 _EPOCH = date(1970, 1, 1).toordinal()

@@ -17,12 +17,9 @@ from gangsched_plugins.fairshare.comparisons import (
     exceeding,
     exceeding_requested,
     greater_partly_relevant,
-    greater_partly_requested,
     less,
     less_equal,
-    less_equal_partly,
     less_equal_partly_requested,
-    less_partly,
 )
 from gangsched_plugins.fairshare.differences import ABSENT, difference, excess, share
 from tests.plugins.fairshare.values import amounts
@@ -35,7 +32,7 @@ def test_e1_epsilon_itself_is_outside_as_far_as_doubles_can_tell(a: float, b: fl
 
 @frozen
 class Matrix:
-    """Less, LessEqual, LessPartly, LessEqualPartly, each for zero / infinity."""
+    """Less and LessEqual, each for zero / infinity."""
 
     name: str
     left: Amounts
@@ -49,13 +46,13 @@ ROWS = [
         "the right has a gpu more",
         amounts("1c", "1G"),
         amounts("2c", "2G", gpu=2),
-        [(T, F), (T, F), (T, T), (T, T)],
+        [(T, F), (T, F)],
     ),
     Matrix(
         "the left has a gpu more",
         amounts("1c", "1G", gpu=1),
         amounts("2c", "2G"),
-        [(F, T), (F, T), (T, T), (T, T)],
+        [(F, T), (F, T)],
     ),
 ]
 
@@ -64,7 +61,7 @@ ROWS = [
 def test_r29_the_matrix_of_comparisons(row: Matrix) -> None:
     got = [
         (compare(row.left, row.right, "zero"), compare(row.left, row.right, "infinity"))
-        for compare in (less, less_equal, less_partly, less_equal_partly)
+        for compare in (less, less_equal)
     ]
     assert got == row.want
 
@@ -183,12 +180,12 @@ def test_e19_equality_looks_at_the_scalars_of_the_left_only() -> None:
 
 def test_r27_greater_in_part_and_greater_where_it_matters() -> None:
     cases = [
-        (amounts(gpu=2), amounts(), amounts(gpu=1), (True, False)),
-        (amounts(gpu=2), amounts(gpu=0), amounts(gpu=1), (True, True)),
-        (amounts("4c"), amounts(0), amounts("2c"), (True, False)),
+        (amounts(gpu=2), amounts(), amounts(gpu=1), False),
+        (amounts(gpu=2), amounts(gpu=0), amounts(gpu=1), True),
+        (amounts("4c"), amounts(0), amounts("2c"), False),
     ]
     for left, right, requested, want in cases:
-        got = greater_partly_requested(left, right, requested), greater_partly_relevant(left, right, requested)
+        got = greater_partly_relevant(left, right, requested)
         assert got == want
 
 

@@ -12,7 +12,6 @@ from gangsched_plugins.fairshare.capacity_tree import (
     NotReady,
     Quota,
     build_tree,
-    compare_branches,
     order_key,
 )
 from gangsched_plugins.fairshare.demand import (
@@ -169,7 +168,7 @@ def test_a_broken_hierarchy_is_not_ready(case: BrokenTree) -> None:
 
 
 def before(left: Branch, right: Branch) -> bool:
-    return compare_branches(left, right) < 0 and compare_branches(right, left) > 0
+    return order_key(left) < order_key(right)
 
 
 def test_k4_leaves_are_compared_at_the_first_ancestors_that_differ() -> None:
@@ -184,4 +183,3 @@ def test_e90_priority_comes_before_share() -> None:
     quotas = [Quota("root"), Quota("a", deserved=amounts("1c"), priority=10), Quota("b", deserved=amounts("1c"))]
     tree = build_tree(quotas, {"a": Demand(allocated=amounts("5c"))}, CLUSTER)
     assert before(tree["a"], tree["b"])
-    assert order_key(tree["a"]) < order_key(tree["b"])

@@ -6,8 +6,7 @@ from typing import Literal
 
 from attrs import frozen
 
-SECOND = 1_000_000_000
-"""Engine nanoseconds in a second."""
+from gangsched_framework.durations import SECOND as SECOND
 
 BASE_GATES = {
     "GenericWorkload": True,
