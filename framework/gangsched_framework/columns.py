@@ -69,17 +69,21 @@ class DomainScore:
 
 @value(eq=False)
 class FilterColumn:
-    """Filter over rows.
+    """A Filter over the whole node table, which has one row for each node.
 
-    ``mask``: which nodes pass, now. ``test``: whether one row passes, for what the pods on a node change; None = the
-    answer depends on the node's object alone. ``refusals``: why rows are refused (only asked when no node passes).
-    ``domain``: what else must pass, when pods elsewhere have a say; ``refusals`` then speaks for both.
-    ``room``: how many pods of this kind rows that pass take one after the other; None = unknown, or with no ``test``
-    any number. ``beside``: whether a row passes with other pods counted in; None = unknown, or with no ``test`` as
-    without them. ``reason``: the status a row is refused with, as a number, 0 = it passes; None = whenever ``test``
-    fails it is the same. ``facts``: what ``test`` is asked with for a row, in place of its number; one function for all
-    kinds of pods that read alike, which share what it says until the row changes. Who gives ``room`` reads in both the
-    table's sums and host ports only: pods of a run are counted there before they stand among the row's pods.
+    With ``room``, both ``room`` and ``test`` may read only the table's sums and host ports: the engine updates those
+    for a batch of pods before it adds the pods to their nodes.
+
+    Attributes:
+        mask: Returns which rows pass now.
+        refusals: Returns why rows fail, including those that fail ``domain``. Called only when no node passes.
+        test: Checks one row after its pods change. None if the result depends only on the Node object.
+        domain: A further filter that depends on the pods of other nodes.
+        room: Returns how many such pods each passing row can take. None means unknown or, without ``test``, unlimited.
+        beside: Checks one row with other pods added. None means unknown or, without ``test``, no change.
+        reason: Returns a number that identifies a row's status, 0 if it passes. None if ``test`` has only one reason.
+        facts: Computes the argument of ``test`` from a row number. Columns that use the same function share its result
+            until the row changes.
     """
 
     mask: Callable[[], Mask]
@@ -94,14 +98,16 @@ class FilterColumn:
 
 @value(eq=False)
 class ScoreColumn:
-    """Score over rows.
+    """A Score over the whole node table. With ``ahead``, both ``ahead`` and ``one`` may read only the table's sums.
 
-    ``vector``: raw scores of all rows, now. ``one``: of one row, for what the pods on a node change; None = it depends
-    on the node's object alone. ``normalize``: ``max`` / ``reversed`` = the default normalisation over the feasible
-    nodes, only for scores without ``one``; '' = the scores are final, 0…100. ``ahead``: of rows
-    on which so many more pods of this kind stand, a column of numbers for each; None = unknown, or without ``one`` no
-    change. ``facts``: what ``one`` is asked with, as ``FilterColumn.facts``. Who gives ``ahead`` reads in both the
-    table's sums only, as ``FilterColumn.room`` demands of ``test``.
+    Attributes:
+        vector: Returns the raw scores of all rows now.
+        one: Scores one row after its pods change. None if the score depends only on the Node object.
+        normalize: ``max`` or ``reversed`` for upstream's default normalisation, allowed only without ``one``. Empty if
+            the scores are already 0 to 100.
+        ahead: Scores rows as if given numbers of such pods were added. None means unknown or, without ``one``, no
+            change.
+        facts: Computes the argument of ``one``, as in ``FilterColumn``.
     """
 
     vector: Callable[[], NDArray[np.signedinteger]]
@@ -113,11 +119,10 @@ class ScoreColumn:
 
 @value(eq=False)
 class Columns:
-    """A plugin's columnar form for one kind of pod. Absent parts: it refuses nobody, scores nothing (or skips).
+    """A plugin's Filter and Score for all nodes at once. A part that is left out rejects or scores nothing.
 
-    Its functions may keep columns of the table: they are asked when these are up to date (``NodeTable.touched``).
-    ``guard`` must hold at each use, else the per-node form is used: for plugins silent only while something is absent
-    from the cluster.
+    The functions may keep references to the table's arrays, which are up to date at each call. If ``guard`` returns
+    False, the engine calls the plugin node by node instead.
     """
 
     filter: FilterColumn | None = None
@@ -131,14 +136,13 @@ SILENT = Columns()
 
 @runtime_checkable
 class ColumnarPlugin(Plugin, Protocol):
-    """A Filter or Score plugin with a columnar form.
+    """A Filter or Score plugin that can evaluate all nodes at once, with numpy.
 
-    When: a pod of a new signature is met, again after nodes changed. By: the engine. With: a pod of that signature, the
-    settled node table. Returns None when this pod needs the per-node form. What it returns may read of the pod what
-    makes its signature: requests, host ports, tolerations, node selector and node affinity, images, spread constraints,
-    claims, and whether it has affinity terms; who reads more is a ``ParticularColumns``. Undo: nothing.
+    The engine calls ``columns`` for each new pod signature, and again after nodes change. Return None to be called node
+    by node for this pod. The signature covers requests, host ports, tolerations, node selector, node affinity, images,
+    spread constraints, claims and whether the pod has affinity terms. To read more, implement ``ParticularColumns``.
 
-    Where columns choose the node its PreFilter and PreScore are not asked: at Reserve and later it finds no state.
+    When columns are used, the plugin's PreFilter and PreScore do not run, so Reserve finds no cycle state from them.
     """
 
     def columns(self, pod: Pod, table: NodeTable) -> Columns | None: ...
@@ -146,12 +150,11 @@ class ColumnarPlugin(Plugin, Protocol):
 
 @runtime_checkable
 class ParticularColumns(ColumnarPlugin, Protocol):
-    """A columnar plugin that reads more of a pod than its signature, or more of the cluster than the table's rows.
+    """A columnar plugin that reads more than the pod's signature and the node table, such as labels or the owner.
 
-    Of a pod these are the rest of its spec, labels, namespace and owner. ``column_key``: what else ``columns`` reads
-    for this pod, equal exactly when it would return the same; None = nothing. ``column_version``: changes whenever the
-    key of some pod may have changed. That a pod without affinity terms comes to a node changes no key: while nothing
-    else happens on the nodes, and ``lister_version`` stands, the engine need not ask.
+    ``column_key`` returns that extra input, or None. Equal keys must give equal columns. ``column_version`` must change
+    whenever a pod's key may have changed. Placing a pod without affinity terms must not change any key: the engine does
+    not check the version until something else changes on a node, or ``lister_version`` changes.
     """
 
     def column_key(self, pod: Pod, table: NodeTable) -> Hashable: ...
@@ -164,7 +167,7 @@ def domain_filter(table: NodeTable, domain: DomainFilter, refusals: Callable[[Ro
 
 
 def filter_by_class(classes: NodeClass, verdict: Callable[[Node], Status | None]) -> FilterColumn | None:
-    """The filter of a plugin whose verdict reads only what ``classes`` tell apart. None = everybody passes."""
+    """Build a filter that calls ``verdict`` for one node of each class. Returns None if every node passes."""
     verdicts = [verdict(node) for node in classes.nodes]
     if all(status is None for status in verdicts):
         return None
@@ -182,6 +185,6 @@ def filter_by_class(classes: NodeClass, verdict: Callable[[Node], Status | None]
 def score_by_class(
     classes: NodeClass, score: Callable[[Node], int], normalize: Literal["max", "reversed"]
 ) -> ScoreColumn:
-    """The score of a plugin that reads only what ``classes`` tell apart."""
+    """Build a score that is computed for one node of each class."""
     scores = np.array([score(node) for node in classes.nodes], np.int64)
     return ScoreColumn(lambda: scores[classes.ids], normalize=normalize)

@@ -55,8 +55,10 @@ _NOBODY: frozenset[str] = frozenset()
 
 
 class CycleState(_Store):
-    """State of one pod's attempt. ``skip_filter`` / ``skip_score`` name the plugins that answered Skip; ``prepared``:
-    PreFilter has been asked."""
+    """A key-value store that lasts for one attempt of one pod. Use it to pass data from PreFilter to Filter.
+
+    ``skip_filter`` and ``skip_score`` name the plugins that returned Skip. ``prepared`` is True once PreFilter has run.
+    """
 
     __slots__ = ("placement", "prepared", "skip_filter", "skip_score")
 
@@ -75,7 +77,7 @@ class CycleState(_Store):
         self._data = state
 
     def clone(self) -> CycleState:
-        """A copy whose values can change without showing here (values offering ``clone`` are cloned)."""
+        """A copy of the store. Values that have a ``clone`` method are cloned; others are shared."""
         copy = CycleState(self.placement)
         copy._data = {k: v.clone() if hasattr(v, "clone") else v for k, v in self._data.items()}
         copy.prepared, copy.skip_filter, copy.skip_score = self.prepared, self.skip_filter, self.skip_score

@@ -1,4 +1,8 @@
-"""What a plugin may declare about itself so that the engine can do less; the meaning of its points stays the same."""
+"""Optional promises that a plugin makes about itself, mostly so that the engine can skip work.
+
+To make one, set the attribute or define the method on your class; do not inherit from these protocols. A false promise
+gives wrong placements without an error.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +16,7 @@ from gangsched_framework.pod_spec import PodSpec
 
 @runtime_checkable
 class DeclaresInertPoints(Plugin, Protocol):
-    """Points (configuration names) where the plugin stands in the profile but never does anything: not called there."""
+    """Lists the extension points, such as ``preFilter``, where the plugin does nothing. It is not called there."""
 
     @property
     def inert(self) -> tuple[str, ...]: ...
@@ -20,9 +24,9 @@ class DeclaresInertPoints(Plugin, Protocol):
 
 @runtime_checkable
 class StableKey(Plugin, Protocol):
-    """A QueueSort plugin whose ``sort_key`` or ``job_key`` stays the same while a job and its pods do.
+    """A QueueSort plugin whose ``sort_key`` or ``job_key`` changes only when the job or its pods change.
 
-    It reads neither ``timestamp`` nor the clock, so a replay can predict where a retry stands in the queue.
+    It reads neither ``timestamp`` nor the clock, so a replay can predict the position of a retry in the queue.
     """
 
     @property
@@ -31,9 +35,9 @@ class StableKey(Plugin, Protocol):
 
 @runtime_checkable
 class ReadsPreparedState(Plugin, Protocol):
-    """A plugin that fails at ``filter`` or ``score`` where the profile disables the Pre point that prepares its state.
+    """A plugin whose ``filter`` or ``score`` fails if the profile disables its PreFilter or PreScore.
 
-    ``unprepared``: by point, the words in which upstream's plugin says so, up to the name of the state.
+    ``unprepared`` maps each such point to upstream's error message, up to the name of the missing state.
     """
 
     @property
@@ -42,8 +46,10 @@ class ReadsPreparedState(Plugin, Protocol):
 
 @runtime_checkable
 class PreparesState(Plugin, Protocol):
-    """A PostFilter that calls ``Framework.prepare`` before it reads the state: where columns found no node, PreFilter
-    may not have been asked yet."""
+    """A PostFilter plugin that calls ``Framework.prepare`` before it reads the cycle state.
+
+    When columns reject every node, the engine can then leave PreFilter unrun until the plugin needs it.
+    """
 
     @property
     def prepares_state(self) -> bool: ...
@@ -51,37 +57,39 @@ class PreparesState(Plugin, Protocol):
 
 @runtime_checkable
 class JudgesPodAlone(PreFilterPlugin, Protocol):
-    """A PreFilter that reads the pod and the accounts, never nodes, keeps nothing in the state and does not filter.
+    """A PreFilter plugin that reads only the pod and the usage of queues, such as a quota check.
 
-    So it is asked before columns choose a node, and does not send the pod to the per-node form.
+    It reads no nodes, writes no cycle state and has no Filter. The engine calls it first and can still use columns.
     """
 
     @property
     def judges_pod_alone(self) -> bool: ...
     def clears(self, pod: Pod) -> bool:
-        """Whether it is sure to let every waiting pod of this one's tree pass, whichever stand somewhere in thought.
+        """True if the plugin will accept every waiting pod of this pod's tree, however many of them are assumed.
 
-        False promises nothing: then each is asked about when its turn comes.
+        False is always safe: the engine then calls ``pre_filter`` for each pod.
         """
         ...
 
     def rests_on(self, pods: Sequence[Pod]) -> Hashable:
-        """What its answers to these pods, tried one after the other in one cycle, rest on at its beginning.
+        """A cache key for the plugin's answers to these pods, taken at the start of their cycle.
 
-        Equal grounds, and pods of equal specs: equal answers, text by text, whichever of them find a node.
+        If two cycles have equal keys and equal pod specs, the plugin must return the same statuses and messages in
+        both, whichever pods find a node.
         """
         ...
 
 
 @runtime_checkable
 class KeepsToPlacement(Plugin, Protocol):
-    """What it answers about a placement depends on the group, the progress and the placement's nodes alone.
+    """A PlacementGenerate, PlacementFeasible or PlacementScore plugin whose answers similar groups can share.
 
-    Of a group it reads what makes its kind: ``required``, topology constraint, shape of the tree, how many pods are
-    scheduled, what the queued ones request; no names, labels or annotations. So groups of a kind get one answer.
-    For PlacementGenerate, PlacementFeasible and PlacementScore; a scorer is then a ``PodsPlacementScorePlugin``, and
-    normalises by the scores alone. And whether a PlacementFeasible goes on stays the same when the next child, pod or
-    group, finds its place; what stands on nodes is all one to it.
+    - An answer depends only on the group, the progress and the nodes of the placement.
+    - From the group it reads only ``required``, the topology constraint, the shape of the tree, the number of scheduled
+      pods and the requests of waiting pods. It reads no names, labels or annotations.
+    - A scorer implements ``PodsPlacementScorePlugin``, and normalises from the scores alone.
+    - A PlacementFeasible plugin ignores the pods on nodes. Placing one more child never changes whether it stops the
+      group.
     """
 
     @property
@@ -98,7 +106,7 @@ class BindsAlways(Plugin, Protocol):
 
 @runtime_checkable
 class IgnoresRequests(Plugin, Protocol):
-    """A columnar plugin whose columns are the same for pods that differ in nothing but what they request."""
+    """A plugin whose columns do not depend on the pod's resource requests."""
 
     @property
     def ignores_requests(self) -> bool: ...
@@ -106,10 +114,11 @@ class IgnoresRequests(Plugin, Protocol):
 
 @runtime_checkable
 class MayBePowerless(Plugin, Protocol):
-    """A PodGroupPostFilter that can tell when it has nothing to offer to any root of a priority, whatever the nodes.
+    """A PodGroupPostFilter plugin that can tell in advance that it cannot help.
 
-    Its answer then depends on the pods of the tree alone. At any time it reads of a tree its priority, preemption
-    policies and what makes its kind (see ``KeepsToPlacement``): in one state of the world equal trees get one answer.
+    ``powerless`` returns True if no tree of that priority can be helped on any node, for example because no running pod
+    has a lower one. The post-filter's answer must then depend only on the tree's pods. In every case the plugin reads
+    only a tree's priority, its preemption policies and the fields that ``KeepsToPlacement`` lists.
     """
 
     def powerless(self, priority: int) -> bool: ...
@@ -117,10 +126,11 @@ class MayBePowerless(Plugin, Protocol):
 
 @runtime_checkable
 class DeclaresLocality(Plugin, Protocol):
-    """What a plugin's Filter and Score of a node depend on: ``node``, ``domain`` (its topology domain) or ``global``.
+    """Says which pods can change the plugin's Filter or Score result for a node.
 
-    ``node``: that row alone, but for what nodes say of themselves (the images of others):
-    pods of other nodes never matter. A plugin that declares nothing counts as global.
+    - ``node``: only the pods on that node. The plugin may still read other Node objects, such as their images.
+    - ``domain``: the pods in the node's topology domain.
+    - ``global``, the default: any pod.
     """
 
     @property
@@ -160,3 +170,33 @@ class ReservesAlways(Plugin, Protocol):
 
     @property
     def reserves_always(self) -> bool: ...
+
+
+@runtime_checkable
+class GatesOnlyClaims(Plugin, Protocol):
+    """A PreEnqueue plugin that accepts every pod without claims. The queue may skip it for those pods."""
+
+    @property
+    def gates_only_claims(self) -> bool: ...
+
+
+@runtime_checkable
+class DeclaresEvictions(Plugin, Protocol):
+    """A post-filter that never evicts sets ``evicts = False``. The default is True.
+
+    A job in a full fair-share queue is tried for preemption only if some post-filter of the profile evicts.
+    """
+
+    @property
+    def evicts(self) -> bool: ...
+
+
+@runtime_checkable
+class SharesGpus(Plugin, Protocol):
+    """A Filter plugin that places fractions of a GPU. Without one, a replay rounds such requests up to whole GPUs.
+
+    Unlike the declarations that only save work, this one changes the result.
+    """
+
+    @property
+    def shares_gpus(self) -> bool: ...

@@ -81,7 +81,7 @@ _LABELS = {
 
 @frozen(cache_hash=True)
 class ClusterEvent:
-    """(resource, action); one bit of action for an event that happened, a set for a registration."""
+    """A kind of change, such as ``ClusterEvent(Resource.NODE, Action.ADD)``. Combine actions with ``|``."""
 
     resource: Resource
     action: Action
@@ -123,10 +123,10 @@ HintFunction = Callable[[Pod, "Pod | Node | Group | Stored | None", "Pod | Node 
 
 @frozen
 class ClusterEventWithHint:
-    """One registration of a plugin. Without ``hint`` every matching event queues the pod.
+    """An event that a plugin registers. Without ``hint``, every matching event retries the pod.
 
-    ``within_tree`` promises that the hint answers Queue only for members of the tree that the event's object (a group,
-    or a member pod) belongs to, and alike for all of them: the queue then asks one member of that tree and nobody else.
+    ``hint(pod, old, new)`` returns a ``Hint``. ``within_tree`` promises that it returns Queue only for pods in the tree
+    of the changed object, and the same for all of them. The queue then calls it for just one of those pods.
     """
 
     event: ClusterEvent

@@ -85,23 +85,31 @@ class PluginRunner(Protocol):
 
 
 class Handle(Protocol):
-    """What the engine lends to plugins when it builds them; valid for their whole life.
+    """A plugin's access to the scheduler. The constructor receives it, and may keep it.
 
-    ``snapshot`` is the world of the running cycle; outside a cycle (hints, PreEnqueue) plugins read ``forest`` and the
-    listers only.
+    Read ``snapshot`` only during a cycle. In queueing hints and PreEnqueue, read ``forest`` and the listers.
     """
 
     @property
-    def clock(self) -> Clock: ...
+    def clock(self) -> Clock:
+        """Virtual time: ``clock.time`` is in nanoseconds."""
+        ...
+
     @property
-    def forest(self) -> Forest: ...
+    def forest(self) -> Forest:
+        """Every group, with its parent, children and pods."""
+        ...
+
     @property
-    def snapshot(self) -> Snapshot: ...
+    def snapshot(self) -> Snapshot:
+        """The nodes and their pods, as the current cycle sees them."""
+        ...
+
     @property
     def nominations(self) -> Nominations: ...
     @property
     def accounts(self) -> Accounts:
-        """What tenants and jobs hold and ask for; kept only when somebody asks for it while plugins are built."""
+        """What each queue and job holds and requests. It is tracked only if some plugin's constructor reads it."""
         ...
 
     @property
@@ -122,28 +130,28 @@ class Handle(Protocol):
         ...
 
     def newest(self, pod: Pod) -> Pod | None:
-        """The pod of that name as it is known by now, None when it has gone."""
+        """The latest version of the pod, or None if it was deleted."""
         ...
 
     @property
     def disruption_budgets(self) -> Sequence[PodDisruptionBudget]: ...
     @property
     def oracle(self) -> bool:
-        """Whether every answer is to be found the plain way, nothing remembered."""
+        """True if fast paths are off. The plugin should then bypass its own caches."""
         ...
 
     @property
     def rehearsal(self) -> bool:
-        """Whether the answer of a post-filter is for show only: nothing of it may be remembered."""
+        """True during a dry run, such as ``explain``. A post-filter must not change its own state then."""
         ...
 
     @property
     def tracing(self) -> bool:
-        """Whether somebody follows the steps of the cycle: only then ``trace`` is worth its text."""
+        """True if the steps of the cycle are recorded. Check it before you build a text for ``trace``."""
         ...
 
     def trace(self, subject: str, text: str) -> None:
-        """Tell a step of the running cycle, in the words of ``--trace``; heard only while ``tracing``."""
+        """Add a line to the output of ``--trace``."""
         ...
 
     @property
@@ -153,5 +161,5 @@ class Handle(Protocol):
         ...
 
     def give_up(self, problem: BaseException, /) -> None:
-        """A plugin broke its contract: what it was asked for stays half-done, and nothing may follow."""
+        """Stop the engine for good, because a plugin broke its contract in the middle of a call."""
         ...

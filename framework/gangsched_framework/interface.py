@@ -1,10 +1,8 @@
-"""EVERY extension point, as a Protocol. A plugin serves the points whose methods it has; no base class needed.
+"""The extension points, as protocols. A plugin serves each point whose methods it has, and needs no base class.
 
-Each point answers the same six questions: **when** is it called, **by whom**, **with what**, **may it block**, what
-does each **status** mean, what must be **undone**. Common answers, not repeated below: nothing may block, sleep, read
-a wall clock or draw randomness (the engine is single-threaded and sans-IO); a method that may return ``None`` means
-Success by it; a plugin keeps no ``NodeInfo``, ``CycleState`` or ``Snapshot`` beyond a call, and calls no engine in it;
-raising an exception is a bug and ends the run (``PluginError``).
+A method that returns ``None`` in place of a status reports Success. A plugin must not block, read the wall clock, use
+unseeded randomness or call the engine. It must not keep a ``NodeInfo``, ``CycleState`` or ``Snapshot`` after a call. An
+exception ends the run with a ``PluginError``.
 """
 
 from __future__ import annotations
@@ -30,7 +28,7 @@ MAX_NODE_SCORE = 100
 
 @runtime_checkable
 class Plugin(Protocol):
-    """What every plugin has: the name by which profiles, statuses and rejector sets know it."""
+    """Any plugin. Profiles and statuses refer to it by ``name``, which defaults to the name of its class."""
 
     @property
     def name(self) -> str: ...
@@ -93,10 +91,9 @@ class Sortable(Protocol):
 
 @runtime_checkable
 class QueueSortPlugin(Plugin, Protocol):
-    """Static order of entities in the active queue. Exactly one per profile set.
+    """Orders the active queue. All profiles share one order.
 
-    When: an entity enters the active queue. By: the queue. With: the entity. Status: none; a smaller key is popped
-    first; the queue appends the entity key as the last tie. Undo: nothing.
+    The queue calls ``sort_key`` when a job enters it, and pops the smallest key first. The job's ``key`` breaks ties.
     """
 
     def sort_key(self, entity: Sortable) -> tuple[float, ...]: ...
@@ -104,11 +101,10 @@ class QueueSortPlugin(Plugin, Protocol):
 
 @runtime_checkable
 class PreEnqueuePlugin(Plugin, Protocol):
-    """Gate before the active queue (and, with PopFromBackoffQ, before the backoff queue).
+    """Keeps a job out of the active queue and, with SchedulerPopFromBackoffQ, out of the backoff queue.
 
-    When: at each such move, for every member pod. By: the queue. With: the pod. Must be cheap.
-    Status: Success lets it pass; any rejection gates the **whole entity**, which parks until an event the plugin
-    registered for, or the flush. Never shown to users. Undo: nothing.
+    The queue calls it for every pod of a job before each such move, so it must be cheap. Rejecting one pod gates the
+    whole job until an event that the plugin registered, or the periodic flush. No pod condition is written.
     """
 
     def pre_enqueue(self, pod: Pod) -> Status | None: ...
@@ -116,11 +112,12 @@ class PreEnqueuePlugin(Plugin, Protocol):
 
 @runtime_checkable
 class DeclaresPreEnqueueScope(PreEnqueuePlugin, Protocol):
-    """What a PreEnqueue verdict depends on, so that the queue need not ask every member again at every move.
+    """Says what a PreEnqueue result depends on, so that the queue need not check every pod at every move.
 
-    ``pod``: on the pod but for its status, for ever. ``tree``: at any one time it is the same for all members of a tree
-    whose leaves are equally deep. A plugin that declares nothing is asked for every member each time.
-    A member with resource claims is always asked again, because its claims may come later.
+    - ``pod``: only on the pod, excluding its status.
+    - ``tree``: at any moment it is the same for all pods of a tree whose leaves are equally deep.
+
+    A pod with resource claims is always checked again, because its claims may be created later.
     """
 
     @property
@@ -129,10 +126,9 @@ class DeclaresPreEnqueueScope(PreEnqueuePlugin, Protocol):
 
 @runtime_checkable
 class EnqueueExtensions(Plugin, Protocol):
-    """Which cluster events may make a pod schedulable that this plugin rejected.
+    """Names the cluster events after which a pod that this plugin rejected should be retried.
 
-    When: once, when the framework is built. By: the framework. Status: none. A hint is asked only for pods in whose
-    rejector sets the plugin stands; without one every event queues, and so does, for a plugin without this, any event.
+    It is called once, when the profile is built. Without this method, every event retries such a pod.
     """
 
     def events_to_register(self) -> Iterable[ClusterEventWithHint]: ...
@@ -157,12 +153,14 @@ class PreQueueingHintPlugin(Plugin, Protocol):
 
 @runtime_checkable
 class PreFilterPlugin(Plugin, Protocol):
-    """Look at the pod once before its nodes are filtered; may narrow the nodes.
+    """Checks the pod once, before Filter. ``nodes`` holds the nodes of the current placement.
 
-    When: first step of a pod's attempt. By: the pod algorithm. With: the state, the pod, all nodes (``snapshot.nodes``:
-    those of the placement). Returns (names of the only nodes worth filtering or None for all, status). Status: Skip =
-    do not call my Filter for this pod; Unschedulable = remember and go on; UnschedulableAndUnresolvable = stop, the pod
-    fits nowhere; anything else = the attempt is an Error. Undo: nothing (what it stores lives in ``state``).
+    Returns the names of the only nodes worth filtering (None for all) and a status:
+
+    - Skip: do not call this plugin's Filter for the pod.
+    - Unschedulable: reject the pod, but run the other PreFilter plugins.
+    - UnschedulableAndUnresolvable: reject the pod at once.
+    - Any other failure makes the attempt an Error.
     """
 
     def pre_filter(
@@ -172,11 +170,10 @@ class PreFilterPlugin(Plugin, Protocol):
 
 @runtime_checkable
 class PreFilterExtensions(Plugin, Protocol):
-    """Keep what PreFilter stored in step when pods are added to or removed from nodes in thought.
+    """Updates what PreFilter stored when the engine simulates adding ``other`` to a node, or removing it.
 
-    When: nominated pods are counted in, victims are taken out or given back. By: the pod algorithm and preemption.
-    With: the state of the incoming ``pod``, the ``other`` pod and its node (the snapshot already shows the change).
-    Status: not Success = Error of the attempt. Undo: the caller works on a clone of the state.
+    The engine does that for nominated pods and preemption victims. The snapshot already shows the change. ``state`` is
+    a clone of the state of ``pod``, so there is nothing to revert. A failure makes the attempt an Error.
     """
 
     def add_pod(self, state: CycleState, pod: Pod, other: Pod, node: NodeInfo) -> Status | None: ...
@@ -185,11 +182,10 @@ class PreFilterExtensions(Plugin, Protocol):
 
 @runtime_checkable
 class FilterPlugin(Plugin, Protocol):
-    """Can the pod run on this node?
+    """Decides whether the pod can run on a node. Assumed pods count as being on the node.
 
-    When: for each node until enough are found, plugins in profile order, first refusal wins. By: the pod algorithm.
-    With: state, pod, a view of the node with all reservations. Status: Success; Unschedulable (preemption may help);
-    UnschedulableAndUnresolvable (it cannot); anything else is an Error of the attempt. Undo: nothing.
+    Plugins run in profile order until one rejects the node. Return None to accept it, ``unschedulable(…)`` if
+    preemption could help, or ``unresolvable(…)`` if it could not. Any other failure makes the attempt an Error.
     """
 
     def filter(self, state: CycleState, pod: Pod, node: NodeInfo) -> Status | None: ...
@@ -197,7 +193,7 @@ class FilterPlugin(Plugin, Protocol):
 
 @frozen
 class PostFilterResult:
-    """``nominated_node``: None = leave the pod's nomination, '' = clear it. ``victims`` are evicted by submit."""
+    """The node to nominate and the pods to evict. A ``nominated_node`` of None keeps the nomination; "" clears it."""
 
     nominated_node: str | None = None
     victims: tuple[Pod, ...] = ()
@@ -207,11 +203,11 @@ class PostFilterResult:
 
 @runtime_checkable
 class PostFilterPlugin(Plugin, Protocol):
-    """Try to make room for a plain pod that fits nowhere. Never called inside a group cycle.
+    """Tries to make room for a pod that has no group and fits on no node.
 
-    When: after a FitError of a plain pod. By: the cycle. With: state, pod, status of each node by name (nodes absent
-    from the map were excluded: unresolvable). Status: Success = room will come, the pod keeps waiting with the
-    nomination; Unschedulable = next plugin; anything else = Error. Undo: it must leave the snapshot as it found it.
+    ``statuses`` maps node names to their rejections; PreFilter excluded the other nodes as unresolvable. On Success the
+    pod waits with its nomination. Unschedulable passes to the next plugin, UnschedulableAndUnresolvable stops, and
+    anything else is an Error. The plugin must revert its changes to the snapshot.
     """
 
     def post_filter(
@@ -221,9 +217,9 @@ class PostFilterPlugin(Plugin, Protocol):
 
 @runtime_checkable
 class PreScorePlugin(Plugin, Protocol):
-    """Prepare scoring. When: two or more nodes are feasible. With: state, pod, the feasible nodes.
+    """Prepares scoring, when two or more nodes are feasible. ``nodes`` holds those nodes.
 
-    Status: Skip = my Score is left out (0 everywhere, not normalised); other non-Success = Error. Undo: nothing.
+    Skip leaves this plugin's Score out. Any other failure makes the attempt an Error.
     """
 
     def pre_score(self, state: CycleState, pod: Pod, nodes: Sequence[NodeInfo]) -> Status | None: ...
@@ -231,9 +227,10 @@ class PreScorePlugin(Plugin, Protocol):
 
 @runtime_checkable
 class ScorePlugin(Plugin, Protocol):
-    """Raw score of one feasible node, any integer if the plugin also normalises, else 0…100.
+    """Scores a feasible node. The node with the highest weighted sum over all plugins wins.
 
-    By: the pod algorithm, after PreScore. A status instead of a number = Error of the attempt. Undo: nothing.
+    Return 0 to 100, or any integer if the plugin also has ``normalize_score``. Returning a status makes the attempt an
+    Error. Nothing is scored when only one node is feasible.
     """
 
     def score(self, state: CycleState, pod: Pod, node: NodeInfo) -> int | Status: ...
@@ -241,7 +238,7 @@ class ScorePlugin(Plugin, Protocol):
 
 @runtime_checkable
 class NormalizeScorePlugin(Plugin, Protocol):
-    """Map the raw scores of all feasible nodes to 0…100, in place. With: state, pod, nodes and scores in step."""
+    """Scales raw scores to the range 0 to 100, in place. ``scores[i]`` belongs to ``nodes[i]``."""
 
     def normalize_score(
         self, state: CycleState, pod: Pod, nodes: Sequence[NodeInfo], scores: list[int]
@@ -250,10 +247,10 @@ class NormalizeScorePlugin(Plugin, Protocol):
 
 @runtime_checkable
 class ReservePlugin(Plugin, Protocol):
-    """Claim and give back what the plugin itself keeps for the pod on its node.
+    """Records and releases whatever the plugin holds for a pod on its node.
 
-    When: after the pod is assumed, in the simulation and again at submit. Status: not Success = this pod fails and
-    ``unreserve`` is called for all plugins in reverse order. Undo: ``unreserve`` must be idempotent.
+    ``reserve`` runs after the pod is assumed: while a group is tried, and again before binding. If it fails, the pod
+    fails and every plugin's ``unreserve`` runs, in reverse order. ``unreserve`` must be idempotent.
     """
 
     def reserve(self, state: CycleState, pod: Pod, node_name: str) -> Status | None: ...
@@ -262,34 +259,28 @@ class ReservePlugin(Plugin, Protocol):
 
 @runtime_checkable
 class PermitPlugin(Plugin, Protocol):
-    """Last word before binding; only at submit. Status: Success, or a rejection of this pod alone.
-
-    Wait is not supported by the sans-IO engine: it counts as an Error.
-    """
+    """Accepts or rejects one pod just before binding. Wait is not supported, and counts as an Error."""
 
     def permit(self, state: CycleState, pod: Pod, node_name: str) -> Status | None: ...
 
 
 @runtime_checkable
 class PreBindPlugin(Plugin, Protocol):
-    """Called when the Bind decision is made; not Success = the binding fails like one refused by the API."""
+    """Runs before the Bind decision is issued. A failure counts as a failed binding."""
 
     def pre_bind(self, state: CycleState, pod: Pod, node_name: str) -> Status | None: ...
 
 
 @runtime_checkable
 class BindPlugin(Plugin, Protocol):
-    """Declares who binds. Status: Success = emit the Bind decision (the host binds), Skip = the next plugin decides.
-
-    A plugin that takes every pod may say so with the attribute ``binds_always = True`` and is then not asked.
-    """
+    """Success issues the Bind decision, which the host carries out. Skip passes the pod to the next plugin."""
 
     def bind(self, state: CycleState, pod: Pod, node_name: str) -> Status | None: ...
 
 
 @runtime_checkable
 class PostBindPlugin(Plugin, Protocol):
-    """Told when the host confirmed the binding. Undo: nothing."""
+    """Runs after the host confirms the binding."""
 
     def post_bind(self, pod: Pod, node_name: str) -> None: ...
 
@@ -299,10 +290,9 @@ class PostBindPlugin(Plugin, Protocol):
 
 @runtime_checkable
 class PlacementGeneratePlugin(Plugin, Protocol):
-    """Candidate node sets of a group inside its parent's placement; only the first such plugin is asked.
+    """Proposes sets of nodes for a group, within its parent's placement. Only the first such plugin runs.
 
-    When: before a group is evaluated. By: the group algorithm. With: group state, the group, the parent's placement.
-    Status: Success with an empty tuple = ``no feasible placements found``; else Error. Undo: nothing.
+    An empty tuple rejects the group with "no feasible placements found". A failure is an Error.
     """
 
     def generate_placements(
@@ -312,11 +302,14 @@ class PlacementGeneratePlugin(Plugin, Protocol):
 
 @runtime_checkable
 class PlacementFeasiblePlugin(Plugin, Protocol):
-    """Can the group still reach its policy?
+    """Decides whether a group can still meet its policy. It runs before the first child or pod, and after each.
 
-    When: before the first child (or pod) and after each one. With: placement state, the group, the progress.
-    Status: Success = satisfied, go on greedily; Wait = not yet; Unschedulable = hopeless, stop; UU = stop as well
-    (abort); Error = Error of the group. Every plugin is asked until one stops. Undo: nothing.
+    - Success: the policy is met. The remaining children are still tried.
+    - Wait: it is not met yet.
+    - Unschedulable or UnschedulableAndUnresolvable: it cannot be met, so the group stops.
+    - Error: the group fails with that error.
+
+    Plugins run in profile order until one stops the group.
     """
 
     def placement_feasible(
@@ -326,10 +319,10 @@ class PlacementFeasiblePlugin(Plugin, Protocol):
 
 @runtime_checkable
 class PlacementScorePlugin(Plugin, Protocol):
-    """Score one feasible placement; called only when there are two or more.
+    """Scores a feasible placement, when there are two or more.
 
-    With: its placement state, the group, the placement, the pods newly placed. The simulation's reservations are NOT in
-    the snapshot. Returns an integer 0…100 unless the plugin also normalises, or a status = Error.
+    ``assignments`` lists the newly placed pods; the snapshot does not contain them. Return 0 to 100, or any integer if
+    the plugin also normalises. Returning a status is an Error.
     """
 
     def score_placement(
@@ -339,9 +332,9 @@ class PlacementScorePlugin(Plugin, Protocol):
 
 @runtime_checkable
 class PodsPlacementScorePlugin(PlacementScorePlugin, Protocol):
-    """A scorer to whom it is all one where inside the placement a pod is (see ``declarations.KeepsToPlacement``).
+    """A placement scorer that ignores which node of the placement each pod gets. See ``KeepsToPlacement``.
 
-    ``score_pods`` answers what ``score_placement`` does when ``pods`` are newly placed.
+    ``score_pods`` must return what ``score_placement`` returns when ``pods`` are newly placed.
     """
 
     def score_pods(self, group: PodGroupInfo, placement: Placement, pods: Sequence[Pod]) -> int: ...
@@ -356,7 +349,7 @@ class NormalizePlacementScorePlugin(Plugin, Protocol):
 
 @frozen
 class RootAttempt:
-    """The root's status, the pods placed in order (in leaves that failed later, too), their states."""
+    """One try of a tree: its status, and each placed pod with its cycle state, even if the pod's group then failed."""
 
     status: Status
     assignments: tuple[Assignment, ...]
@@ -369,7 +362,7 @@ SchedulingFunction = Callable[[], RootAttempt]
 
 @frozen
 class PodGroupPostFilterResult:
-    """``nominations``: pod key -> node, for every pod of the found assignment; ``victims`` are evicted by submit."""
+    """The pods to evict, and the node to nominate for each placed pod, by ``namespace/name``."""
 
     nominations: Mapping[str, str]
     victims: tuple[Pod, ...] = ()
@@ -377,11 +370,11 @@ class PodGroupPostFilterResult:
 
 @runtime_checkable
 class PodGroupPostFilterPlugin(Plugin, Protocol):
-    """Try to make room for a whole tree.
+    """Tries to make room for a tree of groups whose root is Unschedulable.
 
-    When: once, when the root ended exactly Unschedulable. With: group state, popped entity, the scheduling function.
-    Status: Success = waiting on preemption; Unschedulable = reason collected, next plugin; UU = stop; else Error.
-    Undo: it must leave the snapshot as it found it.
+    ``schedule()`` tries the tree again on the current snapshot. On Success the tree waits for preemption. Unschedulable
+    passes to the next plugin, UnschedulableAndUnresolvable stops, and anything else is an Error. The plugin must revert
+    its changes to the snapshot.
     """
 
     def pod_group_post_filter(

@@ -27,11 +27,10 @@ _LARGE = 2**44
 
 @frozen
 class Resources:
-    """One amount per resource; all integers.
+    """An integer amount of each resource. ``get("cpu")`` or ``get("nvidia.com/gpu")`` reads one.
 
-    ``milli_cpu`` in thousandths of a CPU, ``memory`` and ``ephemeral_storage`` in bytes, ``pods`` a count (allocatable
-    only), ``scalars`` a count per extended / hugepages / attachable resource. A scalar that was *named* with amount 0
-    stays in the map (NodeResourcesFit looks at the names).
+    CPU is in millicores, memory and storage in bytes. ``pods`` is set only for a node. ``scalars`` holds extended
+    resources, huge pages and attachable volumes, including those requested with an amount of 0.
     """
 
     milli_cpu: int = 0
@@ -78,11 +77,11 @@ class StatusAmounts(NamedTuple):
 
 @frozen
 class PodRequests:
-    """The request vectors of one pod.
+    """A pod's total requests. Most plugins need only ``requested``, which is what the pod takes from its node.
 
-    ``requested`` counts on a node and is what Fit checks; ``nonzero_*`` (milli-CPU, bytes) is what a node sums for
-    Fit's score; ``score_*`` is the same without pod-level resources, used for the *incoming* pod only (as upstream
-    does); ``score_other`` is the plain vector without pod level, for scalars and ephemeral-storage in Fit's score.
+    The other fields serve NodeResourcesFit's score. ``nonzero_*`` adds defaults for containers that request nothing.
+    ``score_*`` does too, but leaves out pod-level resources, as upstream does for the incoming pod. ``score_other`` has
+    neither, and is read for scalars and ephemeral storage.
     """
 
     requested: Resources
@@ -92,7 +91,7 @@ class PodRequests:
     score_memory: int
     score_other: Resources
     large: bool = field(init=False, repr=False, eq=False, default=Factory(lambda own: own._is_large(), takes_self=True))
-    """Whether it takes fewer than half a million of them for a sum that 64 bits do not hold."""
+    """True if the sum over half a million such pods could overflow 64 bits."""
 
     def _is_large(self) -> bool:
         amounts = self.requested

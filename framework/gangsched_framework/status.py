@@ -47,16 +47,16 @@ _REJECTED = (_UNSCHEDULABLE, _UNRESOLVABLE, Code.PENDING)
 
 @value(eq=False)
 class Status:
-    """A code with its reasons and the plugin that gave it.
+    """The result of a plugin call: a code, its reasons and the plugin's name.
 
-    Compared by identity: "two groups share one status" is a fact the messages depend on.
+    Statuses compare by identity, because group messages depend on which groups share one. Compare ``code`` instead.
     """
 
     code: Code
     reasons: tuple[str, ...] = ()
     plugin: str = ""
     ok: bool = field(init=False, repr=False, default=Factory(lambda status: status.code is _SUCCESS, takes_self=True))
-    """Kept: every cycle asks for it often, and a property costs ten times as much."""
+    """True for Success. It is a field rather than a property because every cycle reads it often."""
 
     @property
     def message(self) -> str:
@@ -68,7 +68,7 @@ class Status:
         return self.code in _REJECTED
 
     def with_plugin(self, plugin: str) -> Status:
-        """The same verdict, signed by ``plugin`` unless it already carries a name."""
+        """This status with the plugin's name, unless it already has one."""
         return self if self.plugin else Status(self.code, self.reasons, plugin)
 
     def with_reasons(self, *reasons: str) -> Status:
@@ -81,22 +81,22 @@ SKIP = Status(Code.SKIP)
 
 
 def unschedulable(*reasons: str, plugin: str = "") -> Status:
-    """Refused now; another state of the cluster may accept it."""
+    """Reject the pod. Preemption may help."""
     return Status(_UNSCHEDULABLE, reasons, plugin)
 
 
 def unresolvable(*reasons: str, plugin: str = "") -> Status:
-    """Refused, and evicting pods cannot change that."""
+    """Reject the pod. Preemption cannot help."""
     return Status(_UNRESOLVABLE, reasons, plugin)
 
 
 def error(*reasons: str, plugin: str = "") -> Status:
-    """Something unexpected happened."""
+    """Fail the attempt for an unexpected reason. The pod is retried after a backoff."""
     return Status(_ERROR, reasons, plugin)
 
 
 def skip() -> Status:
-    """The plugin has nothing to say."""
+    """From PreFilter or PreScore: leave out this plugin's Filter or Score for the pod."""
     return SKIP
 
 

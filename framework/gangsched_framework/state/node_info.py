@@ -10,10 +10,15 @@ from gangsched_framework.state.node_rows import NodeRows
 
 
 class NodeInfo:
-    """Read-only view of a node: the API object, the pods on it, and the sums over them.
+    """A read-only view of a node and its pods. Bound, assumed and terminating pods all count.
 
-    Amounts: milli-CPU, bytes, counts. ``requested`` sums pod requests, ``nonzero_*`` with scoring defaults; assigned,
-    assumed and terminating pods count.
+    CPU is in millicores, memory and storage in bytes, and other resources in units. The ``nonzero_*`` sums count
+    upstream's scoring defaults for containers that request no CPU or memory.
+
+    Attributes:
+        name: The node's name.
+        labels: Its labels.
+        node: The Node object, with its taints and annotations.
     """
 
     __slots__ = ("_rows", "labels", "name", "node", "row")
@@ -27,12 +32,17 @@ class NodeInfo:
 
     @property
     def allocatable(self) -> Resources:
+        """What the node offers to pods in total."""
         return self.node.allocatable
 
     def requested(self, resource: str) -> int:
-        """Sum of the pods' requests of ``resource`` (``pods`` = their number)."""
+        """The sum of the pods' requests for a resource. For ``pods``, the number of pods."""
         column = self._rows.counted().used.get(resource)
         return column[self.row] if column is not None else 0
+
+    def free(self, resource: str) -> int:
+        """Allocatable minus requested, as in ``node.free("nvidia.com/gpu")``. Negative if the node is overcommitted."""
+        return self.node.allocatable.get(resource) - self.requested(resource)
 
     @property
     def requested_milli_cpu(self) -> int:
@@ -65,7 +75,7 @@ class NodeInfo:
 
     @property
     def pods_with_affinity(self) -> Mapping[str, Pod]:
-        """Those with any pod (anti-)affinity term."""
+        """The pods that have a pod affinity or anti-affinity term."""
         return self._rows.affinity_pods.get(self.row, _EMPTY)
 
     @property
@@ -74,7 +84,7 @@ class NodeInfo:
         return self._rows.ports.get(self.row, _NO_PORTS)
 
     def image_size(self, name: str) -> int:
-        """Size in bytes of image ``name`` if this node has it, else 0: the first reporter's size."""
+        """The image's size in bytes, as the first node to list it reported, or 0 if this node lacks it."""
         return self._rows.images.size(self.name, name)
 
     def __repr__(self) -> str:

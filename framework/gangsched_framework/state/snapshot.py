@@ -32,7 +32,10 @@ Step = tuple[int, Pod, str, KeptRow | None]
 
 
 class Snapshot:
-    """The node table plus the tentative steps of the running cycle. ``cycle`` counts the cycles."""
+    """The nodes and their pods, including the changes that the current cycle may still revert.
+
+    To simulate a change, call ``mark``, then ``assume`` or ``remove``, and finally ``rollback``.
+    """
 
     def __init__(
         self, table: NodeTable, forest: Forest, order: NodeOrder = by_name, store: ObjectStore | None = None
@@ -106,7 +109,7 @@ class Snapshot:
     # --- tentative steps ------------------------------------------------------------------------------------------
 
     def assume(self, pod: Pod, node_name: str, row: int | None = None) -> None:
-        """Put ``pod`` on a node in thought; ``row``: of the node, when a plan told it."""
+        """Add a pod to a node until the next rollback. ``row`` is the node's row in the table, if known."""
         table = self.table
         kept = table.keep(node_name) if pod.spec.host_ports else None  # the port may be in use already
         table.add_pod(pod, node_name, row)
@@ -141,9 +144,9 @@ class Snapshot:
         return [names[row] for row in rows]
 
     def remove(self, pod: Pod, node_name: str, *, keep: bool = True) -> None:
-        """Take a running pod off its node in thought.
+        """Remove a running pod from its node until the next rollback.
 
-        ``keep`` False: an earlier removal from the node, which will be undone too, has kept the order of its pods.
+        Pass ``keep=False`` only if an earlier removal, reverted together with this one, saved the node's pod order.
         """
         kept = self.table.keep(node_name) if keep else None
         stood = self.table.remove_pod(pod, node_name)

@@ -1,8 +1,7 @@
-"""For authors of plugins: builders of the objects a plugin sees, and fakes of what the engine lends it.
+"""Builders of nodes, pods and groups, and fakes for testing a plugin without an engine.
 
-snapshot = make_snapshot([make_node("n1").capacity(cpu=4).obj()], [make_pod("a").requests(cpu=1).node("n1").obj()])
-plugin = MyPlugin({}, FakeHandle(snapshot))
-assert plugin.filter(CycleState(), make_pod("b").requests(cpu=4).obj(), snapshot.nodes[0]) is not None
+Each builder method returns a new builder, and ``obj()`` returns the object. Amounts are Kubernetes quantities, such as
+``2`` or ``"500m"``. Times are in nanoseconds.
 """
 
 from gangsched_framework.testing.builders import (

@@ -4,7 +4,7 @@
     make_pod("p").requests(cpu="500m").in_group("train").priority(3).obj()
 
 A builder is a value: each method returns a new one, so a half-built pod may be the start of many. Amounts are
-Kubernetes quantities (numbers or text); ``ephemeral_storage`` means ``ephemeral-storage``, other names are as given.
+Kubernetes quantities (numbers or text); ``gpu`` means ``nvidia.com/gpu``, ``ephemeral_storage`` ``ephemeral-storage``.
 A missing uid is ``Kind|namespace/name#1``; times are engine nanoseconds.
 """
 
@@ -16,6 +16,7 @@ from typing import Any, Literal, Self
 from attrs import evolve, frozen
 
 from gangsched_framework.errors import GangschedError, did_you_mean
+from gangsched_framework.gpus import GPU
 from gangsched_framework.objects import Condition, ContainerImage, Node, Pod, PodGroup, Taint
 from gangsched_framework.pod_requests import resources_from_amounts
 from gangsched_framework.pod_spec import (
@@ -47,6 +48,8 @@ from gangsched_framework.words import (
     WhenUnsatisfiable,
 )
 
+_SHORT_NAMES = {"ephemeral_storage": EPHEMERAL_STORAGE, "gpu": GPU}
+
 Quantity = int | float | str
 SelectorLike = Mapping[str, str] | LabelSelector | None
 """Labels that must all be there, a whole selector, or None = no selector at all."""
@@ -66,7 +69,7 @@ def make_pod(name: str, namespace: str = "default") -> PodBuilder:
 
 @checked_call
 def make_pods(count: int, prefix: str = "pod", namespace: str = "default") -> PodsBuilder:
-    """``count`` like pods ``PREFIX-0``, ``PREFIX-1`` … that share one ``PodSpec``."""
+    """``count`` identical pods, named ``PREFIX-0``, ``PREFIX-1`` and so on."""
     return PodsBuilder(_template(prefix, namespace), PodSpec(), count)
 
 
@@ -86,10 +89,12 @@ def _uid(kind: str, namespace: str, name: str) -> str:
 
 def _amounts(quantities: Mapping[str, Quantity], *more: str) -> dict[str, int]:
     """Nano-units by resource; ``more`` are resources beyond those that pods may request."""
-    names = {name: EPHEMERAL_STORAGE if name == "ephemeral_storage" else name for name in quantities}
+    names = {name: _SHORT_NAMES.get(name, name) for name in quantities}
+    if "gpu" in names and GPU in names:
+        raise GangschedError(f"gpu and {GPU} name the same resource; give only one")
     for name in names.values():
         if not known_to_pods(name) and not name.startswith(VOLUMES) and name not in more:
-            known = (*REQUESTED, *more)
+            known = (*REQUESTED, *more, "gpu")
             allowed = f"{', '.join(known)}, hugepages-* or a name with a domain such as example.com/gpu"
             raise GangschedError(f"found resource {name!r}, allowed {allowed}{did_you_mean(name, known)}")
     return {names[name]: _amount(names[name], amount) for name, amount in quantities.items()}
@@ -117,7 +122,10 @@ class NodeBuilder:
         return NodeBuilder(evolve(self._node, **changes))
 
     def capacity(self, **quantities: Quantity) -> NodeBuilder:
-        """Allocatable amounts; replaces those of an earlier call."""
+        """Set all allocatable resources, as in ``capacity(cpu=96, memory="768Gi", gpu=8, pods=110)``.
+
+        As in Kubernetes, a node without ``pods`` takes no pod. ``gpu`` is short for ``nvidia.com/gpu``.
+        """
         return self._with(allocatable=resources_from_amounts(_amounts(quantities, PODS)))
 
     def label(self, key: str, value: str) -> NodeBuilder:
@@ -169,7 +177,10 @@ class _PodShape:
     # what it needs
 
     def requests(self, **quantities: Quantity) -> Self:
-        """Requests of the current container (the first one unless ``container`` began another)."""
+        """Set the requests of the last container, as in ``requests(cpu="500m", gpu=1)``.
+
+        ``gpu`` is short for ``nvidia.com/gpu``. Pass other names as ``**{"amd.com/gpu": 1}``.
+        """
         return self._with_container(requests=_amounts(quantities))
 
     def container(self, image: str = "", **quantities: Quantity) -> Self:

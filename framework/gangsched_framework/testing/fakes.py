@@ -25,7 +25,7 @@ from gangsched_framework.status import Status, unschedulable
 
 
 def make_snapshot(nodes: Iterable[Node] = (), pods: Iterable[Pod] = (), groups: Iterable[Group] = ()) -> Snapshot:
-    """A snapshot ready to be read: nodes, pods (those with ``node_name`` stand on it), groups and their members."""
+    """A snapshot of these objects. A pod that has a ``node_name`` runs on that node."""
     table, forest = NodeTable(), Forest()
     for node in nodes:
         table.add_node(node)

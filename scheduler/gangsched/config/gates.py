@@ -77,10 +77,9 @@ _FALSE = ("0", "f", "F", "false", "FALSE", "False")
 
 
 class FeatureGates(Mapping[str, bool]):
-    """Every known gate with its value; immutable. ``FeatureGates()`` is the product's default, ``BASE``.
+    """An immutable map of feature gates. ``FeatureGates()`` gives the defaults; ``changes`` override ``start``.
 
-    ``changes`` are laid over ``start``. Raises ConfigurationError for an unknown gate (with the nearest name), a value
-    that is no bool, a gate that is locked or not built, and one without those it needs.
+    Raises ConfigurationError if a gate is unknown, locked, not implemented, not a bool, or needs a gate that is off.
     """
 
     BASE: ClassVar[FeatureGates]

@@ -13,10 +13,10 @@ from gangsched_framework.values import value
 
 @value
 class Bind:
-    """Bind a pod (``namespace/name``) to a node. The host answers with ``bound`` and the update, or ``bind_failed``.
+    """Bind a pod (``namespace/name``) to a node. In a report, this is also the pod's verdict.
 
-    In a report it is the verdict of its pod as well, with what a refusal shows.
-    The host carries out ``claims`` first; if one of them fails, so does the binding.
+    The host first writes ``claims``; if one write fails, so does the binding. It then calls ``Scheduler.bound`` and
+    delivers the updated pod, or calls ``Scheduler.bind_failed``.
     """
 
     pod: str
@@ -30,7 +30,7 @@ class Bind:
 
 @value
 class Nominate:
-    """Write ``status.nominatedNodeName`` of a pod ('' clears it), apart from a condition."""
+    """Set only a pod's ``status.nominatedNodeName``. An empty ``node`` clears it."""
 
     pod: str
     node: str
@@ -98,10 +98,7 @@ def event_note(text: str) -> str:
 
 @value
 class RecordEvent:
-    """An event as in Kubernetes: ``TYPE REASON regarding: note`` (``regarding`` = ``namespace/name`` of the pod).
-
-    A note that may be long is what ``event_note`` makes of it.
-    """
+    """Record a Kubernetes event about the pod ``regarding`` (``namespace/name``). Long notes are cut to 1024 bytes."""
 
     type: str
     reason: str

@@ -19,10 +19,9 @@ SESSION = EntityKey("session//volcano")
 
 @value
 class Refused:
-    """The outcome of a pod that found no node, or lost it again.
+    """The verdict of a pod that got no node. ``status.message`` says why, and ``plugins`` names who rejected it.
 
-    ``nominated`` is the node this attempt nominates it to; a nomination it merely keeps is not named. ``plugins`` is
-    its rejector set after this attempt.
+    ``nominated`` is the node that this attempt nominated, not one kept from an earlier attempt.
     """
 
     status: Status
@@ -32,7 +31,7 @@ class Refused:
 
 
 PodVerdict = Bind | Refused
-"""A pod's outcome, told apart by ``node`` or ``status``: one of them is None."""
+"""A pod's outcome. A bound pod has a ``node`` and a rejected one a ``status``; the other is None."""
 
 
 @value
@@ -45,13 +44,19 @@ class GroupVerdict:
 
 @value
 class CycleReport:
-    """One scheduling cycle.
+    """The result of one scheduling cycle, or of one Volcano session.
 
-    ``time`` in engine nanoseconds. ``root`` (groups only) is the root's status before the post-filter; it decides the
-    requeue. ``early``: it failed before the algorithm. ``raw``: code of every evaluated group. ``pods`` in the
-    order they were handled. Where the entity stands afterwards says the queue's state.
-
-    A Volcano session is one cycle for many jobs: ``jobs`` lists the keys in ``pods`` of each job that changed.
+    Attributes:
+        time: Engine time in nanoseconds.
+        entity: The key of the pod or root group that was tried.
+        early: True if the tree failed before any pod was tried.
+        root: The root group's status before preemption. It decides how the tree is requeued.
+        raw: The status code of each group that was evaluated.
+        groups: The final verdict of each group.
+        pods: The verdict of each pod by ``namespace/name``, in the order they were handled.
+        decisions: What the host must carry out.
+        trace: The steps of the cycle, if tracing is on.
+        jobs: For a session, the keys in ``pods`` of each job that changed.
     """
 
     cycle: int
@@ -69,7 +74,7 @@ class CycleReport:
 
     @property
     def changed(self) -> bool:
-        """Whether the cycle changed anything another attempt could see."""
+        """True if the cycle bound, nominated or evicted a pod."""
         return any(map(changes, self.decisions))
 
     def with_decisions(self, decisions: tuple[Decision, ...]) -> CycleReport:

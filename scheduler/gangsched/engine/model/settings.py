@@ -44,13 +44,17 @@ class GroupScheduling:
 
 @frozen
 class Settings:
-    """Times in engine nanoseconds.
+    """Settings of the scheduling core. Times are in nanoseconds.
 
-    ``node_order``: ``name`` (product default) or ``upstream``. ``tracing`` keeps the steps of each
-    cycle in its report. ``oracle`` uses the per-node form of every plugin, never columns; ``memo`` False evaluates
-    every attempt anew. ``idle`` lets retries that would be refused again pass without being carried out (for replays,
-    which move the clock with ``jump``). ``logging`` emits one structlog event per stage of a cycle.
-    ``plans``, ``boards`` and ``scan`` switch single accelerators off (docs/accelerators.md).
+    ``plans``, ``boards`` and ``scan`` each switch one accelerator (docs/accelerators.md).
+
+    Attributes:
+        node_order: ``name``, or ``upstream`` for kube-scheduler's zone-interleaved order.
+        tracing: Keep the steps of each cycle in its report.
+        oracle: Call every plugin node by node, without columns.
+        memo: False evaluates every attempt afresh.
+        idle: Skip retries that are sure to fail again. Replays use this, and move the clock with ``jump``.
+        logging: Emit a structlog event for each stage of a cycle.
     """
 
     initial_backoff: int = SECOND
