@@ -4,5 +4,5 @@ from importlib.util import find_spec
 
 from gangsched_framework.errors import GangschedError
 
-if find_spec("lightkube") is None:
-    raise GangschedError("reading a cluster needs lightkube; in the checkout, run: pip install '.[cluster]'")
+if find_spec("urllib3") is None:
+    raise GangschedError("reading a cluster needs an extra; run: pip install 'gangsched[cluster]'")

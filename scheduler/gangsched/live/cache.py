@@ -10,7 +10,8 @@ from attrs import evolve
 
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host.updates import sharing_equal_parts
-from gangsched.live.informer import Change, Tell
+from gangsched.live.client import Tell
+from gangsched.live.reflector import Change
 from gangsched.live.resources import Key, Ref
 from gangsched.manifests import Decoder, InputError
 from gangsched_framework.errors import PluginError

@@ -1,29 +1,31 @@
-"""Requests to an API server, as plain dicts.
-
-lightkube supplies TLS and credentials. Its own ``watch`` is not used: it asks for no bookmarks, and never times out on
-a connection that died silently.
-"""
+"""Requests to an API server, as plain dicts."""
 
 from __future__ import annotations
 
 import json
-import threading
+import random
 import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from typing import Any
+from urllib.parse import urlencode
 
-import httpx2 as httpx
-from lightkube import ConfigError
+import urllib3
 
+from gangsched.live.login import LoginError
+from gangsched.live.pacing import backoff
+from gangsched.live.transport import Transport
 from gangsched_framework.errors import GangschedError
 
 Manifest = dict[str, Any]
+Tell = Callable[[str], None]
+"""Takes a line for stderr."""
 
+WATCH_SECONDS, WATCH_GRACE = 20, 8
+"""The server is asked to end each watch by then. One that stays silent for the grace time longer is dead."""
 _PAGE = 500
-_RETRIES = 10
-"""Of a request that is answered with 429 or ``Retry-After``, as in client-go."""
-_WATCH_SECONDS = 120
+_ATTEMPTS_WHEN_BUSY, _ATTEMPTS_ON_ERROR = 10, 3
+_LONGEST_RETRY_AFTER = 30
 
 
 class ApiError(GangschedError):
@@ -39,30 +41,32 @@ class ApiError(GangschedError):
 
 
 class Client:
-    """``name`` is the context's. Each thread gets its own connection, which is cheaper than a shared pool."""
+    """``name`` and ``namespace`` are the context's. ``tell`` hears of reads that are retried. Safe for threads."""
 
-    def __init__(self, name: str, http_options: Mapping[str, Any], tls_server_name: str | None = None) -> None:
-        self.name = name
-        self._options = http_options
-        self._extensions = {"sni_hostname": tls_server_name} if tls_server_name else {}
-        self._local = threading.local()
+    def __init__(self, name: str, transport: Transport, namespace: str | None = None) -> None:
+        self.name, self.namespace, self._transport = name, namespace, transport
+        self.tell: Tell = lambda _: None
 
-    def request(self, method: str, path: str, body: Manifest | None = None, **options: Any) -> Manifest:
+    def request(
+        self, method: str, path: str, body: Manifest | None = None, timeout: float = 10, **params: Any
+    ) -> Manifest:
         """One attempt. A PATCH is a strategic merge patch. Raises ApiError."""
-        content = "application/strategic-merge-patch+json" if method == "PATCH" else "application/json"
-        with self._response(method, path, json=body, headers={"Content-Type": content}, **options) as response:
+        with self._response(method, path, body, timeout, params) as response:
             return self._parsed(response.read())
 
     def get(self, path: str, **params: Any) -> Manifest:
-        """A read that waits as long as a busy server asks."""
-        for _ in range(_RETRIES):
+        """A read that is retried if the server is busy or fails."""
+        failures = 0
+        while True:
             try:
-                return self.request("GET", path, params=params, timeout=httpx.Timeout(10, read=70))
+                return self.request("GET", path, timeout=70, **params)
             except ApiError as error:
-                if not error.retry_after:
+                failures += 1
+                attempts = _ATTEMPTS_WHEN_BUSY if error.retry_after else _ATTEMPTS_ON_ERROR
+                if not (error.code and error.transient) or failures >= attempts:
                     raise
-                time.sleep(error.retry_after)
-        return self.request("GET", path, params=params)
+                self.tell(f"warning: reading {path} is retried: {error}")
+                time.sleep(error.retry_after + backoff(failures, 1))
 
     def items(self, path: str, keep: Callable[[Manifest], Manifest], **params: Any) -> tuple[list[Manifest], str]:
         """What ``keep`` makes of each object of a collection, and the resourceVersion to watch it from."""
@@ -83,13 +87,13 @@ class Client:
                 return items, page["metadata"]["resourceVersion"]
             paging["continue"] = page["metadata"]["continue"]
 
-    def watch(self, path: str, version: str, **params: Any) -> Iterator[tuple[str, Manifest]]:
+    def watch(self, path: str, version: str, seconds: int = 0, **params: Any) -> Iterator[tuple[str, Manifest]]:
         """Event types and objects after ``version``, until the server ends the watch. An ERROR event is raised."""
-        params |= {"watch": True, "resourceVersion": version, "allowWatchBookmarks": True}
-        params["timeoutSeconds"] = _WATCH_SECONDS
-        with self._response("GET", path, params=params, timeout=httpx.Timeout(10, read=_WATCH_SECONDS + 15)) as stream:
+        seconds = seconds or WATCH_SECONDS - random.randint(0, WATCH_SECONDS // 4)
+        params |= {"watch": "true", "resourceVersion": version, "allowWatchBookmarks": "true"}
+        with self._response("GET", path, None, seconds + WATCH_GRACE, params | {"timeoutSeconds": seconds}) as stream:
             rest = b""
-            for chunk in stream.iter_bytes():  # iter_lines would also split at U+0085 inside an annotation
+            while chunk := stream.read1(65536):
                 *lines, rest = (rest + chunk).split(b"\n")
                 for event in map(self._parsed, filter(None, lines)):
                     if event["type"] == "ERROR":
@@ -97,28 +101,39 @@ class Client:
                     yield event["type"], event["object"]
 
     def close(self) -> None:
-        """Close the connection of the calling thread."""
-        if (http := vars(self._local).pop("http", None)) is not None:
-            http.close()
+        """Close the idle connections. A later request opens a new one."""
+        self._transport.close()
 
     @contextmanager
-    def _response(self, method: str, path: str, **options: Any) -> Iterator[httpx.Response]:
+    def _response(
+        self, method: str, path: str, body: Manifest | None, timeout: float, params: Mapping[str, Any]
+    ) -> Iterator[urllib3.BaseHTTPResponse]:
+        content = "application/strategic-merge-patch+json" if method == "PATCH" else "application/json"
+        headers = {"User-Agent": "gangsched", "Content-Type": content}
+        if "limit" in params:
+            headers["Accept-Encoding"] = "gzip"
+        if method != "GET":  # the server must not carry out a write long after we have given it up
+            params = {**params, "timeout": f"{timeout:g}s"}
+        target = f"{path}?{urlencode(params)}" if params else path
         try:
-            if not hasattr(self._local, "http"):
-                self._local.http = httpx.Client(**self._options, headers={"User-Agent": "gangsched"})
-            with self._local.http.stream(method, path, extensions=self._extensions, **options) as response:
-                if not response.is_success:
+            data = None if body is None else json.dumps(body).encode()
+            with self._transport.send(method, target, data, headers, timeout) as response:
+                if response.status >= 300:
                     try:
                         status = self._parsed(response.read())
                     except ApiError:
-                        status = {"message": response.reason_phrase}
-                    raise self._refusal(status, response.status_code, response.headers.get("Retry-After", ""))
+                        status = {"message": response.reason}
+                    raise self._refusal(status, response.status, response.headers.get("Retry-After", ""))
                 yield response
-        except httpx.HTTPError as problem:
-            server = self._options["base_url"]
-            raise ApiError(f"{self.name}: no answer from {server}: {str(problem) or type(problem).__name__}") from None
-        except (ConfigError, OSError, KeyError, ValueError, ImportError) as problem:  # from a login plugin or a proxy
-            raise ApiError(f"{self.name}: cannot log in or connect: {type(problem).__name__}: {problem}") from None
+        except LoginError as problem:
+            raise ApiError(f"{self.name}: cannot log in: {problem}", 401) from None
+        except (urllib3.exceptions.HTTPError, OSError) as problem:
+            cause = problem.__cause__ or problem.__context__ or problem
+            raise ApiError(f"{self.name}: no answer from {self._transport.server}: {cause}") from None
+        except (KeyError, TypeError, ValueError) as problem:  # the text may quote a header
+            raise ApiError(
+                f"{self.name}: the kubeconfig or the answer is malformed ({type(problem).__name__})"
+            ) from None
 
     def _parsed(self, text: bytes) -> Manifest:
         try:
@@ -130,9 +145,10 @@ class Client:
         return document
 
     def _no_api(self) -> ApiError:
-        return ApiError(f"{self.name}: {self._options['base_url']} does not answer as a Kubernetes API server does")
+        return ApiError(f"{self.name}: {self._transport.server} does not answer as a Kubernetes API server does")
 
     def _refusal(self, status: Manifest, code: int, header: str = "") -> ApiError:
         wait = int(header) if header.isdecimal() else (status.get("details") or {}).get("retryAfterSeconds", 0)
+        wait = min(wait, _LONGEST_RETRY_AFTER)
         hint = "; renew the credentials in the kubeconfig" if code == 401 else ""
         return ApiError(f"{self.name}: {status.get('message')} ({code}){hint}", code, wait or int(code == 429))

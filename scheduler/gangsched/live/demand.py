@@ -9,8 +9,8 @@ from collections.abc import Iterator
 from attrs import define
 
 from gangsched.host.updates import merged
-from gangsched.live.client import Manifest
-from gangsched.live.informer import Change, Tell
+from gangsched.live.client import Manifest, Tell
+from gangsched.live.reflector import Change
 from gangsched.live.resources import Key, Ref
 from gangsched.manifests import Decoder, InputError
 from gangsched.traces.annotations import check_group, duration_of

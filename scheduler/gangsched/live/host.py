@@ -29,8 +29,9 @@ from gangsched.engine.model.settings import SECOND
 from gangsched.live import writes
 from gangsched.live.binder import Binder
 from gangsched.live.cache import Cache, key_of
+from gangsched.live.client import Tell
 from gangsched.live.clock import Clock
-from gangsched.live.informer import Change, Tell
+from gangsched.live.reflector import Change
 from gangsched.live.resources import NATIVE, Key, Ref
 from gangsched.live.status import StatusWriter
 from gangsched.live.writer import Urgency, Writer

@@ -1,20 +1,19 @@
-"""From ``--kubeconfig`` and ``--context`` to a client. No address is ever guessed: a file must name the server."""
+"""From ``--kubeconfig``, ``--context`` or ``--in-cluster`` to a client. No address is ever guessed."""
 
 from __future__ import annotations
 
-import ipaddress
-import json
 import os
 from pathlib import Path
 from typing import Any
 
-import httpx2 as httpx
 import yaml
-from lightkube import ConfigError, KubeConfig
-from lightkube.config.client_adapter import ConnectionParams
 
 from gangsched.live.client import Client
+from gangsched.live.login import LoginError
+from gangsched.live.transport import Transport
 from gangsched_framework.errors import GangschedError, did_you_mean, unreadable
+
+SERVICE_ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount"
 
 _Entries = dict[str, dict[str, Any]]
 _FILES = ("certificate-authority", "client-certificate", "client-key", "tokenFile")
@@ -40,9 +39,24 @@ def connect(kubeconfig: str | None, context: str | None = None) -> Client:
     cluster = entry("cluster", chosen.get("cluster"))
     user = entry("user", chosen["user"]) if chosen.get("user") else {}
     try:
-        return Client(name, _http_options(cluster, user), cluster.get("tls-server-name"))
-    except (ConfigError, OSError, ValueError, TypeError, httpx.InvalidURL) as problem:
+        return Client(name, Transport(cluster, user), str(chosen["namespace"]) if "namespace" in chosen else None)
+    except LoginError as problem:
         raise GangschedError(f'{where}: context "{name}": {problem}') from None
+    except (AttributeError, TypeError, ValueError):
+        raise GangschedError(f'{where}: context "{name}": a field of its cluster or user has the wrong type') from None
+
+
+def connect_in_cluster() -> Client:
+    """The server and the ServiceAccount that the kubelet gives a pod."""
+    host, port = (os.environ.get(f"KUBERNETES_SERVICE_{part}") for part in ("HOST", "PORT"))
+    if not host or not port:
+        raise GangschedError("--in-cluster works only in a pod, where KUBERNETES_SERVICE_HOST and _PORT are set")
+    server = f"https://[{host}]:{port}" if ":" in host else f"https://{host}:{port}"
+    cluster = {"server": server, "certificate-authority": f"{SERVICE_ACCOUNT}/ca.crt"}
+    try:
+        return Client("in-cluster", Transport(cluster, {"tokenFile": f"{SERVICE_ACCOUNT}/token"}))
+    except LoginError as problem:
+        raise GangschedError(f"--in-cluster: {problem}; check the pod's automountServiceAccountToken") from None
 
 
 def _search_path() -> list[str]:
@@ -75,37 +89,6 @@ def _merged(paths: list[str]) -> tuple[str, dict[str, _Entries]]:
 def _resolved(entry: dict[str, Any], folder: Path) -> dict[str, Any]:
     """The fields that are set. Paths are relative to the file that holds them."""
     fields = {name: str(folder / value) if name in _FILES else value for name, value in entry.items() if value}
-    if login := entry.get("exec"):
-        # lightkube refuses the version v1, whose answer is the same, and does not tell the plugin which one to use.
-        info = {"apiVersion": login["apiVersion"], "kind": "ExecCredential", "spec": {"interactive": False}}
-        fields["exec"] = login | {
-            "apiVersion": "client.authentication.k8s.io/v1beta1",
-            "command": str(folder / login["command"]) if os.sep in login["command"] else login["command"],
-            "env": [*(login.get("env") or ()), {"name": "KUBERNETES_EXEC_INFO", "value": json.dumps(info)}],
-        }
+    if (login := entry.get("exec")) and os.sep in login["command"]:
+        fields["exec"] = login | {"command": str(folder / login["command"])}
     return fields
-
-
-def _http_options(cluster: dict[str, Any], user: dict[str, Any]) -> dict[str, Any]:
-    url = httpx.URL(cluster.get("server", ""))
-    if url.scheme not in ("http", "https") or not url.host:
-        raise ValueError("its cluster needs a server such as https://HOST:6443")
-    if any(map(str.isspace, str(user.get("token")))):  # the HTTP library's own error would quote the token
-        raise ValueError("token: holds a space or a line break")
-    if "as" in user:
-        raise ValueError("impersonation (as) is not supported; use that user's own credentials")
-    for name, path in (cluster | user).items():
-        if name in _FILES and not os.path.exists(path):
-            raise ValueError(f"{name}: {path} does not exist")
-    parts = {"cluster": cluster, "user": user, "context": {"cluster": "one", "user": "one"}}
-    config = KubeConfig.from_dict({f"{key}s": [{"name": "one", key: part}] for key, part in parts.items()}).get("one")
-    assert config is not None
-    return ConnectionParams(trust_env=not _is_loopback(url.host), proxy=cluster.get("proxy-url")).httpx_params(config)
-
-
-def _is_loopback(host: str) -> bool:
-    """kubectl sends no request for such a host through ``$HTTPS_PROXY``."""
-    try:
-        return host == "localhost" or ipaddress.ip_address(host).is_loopback
-    except ValueError:
-        return False

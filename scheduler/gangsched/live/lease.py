@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import random
 import socket
 import threading
 import time
 import uuid
-from contextlib import closing, suppress
+from contextlib import suppress
 
 from gangsched.live.client import ApiError, Client, Manifest
 from gangsched.live.clock import timestamp
@@ -64,10 +65,11 @@ class Lease:
 
     def keep(self, stop: threading.Event) -> None:
         """Renew until ``stop``. A Lease that has lapsed is not taken again here: the cluster must be listed anew."""
-        with closing(self._client):
-            while not stop.wait(self.retry_period) and self.held():
-                with suppress(ApiError):
-                    self.acquire()
+        while not stop.wait(self.retry_period * random.uniform(0.8, 1)) and self.held():
+            try:
+                self.acquire()
+            except ApiError as error:
+                self._client.tell(f"warning: renewing the Lease is retried: {error}")
 
     def release(self) -> None:
         """Let a rival take over at once. If this fails, the Lease expires."""

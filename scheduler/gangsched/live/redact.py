@@ -13,6 +13,15 @@ _CONTAINER = ("name", "image", "ports", "resources", "restartPolicy")
 _DROPPED_ANNOTATION = re.compile(r"last-?applied|/applied$|/original$|/change-cause$", re.IGNORECASE)
 """Copies of the manifest, and the command line that changed it, such as ``kubectl set env``."""
 _EMBEDDED_CONTAINER = re.compile(r"""\b(env|command|args)\\?["']?\s*:""")
+_COMMANDS = {
+    *("env", "envFrom", "envVars", "command", "args", "arguments", "javaOptions", "hadoopConf", "redisPassword"),
+    *("entrypoint", "runtimeEnvYAML", "serveConfigV2", "rayStartParams", "storageUri"),
+}
+_SPARK_SIZE = re.compile(
+    r"\.(cores|memory\w*|instances|\w+Executors|enabled|amount|vendor|size)$|\.(selector|scheduler)\."
+)
+_USER_KEYS = re.compile("(labels|selector|annotations|metadata|parameters)$", re.IGNORECASE)
+"""Maps whose keys the user chooses: ``env`` is a common label."""
 
 
 def redacted(manifest: Manifest) -> Manifest:
@@ -30,17 +39,37 @@ def redacted(manifest: Manifest) -> Manifest:
     elif kind == "VolumeAttachment":
         _volume(spec["source"].get("inlineVolumeSpec") or {})
         (manifest.get("status") or {}).pop("attachmentMetadata", None)
-    elif template := spec.get("template"):
-        _metadata(template)
-        _pod_spec(template.get("spec") or {})
+    elif kind not in ("Node", "ResourceSlice", "PodGroup"):
+        _workload(spec)
     return manifest
 
 
+def _workload(value: object) -> None:
+    """Each operator keeps its pod templates and its commands somewhere else in the spec."""
+    if isinstance(value, list):
+        for each in value:
+            _workload(each)
+    elif isinstance(value, dict) and isinstance(value.get("containers"), list):
+        _pod_spec(value)
+    elif isinstance(value, dict):
+        _metadata(value)
+        for name, each in list(value.items()):
+            if name in _COMMANDS:
+                del value[name]
+            elif name == "sparkConf" and isinstance(each, dict):
+                value[name] = {key: text for key, text in each.items() if _SPARK_SIZE.search(key)}
+            elif not _USER_KEYS.search(name):
+                _workload(each)
+
+
 def _metadata(holder: Manifest) -> None:
-    meta = holder.get("metadata") or {}
+    meta = holder.get("metadata")
+    if not isinstance(meta, dict):
+        return
     meta.pop("managedFields", None)
-    for name, text in list((meta.get("annotations") or {}).items()):
-        if _DROPPED_ANNOTATION.search(name) or _EMBEDDED_CONTAINER.search(text):
+    annotations = meta.get("annotations")
+    for name, text in list(annotations.items()) if isinstance(annotations, dict) else ():
+        if _DROPPED_ANNOTATION.search(name) or _EMBEDDED_CONTAINER.search(str(text)):
             del meta["annotations"][name]
 
 

@@ -8,6 +8,12 @@ from attrs import frozen
 
 from gangsched.live.client import Manifest
 
+_CLUSTER_WIDE = {
+    *("Node", "Namespace", "PriorityClass", "RuntimeClass", "DeviceClass", "ResourceSlice", "Queue", "HyperNode"),
+    *("StorageClass", "CSINode", "CSIDriver", "VolumeAttachment", "PersistentVolume"),
+    *("ClusterQueue", "ResourceFlavor", "ClusterTrainingRuntime"),
+}
+
 
 @frozen
 class Resource:
@@ -21,6 +27,10 @@ class Resource:
     field_selector: str = ""
 
     @property
+    def namespaced(self) -> bool:
+        return self.kind not in _CLUSTER_WIDE
+
+    @property
     def api_versions(self) -> list[str]:
         return [f"{self.group}/{version}".removeprefix("/") for version in self.versions]
 
@@ -30,6 +40,8 @@ class Resource:
 
 NATIVE = "scheduling.k8s.io"
 _STORAGE, _DEVICES, _VOLCANO = "storage.k8s.io", ("resource.k8s.io", ("v1", "v1beta2")), "scheduling.volcano.sh"
+_KUEUE, _TRAINER = ("kueue.x-k8s.io", ("v1beta2", "v1beta1")), ("trainer.kubeflow.org", ("v1alpha1",))
+_KUBEFLOW_JOBS = ("JAXJob", "MXJob", "PaddleJob", "PyTorchJob", "TFJob", "XGBoostJob")
 
 WATCHED = (
     Resource("Node", "nodes", required=True),
@@ -65,10 +77,30 @@ SNAPSHOT = (
     *WATCHED[:-1],
     Resource("RuntimeClass", "runtimeclasses", "node.k8s.io"),
     Resource("ResourceClaimTemplate", "resourceclaimtemplates", *_DEVICES),
+    Resource("HyperNode", "hypernodes", "topology.volcano.sh", ("v1alpha1",)),
+    Resource("ResourceQuota", "resourcequotas"),
+    Resource("LimitRange", "limitranges"),
+    Resource("ResourceFlavor", "resourceflavors", *_KUEUE),
+    Resource("ClusterQueue", "clusterqueues", *_KUEUE),
+    Resource("LocalQueue", "localqueues", *_KUEUE),
+    Resource("Workload", "workloads", *_KUEUE),
+    Resource("DaemonSet", "daemonsets", "apps"),
+    Resource("Deployment", "deployments", "apps"),
     Resource("Job", "jobs", "batch"),
+    Resource("Job", "jobs", "batch.volcano.sh", ("v1alpha1",)),
+    Resource("JobSet", "jobsets", "jobset.x-k8s.io", ("v1alpha2",)),
+    Resource("LeaderWorkerSet", "leaderworkersets", "leaderworkerset.x-k8s.io"),
+    *(Resource(kind, f"{kind.lower()}s", "kubeflow.org") for kind in _KUBEFLOW_JOBS),
+    Resource("MPIJob", "mpijobs", "kubeflow.org", ("v2beta1", "v1")),
+    Resource("ClusterTrainingRuntime", "clustertrainingruntimes", *_TRAINER),
+    Resource("TrainingRuntime", "trainingruntimes", *_TRAINER),
+    Resource("TrainJob", "trainjobs", *_TRAINER),
+    *(Resource(kind, f"{kind.lower()}s", "ray.io") for kind in ("RayCluster", "RayJob", "RayService")),
+    Resource("SparkApplication", "sparkapplications", "sparkoperator.k8s.io", ("v1beta2",)),
+    Resource("Event", "events"),
     Resource("Pod", "pods", required=True),
 )
-"""Also what added manifests may refer to, the Jobs between pods and their workloads, and finished pods."""
+"""Also what added manifests may refer to, workloads and what admits them, events, and finished pods."""
 
 _PLURALS = {resource.kind: resource.plural for resource in SNAPSHOT}
 

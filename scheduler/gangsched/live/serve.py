@@ -13,11 +13,11 @@ from functools import partial
 
 from attrs import evolve
 
-from gangsched.live.client import ApiError, Client
+from gangsched.live.client import ApiError, Client, Tell
 from gangsched.live.clock import Clock
 from gangsched.live.host import LiveHost, Setup
 from gangsched.live.inbox import Inbox
-from gangsched.live.informer import Informer, Tell
+from gangsched.live.informer import Informer
 from gangsched.live.lease import Lease
 from gangsched.live.resources import WATCHED
 from gangsched.live.writer import Writer

@@ -5,25 +5,129 @@ from __future__ import annotations
 import json
 from collections.abc import Collection, Iterator
 from contextlib import closing
-from itertools import groupby
 
-from gangsched.live.client import Client
-from gangsched.live.informer import Informer, Tell
+from attrs import frozen
+
+from gangsched.live.client import ApiError, Client, Manifest, Tell
 from gangsched.live.profile import DEFAULT_NAME
-from gangsched.live.resources import SNAPSHOT
+from gangsched.live.reflector import Reflector
+from gangsched.live.resources import SNAPSHOT, Key, Resource
+from gangsched.manifests.names import DNS_LABEL
 from gangsched.manifests.sources import Source
 
 
-def snapshot(client: Client, profiles: Collection[str], tell: Tell) -> Iterator[Source]:
-    """One source a kind. The pods of ``gangsched schedule`` go to the first profile, unless one has their name."""
-    first = next(iter(profiles))
+@frozen
+class Unread:
+    """A resource that was read in ``namespace`` only, or not at all if that is empty."""
+
+    kind: str
+    resource: str
+    namespace: str
+    error: ApiError
+
+    @property
+    def text(self) -> str:
+        if self.namespace:
+            return f"You may list {self.resource} in namespace {self.namespace} only, so the others are unknown."
+        cause = "You may not list" if self.error.code == 403 else "The server failed to list"
+        return f"{cause} {self.resource}, so they are unknown."
+
+
+@frozen
+class Snapshot:
+    """One source a resource. ``namespace`` is the one that the user or the context names."""
+
+    sources: tuple[Source, ...]
+    namespace: str | None
+    unread: tuple[Unread, ...]
+
+    def __iter__(self) -> Iterator[Source]:
+        return iter(self.sources)
+
+    def require_nodes(self) -> None:
+        """Raise ApiError unless the nodes and all pods on them are known. A simulation needs both."""
+        for each in self.unread:
+            if each.kind in ("Node", "Pod"):
+                raise each.error
+
+
+def snapshot(client: Client, profiles: Collection[str], tell: Tell, namespace: str | None = None) -> Snapshot:
+    """List what the user may see. Raises ApiError if that includes no pods."""
+    namespace = namespace or client.namespace
+    DNS_LABEL.require(namespace or "default", "namespace")
+    sources: list[Source] = []
+    unread: list[Unread] = []
+    groups: dict[Key, Manifest] = {}
+    first, routed, client.tell = next(iter(profiles)), 0, tell
     with closing(client):
-        for kind, changes in groupby(Informer(client, SNAPSHOT, tell).listed(), lambda change: change.ref.kind):
-            items = [manifest for _, manifest in changes if manifest is not None]
-            if kind == "Pod" and DEFAULT_NAME not in profiles:
-                own = [pod for pod in items if pod["spec"].get("schedulerName") == DEFAULT_NAME]
-                for pod in own:
-                    pod["spec"]["schedulerName"] = first
-                if own:
-                    tell(f"schedulerName {DEFAULT_NAME}: using the profile {first}")
-            yield Source(client.name, json.dumps({"apiVersion": "v1", "kind": "List", "items": items}), is_json=True)
+        for resource in SNAPSHOT:
+            listed = _list(client, resource, namespace or "default", unread)
+            items = list(listed.values())
+            if resource.kind == "PodGroup":
+                items = [group for key, group in listed.items() if groups.setdefault(key, group) is group]
+            elif resource.kind == "Event":
+                items = list(filter(_is_about_scheduling, items))
+            elif DEFAULT_NAME not in profiles:
+                routed += sum(_route(item.get("spec"), first) for item in items)
+            if items:
+                text = json.dumps({"apiVersion": "v1", "kind": "List", "items": items})
+                sources.append(Source(client.name, text, is_json=True))
+    result = Snapshot(tuple(sources), namespace, tuple(unread))
+    if any(each.kind == "Pod" and not each.namespace for each in unread):
+        result.require_nodes()
+    if routed:
+        tell(f"schedulerName {DEFAULT_NAME}: using the profile {first}")
+    _warn(unread, tell)
+    return result
+
+
+def _list(client: Client, resource: Resource, namespace: str, unread: list[Unread]) -> dict[Key, Manifest]:
+    failure = None
+    for scope in ("", namespace) if resource.namespaced else ("",):
+        try:
+            changes = Reflector(client, resource, scope).relist()
+        except ApiError as error:
+            if error.code in (0, 401) or (resource.required and error.code != 403):
+                raise
+            if error.code == 404:
+                return {}
+            failure = error
+            if error.code != 403:
+                break
+        else:
+            if failure is not None:
+                unread.append(Unread(resource.kind, str(resource), scope, failure))
+            return {ref.key: manifest for ref, manifest in changes if manifest is not None}
+    assert failure is not None
+    unread.append(Unread(resource.kind, str(resource), "", failure))
+    return {}
+
+
+def _is_about_scheduling(event: Manifest) -> bool:
+    """The kubelet's events about a pod can quote the output of its probes and hooks, so they stay out."""
+    kind = (event.get("involvedObject") or {}).get("kind")
+    if kind == "Pod":
+        return event.get("reason") in ("FailedScheduling", "Unschedulable", "NotTriggerScaleUp", "TriggeredScaleUp")
+    return kind in ("PodGroup", "Workload") or event.get("type") == "Warning"
+
+
+def _route(spec: object, profile: str) -> int:
+    """Give the pods and templates of ``gangsched schedule`` to that profile. Returns how many there were."""
+    if isinstance(spec, list):
+        return sum(_route(each, profile) for each in spec)
+    if not isinstance(spec, dict):
+        return 0
+    if own := spec.get("schedulerName") == DEFAULT_NAME:
+        spec["schedulerName"] = profile
+    return own + (0 if "containers" in spec else _route(list(spec.values()), profile))
+
+
+def _warn(unread: list[Unread], tell: Tell) -> None:
+    if names := ", ".join(each.resource for each in unread if each.error.code == 403 and not each.namespace):
+        tell(f"warning: forbidden to list {names} (deploy/rbac.yaml has the role gangsched-reader)")
+    if limited := [each for each in unread if each.namespace]:
+        kinds = ", ".join(dict.fromkeys(each.kind for each in limited))
+        tell(f"warning: read in namespace {limited[0].namespace} only: {kinds}")
+    for each in unread:
+        if each.error.code != 403:
+            tell(f"warning: cannot list {each.resource}: {each.error}")

@@ -10,9 +10,8 @@ from functools import partial
 from gangsched.engine.model.decisions import RecordEvent
 from gangsched.engine.model.settings import SECOND
 from gangsched.live import writes
-from gangsched.live.client import Manifest
+from gangsched.live.client import Manifest, Tell
 from gangsched.live.clock import Clock
-from gangsched.live.informer import Tell
 from gangsched.live.resources import Ref
 from gangsched.live.writer import Urgency, Writer
 from gangsched_framework.objects import Condition

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable
-from contextlib import closing
 from enum import IntEnum
 from itertools import count
 from queue import Empty, PriorityQueue
@@ -96,9 +95,8 @@ class Writer:
         return True
 
     def _work(self) -> None:
-        with closing(self._client):
-            while not self._stop.is_set():
-                self.send_next(0.2)
+        while not self._stop.is_set():
+            self.send_next(0.2)
 
     def _answer(self, done: Done, failure: str | None) -> None:
         self.unanswered -= 1

@@ -1,9 +1,12 @@
 """A client whose answers a test scripts, and a host without threads. They open no socket."""
 
 import json
+from io import BytesIO
 from itertools import count
+from types import SimpleNamespace
+from urllib.parse import parse_qsl
 
-import httpx2 as httpx
+from urllib3 import HTTPResponse
 
 from gangsched import default_config
 from gangsched.documents.patch import apply_merge_patch
@@ -11,8 +14,8 @@ from gangsched.live.client import Client
 from gangsched.live.clock import Clock
 from gangsched.live.host import LiveHost, Setup
 from gangsched.live.inbox import Inbox
-from gangsched.live.informer import Change
 from gangsched.live.profile import live_config
+from gangsched.live.reflector import Change
 from gangsched.live.resources import Ref
 from gangsched.live.writer import Writer
 from gangsched.traces.events import CLUSTER_WIDE
@@ -36,25 +39,34 @@ def deleted(manifest):
     return Change(Ref.of(manifest), None)
 
 
+def response(status, text, **headers):
+    return HTTPResponse(BytesIO(text.encode()), headers, status, preload_content=False)
+
+
 class ScriptedClient(Client):
     """Gives ``answers`` in order, then asks ``fallback``. An answer is a body, a status, a Response or an exception."""
 
     def __init__(self, *answers, fallback=None):
-        super().__init__("test", {"base_url": "https://api.invalid", "transport": httpx.MockTransport(self._answer)})
+        super().__init__("test", SimpleNamespace(server="scripted", send=self._answer, close=lambda: None))
         self.answers, self.fallback, self.requests = list(answers), fallback, []
 
-    def _answer(self, request):
+    def _answer(self, method, target, body, headers, timeout):
+        path, _, query = target.partition("?")
+        request = SimpleNamespace(
+            method=method, path=path, params=dict(parse_qsl(query)), body=json.loads(body or "{}")
+        )
+        request.dry_run = "dryRun" in request.params | request.body
         self.requests.append(request)
         answer = self.answers.pop(0) if self.answers else self.fallback(request)
         if isinstance(answer, Exception):
             raise answer
         if isinstance(answer, int):
-            return httpx.Response(answer, json={"message": "refused"})
-        return httpx.Response(200, json=answer) if isinstance(answer, dict) else answer
+            return response(answer, '{"message": "refused"}')
+        return response(200, json.dumps(answer)) if isinstance(answer, dict) else answer
 
     def sent(self, ending):
         """The bodies of the writes to paths with that ending."""
-        return [json.loads(each.content) for each in self.requests if each.url.path.endswith(ending) and each.content]
+        return [each.body for each in self.requests if each.path.endswith(ending) and each.body and not each.dry_run]
 
 
 class SteppedHost(Clock):
@@ -75,9 +87,9 @@ class SteppedHost(Clock):
         return self.seconds * 10**9
 
     def _serve(self, request):
-        path = request.url.path.removesuffix("/status")
+        path = request.path.removesuffix("/status")
         if request.method == "PATCH":
-            self.server[path] = stored(self.server[path], **json.loads(request.content))
+            self.server[path] = stored(self.server[path], **request.body)
             self.unshown.append(changed(self.server[path]))
         return {} if request.method == "POST" else self.server.get(path, 404)
 

@@ -5,8 +5,8 @@ import os
 import signal
 import threading
 import time
+from types import SimpleNamespace
 
-import httpx2 as httpx
 import pytest
 import yaml
 from click.testing import CliRunner
@@ -14,16 +14,18 @@ from click.testing import CliRunner
 from gangsched import GangschedError
 from gangsched.cli.main import main
 from gangsched.live import kubeconfig
-from gangsched.live.client import Client
+from gangsched.live.client import ApiError
 from gangsched.live.inbox import Inbox
-from gangsched.live.informer import Informer, Reflector
+from gangsched.live.informer import Informer
 from gangsched.live.redact import redacted
+from gangsched.live.reflector import Reflector
 from gangsched.live.resources import SNAPSHOT, WATCHED
+from gangsched.live.transport import Transport
 from tests import claim_manifests
 from tests.claim_manifests import manifest, pv, storage_class
 from tests.scheduler.live.control_plane import DEPLOY
 from tests.scheduler.live.objects import COSCHEDULING, job, nodes, pod
-from tests.scheduler.live.scripted import ScriptedClient, stored
+from tests.scheduler.live.scripted import ScriptedClient, response, stored
 
 CONFIG = """current-context: prod
 contexts: [{name: prod, context: {cluster: c, user: u}}]
@@ -35,8 +37,8 @@ users: [{name: u, user: {token: hunter2}}]
 @pytest.fixture(autouse=True)
 def config(tmp_path, monkeypatch):
     """The only kubeconfig to be found. Its client has no socket, and answers with the request's headers."""
-    echo = httpx.MockTransport(lambda request: httpx.Response(200, json=dict(request.headers)))
-    monkeypatch.setattr(kubeconfig, "Client", lambda name, options, _: Client(name, options | {"transport": echo}))
+    echo = SimpleNamespace(urlopen=lambda *request, **_: response(200, json.dumps(request[3])))
+    monkeypatch.setattr(Transport, "_connections", lambda *_: echo)
     monkeypatch.setenv("HOME", str(tmp_path))
     monkeypatch.setenv("KUBECONFIG", str(tmp_path / "config"))
     (tmp_path / "config").write_text(CONFIG)
@@ -49,7 +51,7 @@ def page(*items, version="9", **meta):
 
 def stream(*events, tail=""):
     lines = (json.dumps({"type": kind, "object": obj}, ensure_ascii=False) + "\n" for kind, obj in events)
-    return httpx.Response(200, text="".join(lines) + tail)
+    return response(200, "".join(lines) + tail)
 
 
 def names(changes):
@@ -72,7 +74,7 @@ def test_no_cluster_is_used_unless_an_option_names_it(args):
         ("token: hunter2", "token: 'hunter2", "is not valid YAML"),
         ("token: hunter2", "tokenFile: gone", "gone does not exist"),
         ("token: hunter2", "token: [hunter2]", "token"),
-        ("token: hunter2", "token: hunter2, as: viewer", "impersonation"),
+        ("token: hunter2", "auth-provider: {config: {id-token: hunter2}}", "exec plugin"),
         (CONFIG, "- hunter2", "is no kubeconfig"),
     ],
 )
@@ -91,18 +93,18 @@ def test_a_context_is_found_in_merged_files_and_logs_in_with_a_v1_plugin(config,
         "users: [{name: u, user: {exec: {apiVersion: client.authentication.k8s.io/v1, command: ./login}}}]"
     )
     monkeypatch.setenv("KUBECONFIG", os.pathsep.join(map(str, (tmp_path / "absent", first, config))))
-    assert kubeconfig.connect(None, "prod").get("/")["authorization"] == "Bearer new"
+    assert kubeconfig.connect(None, "prod").get("/")["Authorization"] == "Bearer new"
 
 
 def test_a_list_follows_pages_obeys_429_and_starts_again_when_its_token_expires(monkeypatch):
     waited = []
     monkeypatch.setattr(time, "sleep", waited.append)
     one, two, three = map(stored, nodes(3))
-    first, busy = page(one, **{"continue": "next"}), httpx.Response(429, headers={"Retry-After": "7"}, text="busy")
+    first, busy = page(one, **{"continue": "next"}), response(429, "busy", **{"Retry-After": "7"})
     client = ScriptedClient(first, busy, page(two), first, 410, page(two, three))
     reflector = Reflector(client, WATCHED[0])
-    assert (names(reflector.relist()), waited) == (["+n1", "+n2"], [7])
-    assert dict(client.requests[2].url.params) == {"limit": "500", "continue": "next"}
+    assert (names(reflector.relist()), [*map(int, waited)]) == (["+n1", "+n2"], [7])
+    assert client.requests[2].params == {"limit": "500", "continue": "next"}
     assert names(reflector.relist()) == ["-n1", "+n3"]
 
 
@@ -112,9 +114,14 @@ def test_a_watch_resumes_where_it_ended_and_finds_missed_deletions_after_410(gon
     cut = stream(("ADDED", three), ("BOOKMARK", {"metadata": {"resourceVersion": "77"}}), tail='{"type": "ADD')
     client = ScriptedClient(page(one, two), cut, gone, page(stored(nodes(2)[1]), three, version="90"), stream())
     reflector = Reflector(client, WATCHED[0])
-    seen = [names(changes) for _ in range(3) for changes in reflector.watch()]
+    seen = [*map(names, reflector.catch_up()), *map(names, reflector.watch())]
+    with pytest.raises(ApiError, match="410"):
+        list(reflector.watch())
+    seen += map(names, reflector.catch_up())
+    with pytest.raises(ApiError, match="closed at once"):
+        list(reflector.watch())
     assert seen == [["+n1", "+n2"], ["+n3"], ["-n1", "-n2", "+n2"]]
-    assert [each.url.params.get("resourceVersion") for each in client.requests] == [None, "9", "77", None, "90"]
+    assert [each.params.get("resourceVersion") for each in client.requests] == [None, "9", "77", None, "90"]
 
 
 def test_a_native_pod_group_hides_another_apis_group_of_its_name():
@@ -134,6 +141,10 @@ def test_nothing_that_may_hold_a_credential_survives_reading():
     for each in (
         stored(pod("p"), metadata=meta, spec=spec, status=status),
         stored(manifest("apps/v1", "ReplicaSet", "r"), spec={"template": {"metadata": meta, "spec": spec}}),
+        manifest("ray.io/v1", "RayJob", "r", spec={"entrypoint": "hunter2", "clusterSelector": {"env": "vision"}}),
+        manifest(
+            "batch.volcano.sh/v1alpha1", "Job", "j", spec={"tasks": [{"template": stored(pod("vision"), spec=spec)}]}
+        ),
         pv("vision", csi={"volumeAttributes": {"key": "hunter2"}}, mountOptions=["password=hunter2"]),
         storage_class("vision", parameters={"key": "hunter2"}),
     ):

@@ -1,0 +1,114 @@
+"""HTTP connections to one server, with its TLS settings, proxy and login."""
+
+from __future__ import annotations
+
+import ipaddress
+import threading
+from collections.abc import Mapping
+from contextlib import suppress
+from io import BytesIO
+from typing import Any
+from urllib.parse import unquote, urlsplit
+from urllib.request import getproxies, proxy_bypass
+
+import urllib3
+
+from gangsched.live.login import Credentials, Entry, Login, LoginError
+
+_CONNECTIONS = 64
+"""Enough for every watch and every writing thread to keep its own."""
+
+
+class Transport:
+    """Safe for threads. ``server`` is the address without any password, for messages."""
+
+    def __init__(self, cluster: Entry, user: Entry) -> None:
+        url = _url(cluster.get("server", ""), "https", "its cluster needs a server such as https://HOST:6443")
+        self.server = url._replace(auth=None, query=None, fragment=None).url.rstrip("/")
+        proxy = cluster.get("proxy-url") or _proxy_from_environment(self.server)
+        self._proxy = _url(proxy, "http", "its proxy needs an address such as http://HOST:3128") if proxy else None
+        forwarded = self._proxy and self._proxy.scheme != "socks5" and url.scheme == "http"
+        self._prefix = self.server if forwarded else (url.path or "").rstrip("/")
+        self._server_name = cluster.get("tls-server-name")
+        self._login = Login(cluster, user)
+        self._lock = threading.Lock()
+        self._pool: tuple[bytes, urllib3.HTTPConnectionPool] | None = None
+
+    def send(
+        self, method: str, target: str, body: bytes | None, headers: Mapping[str, str], timeout: float
+    ) -> urllib3.BaseHTTPResponse:
+        """The response with its body unread. Redirects are not followed, so credentials reach no other host."""
+
+        def attempt(credentials: Credentials) -> urllib3.BaseHTTPResponse:
+            fields: Mapping[str, str] = headers
+            if credentials.authorization:
+                fields = {**fields, "Authorization": credentials.authorization}
+            if self._login.impersonation:
+                fields = urllib3.HTTPHeaderDict([*fields.items(), *self._login.impersonation])
+            return self._connections(credentials.certificate).urlopen(
+                method,
+                self._prefix + target,
+                body,
+                fields,
+                retries=False,
+                redirect=False,
+                assert_same_host=False,
+                timeout=urllib3.Timeout(connect=min(10, timeout), read=timeout),
+                preload_content=False,
+            )
+
+        response = attempt(used := self._login.credentials())
+        if response.status == 401 and (renewed := self._login.credentials(refused=used)) != used:
+            response.drain_conn()
+            response = attempt(used := renewed)
+        if response.status >= 300 and used.authorization:  # some gateways quote the token in their refusal
+            text = response.read().replace(used.authorization.split()[1].encode(), b"[redacted]")
+            return urllib3.HTTPResponse(
+                BytesIO(text), response.headers, response.status, reason=response.reason, preload_content=False
+            )
+        return response
+
+    def close(self) -> None:
+        with self._lock:
+            if self._pool is not None:
+                self._pool[1].close()
+            self._pool = None
+
+    def _connections(self, certificate: bytes) -> urllib3.HTTPConnectionPool:
+        """A connection keeps the certificate of its handshake, so a new certificate needs a new pool."""
+        with self._lock:
+            if self._pool is None or self._pool[0] != certificate:
+                self._pool = certificate, self._manager(certificate).connection_from_url(self.server)
+            return self._pool[1]
+
+    def _manager(self, certificate: bytes) -> urllib3.PoolManager:
+        tls, proxy = self._login.tls(certificate), self._proxy
+        options: dict[str, Any] = {"maxsize": _CONNECTIONS, "ssl_context": tls, "server_hostname": self._server_name}
+        if not tls.check_hostname:  # the kubeconfig asks for it, and kubectl does not warn either
+            urllib3.disable_warnings(urllib3.exceptions.InsecureRequestWarning)
+        if proxy is None:
+            return urllib3.PoolManager(**options)
+        if proxy.scheme == "socks5":
+            from urllib3.contrib.socks import SOCKSProxyManager
+
+            return SOCKSProxyManager(proxy._replace(scheme="socks5h").url, **options)  # the proxy resolves the name
+        headers = urllib3.make_headers(proxy_basic_auth=unquote(proxy.auth or ""))
+        return urllib3.ProxyManager(proxy._replace(auth=None).url, proxy_headers=headers, **options)
+
+
+def _url(text: str, default_scheme: str, complaint: str) -> urllib3.util.Url:
+    with suppress(ValueError):  # its text would quote a password
+        url = urllib3.util.parse_url(text if "://" in text else f"{default_scheme}://{text}")
+        if url.host and url.scheme in ("http", "https", "socks5"):
+            return url
+    raise LoginError(complaint)
+
+
+def _proxy_from_environment(server: str) -> str | None:
+    """As in kubectl, loopback needs no proxy, and ``$NO_PROXY`` may list networks."""
+    url, proxies = urlsplit(server), getproxies()
+    for network in ("127.0.0.0/8", "::1", *proxies.get("no", "").split(",")):
+        with suppress(ValueError):
+            if ipaddress.ip_address(url.hostname or "") in ipaddress.ip_network(network.strip(), strict=False):
+                return None
+    return None if url.hostname == "localhost" or proxy_bypass(url.netloc) else proxies.get(url.scheme)
