@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from datetime import timedelta
 from difflib import get_close_matches
 from numbers import Real
 from operator import index
@@ -61,6 +62,8 @@ def whole(what: str, found: object, unit: str) -> int:
     """A whole number of units, not negative. Raises GangschedError, beginning with ``what``, for anything else."""
     if type(found) is int and found >= 0:  # a check against a Protocol is slow, and a replay asks at every instant
         return found
+    if isinstance(found, timedelta) and unit == "nanoseconds" and found >= timedelta(0):
+        return found // timedelta(microseconds=1) * 1000
     if not isinstance(found, SupportsIndex) and isinstance(found, Real) and float(found).is_integer():
         found = int(float(found))
     if not isinstance(found, SupportsIndex) or index(found) < 0:

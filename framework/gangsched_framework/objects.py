@@ -27,7 +27,7 @@ from gangsched_framework.policies import (
     SelectorOwner,
 )
 from gangsched_framework.resources import NOTHING, PodRequests, Resources, StatusAmounts
-from gangsched_framework.values import value
+from gangsched_framework.values import UNSET, value
 
 DEFAULT_SCHEDULER = "default-scheduler"
 KUBE_GROUP_API = "scheduling.k8s.io"
@@ -66,7 +66,7 @@ class _PodFields:
     spec: PodSpec = field(factory=PodSpec)
     labels: Mapping[str, str] = {}
     annotations: Mapping[str, str] = {}
-    creation_timestamp: int = 0
+    creation_timestamp: int = UNSET
     deletion_timestamp: int | None = None
     generation: int = 1
     scheduler_name: str = DEFAULT_SCHEDULER
@@ -210,7 +210,7 @@ class Node:
     uid: str = ""
     labels: Mapping[str, str] = {}
     annotations: Mapping[str, str] = {}
-    creation_timestamp: int = 0
+    creation_timestamp: int = UNSET
     allocatable: Resources = NOTHING
     unschedulable: bool = False
     taints: tuple[Taint, ...] = ()
@@ -236,7 +236,7 @@ class _Group:
     topology_key: str = ""
     labels: Mapping[str, str] = {}
     annotations: Mapping[str, str] = {}
-    creation_timestamp: int = 0
+    creation_timestamp: int = UNSET
     generation: int = 1
     conditions: tuple[Condition, ...] = ()
     api_group: str = KUBE_GROUP_API

@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from attrs import frozen
 
 from gangsched_framework.pod_spec import LabelSelector
+from gangsched_framework.values import UNSET
 
 PREEMPT_LOWER_PRIORITY = "PreemptLowerPriority"
 QUEUE_NAME = "scheduling.volcano.sh/queue-name"
@@ -74,4 +75,4 @@ class Queue:
     reclaimable: bool = True
     state: str = "Open"
     annotations: Mapping[str, str] = {}
-    creation_timestamp: int = 0
+    creation_timestamp: int = UNSET

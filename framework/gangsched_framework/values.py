@@ -18,3 +18,12 @@ else:
     def value(cls: type | None = None, *, eq: bool = True, **options: Any) -> Any:
         """Use it as ``attrs.frozen``; hashable by value unless ``eq`` is False."""
         return define(cls, eq=eq, unsafe_hash=eq or None, **options)
+
+
+class Unset(int):
+    """The creation time of an object that gives none. It counts as 0, and ``Engine.apply`` replaces it by now."""
+
+    __slots__ = ()
+
+
+UNSET = Unset()

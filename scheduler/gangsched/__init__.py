@@ -26,12 +26,18 @@ if TYPE_CHECKING:
     from gangsched.experiments.comparison import Comparison, compare
     from gangsched.experiments.sweeps import Sweep, sweep
     from gangsched.host.default import Host
+    from gangsched.host.view import ClusterView, JobView, NodeView
+    from gangsched.replay.options import ReplayOptions
     from gangsched.replay.run import Replay, replay_trace
-    from gangsched_framework.errors import GangschedError
+    from gangsched_framework.errors import ConfigurationError, GangschedError, GangschedWarning, InputError, PluginError
+
+__version__ = "0.2.0"
 
 __all__ = [
     "Bind",
+    "ClusterView",
     "Comparison",
+    "ConfigurationError",
     "CycleReport",
     "DeallocateClaim",
     "Decision",
@@ -39,13 +45,19 @@ __all__ = [
     "Evict",
     "FeatureGates",
     "GangschedError",
+    "GangschedWarning",
     "GroupVerdict",
     "Host",
+    "InputError",
+    "JobView",
+    "NodeView",
     "Nominate",
+    "PluginError",
     "PodVerdict",
     "RecordEvent",
     "Refused",
     "Replay",
+    "ReplayOptions",
     "Scheduler",
     "SchedulerConfig",
     "SetCondition",
@@ -69,6 +81,8 @@ _MODULES = (
     "gangsched.engine.model.settings",
     "gangsched.engine.scheduler",
     "gangsched.host.default",
+    "gangsched.host.view",
+    "gangsched.replay.options",
     "gangsched.replay.run",
     "gangsched.experiments.comparison",
     "gangsched.experiments.sweeps",
@@ -76,13 +90,17 @@ _MODULES = (
 """Searched in this order for a name of ``__all__``; what only some users need comes last."""
 
 
-def __getattr__(name: str) -> Any:
+def _imported(name: str) -> Any:
     """Import on first use, so that ``gangsched --version`` and the pytest plugin start without the engine."""
     if name in __all__:
         for module in map(import_module, _MODULES):
             if hasattr(module, name):
                 return globals().setdefault(name, getattr(module, name))
     raise AttributeError(f"module 'gangsched' has no attribute {name!r}")
+
+
+if not TYPE_CHECKING:  # a type checker would accept any misspelt name
+    __getattr__ = _imported
 
 
 def __dir__() -> list[str]:

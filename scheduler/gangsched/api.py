@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Collection, Container, Iterable, Mapping, Sequence
+from datetime import timedelta
 from itertools import takewhile
-from typing import TYPE_CHECKING, Any, Literal, Self, get_args, overload
+from typing import TYPE_CHECKING, Any, Literal, Self, overload
 from warnings import warn
 
 from attrs import evolve
@@ -18,20 +19,19 @@ from gangsched.config.plugin_loading import plugin_registry as plugin_registry
 from gangsched.config.policies import with_policy
 from gangsched.config.user_plugins import enable_supplied, require_same_plugins
 from gangsched.engine.model.decisions import Bind, DeallocateClaim, Decision, Evict
-from gangsched.engine.model.group_gate import refuse_group
 from gangsched.engine.model.report import SESSION, CycleReport, SkippedRetries, changes
 from gangsched.engine.model.settings import SECOND, Settings
 from gangsched.engine.scheduler import Scheduler
+from gangsched.host.api_server import ApiServer, Source
+from gangsched.host.bindings import Bindings
 from gangsched.host.default import Host
-from gangsched.host.updates import merged, sharing_equal_parts
-from gangsched.manifests import Decoder, read_files
-from gangsched.manifests.context import GROUPS
+from gangsched.host.view import ClusterView
+from gangsched.manifests import Decoder
 from gangsched.manifests.decoder_state import export_context, restore_context
 from gangsched.why.explain import Explanation, explain
 from gangsched_framework.accounting.shares import SharesView
 from gangsched_framework.errors import GangschedError, GangschedWarning, did_you_mean, whole
-from gangsched_framework.objects import ClusterObject, EntityKey, Pod
-from gangsched_framework.plain import plain_document
+from gangsched_framework.objects import EntityKey, Group, Pod
 from gangsched_framework.queue_state import QueueState
 from gangsched_framework.registry import Registry
 from gangsched_framework.saved_state import State
@@ -40,11 +40,6 @@ from gangsched_framework.volcano.tiers import VOLCANO
 if TYPE_CHECKING:
     from gangsched.why.model import Answer
     from gangsched_plugins.fairshare.view import ShareWatch
-
-Source = str | os.PathLike[str] | Mapping[str, Any] | ClusterObject
-"""A file or directory name, a manifest as a dict, or a framework object."""
-
-_OBJECTS = get_args(ClusterObject)
 
 
 class Engine:
@@ -73,6 +68,7 @@ class Engine:
         tracing: bool = False,
         logging: bool = False,
         idle: bool = False,
+        on_warning: Callable[[str], object] | None = None,
     ) -> None:
         if node_order not in (None, "name", "upstream"):
             raise GangschedError(f"node_order: found {node_order!r}, allowed 'name' or 'upstream'")
@@ -91,17 +87,13 @@ class Engine:
         config = with_policy(config, policy, retry, registry)
         config = enable_supplied(evolve(config, gates=gates), registry)
         for warning in config.warnings:
-            warn(warning, GangschedWarning, stacklevel=2)
+            if on_warning is None:
+                warn(warning, GangschedWarning, stacklevel=2)
+            else:
+                on_warning(warning)
         config = override(config, check_choices(group_scheduling or {}))
-        settings = Settings(
-            initial_backoff=config.initial_backoff,
-            max_backoff=config.max_backoff,
-            node_order=node_order or config.node_order,
-            groups=config.group_scheduling,
-            tracing=tracing,
-            logging=logging,
-            idle=idle,
-            retry=config.retry,
+        settings = config.settings(
+            node_order=node_order or config.node_order, tracing=tracing, logging=logging, idle=idle
         )
         self._build(config, settings, registry)
 
@@ -109,61 +101,44 @@ class Engine:
         """Make the parts of an empty engine. A copy is built here too, so every option must be in the arguments."""
         self.config, self._settings, self.registry = config, settings, registry
         self._carrying_out = False
-        self.core = Scheduler(
-            config.profiles,
-            registry,
-            settings=settings,
-            feature_gates=config.gates,
-            volcano=config.volcano,
-            default_volcano=True,
-        )
-        host = self.host = Host(self.core)
-        self.core.world.on_pod_left.append(lambda key: host.bindings.pop(key, None))
+        self.core = Scheduler.from_config(config, registry, settings=settings, default_volcano=True)
+        self.host = Host(self.core)
+        bindings = self.host.bindings = Bindings()
+        self.core.world.on_pod_left.append(bindings.drop)
         self.decoder = Decoder()
         self.decoder.heed_gates(self.gates)
+        self.api_server = ApiServer(self.host, self.decoder, self._settle, idle=settings.idle)
+        self.cluster = ClusterView(self.core, self.api_server.workloads)
+        """A read-only view of the nodes with their free resources, and of the pods, jobs and queues."""
         self._watch: ShareWatch | None = None
         self.on_report: list[Callable[[CycleReport], None]] = []
         self.on_skipped: list[Callable[[SkippedRetries], None]] = []
 
     # --- objects ------------------------------------------------------------------------------------------------------
 
-    def apply(self, *sources: Source) -> None:
-        """Add or update objects: files, directories, manifests as dicts, framework objects. Raises GangschedError.
+    def apply(self, *sources: Source | Sequence[Source]) -> None:
+        """Add or update objects: files, directories, manifests as dicts, framework objects, or lists of these.
 
-        A manifest of a known object updates it, as ``kubectl apply`` does: identity, node and status stay. A framework
-        object replaces the known one as it is. All sources are read before the first object is added.
+        A manifest updates a known object as ``kubectl apply`` does: its uid, node and status stay. A workload gains or
+        loses pods to match its manifest. A framework object replaces the known one whole. An object without a creation
+        time is created now. Raises GangschedError for bad input or a forbidden update, and then applies no object.
         """
-        for source, objects in [(source, self._read("apply", source)) for source in sources]:
-            replaces = isinstance(source, _OBJECTS)
-            for obj in objects:
-                if self._settings.idle and (late := self.core.before_update(obj)):
-                    self.host.carry_out(late)
-                if isinstance(obj, Pod) and (pod := self.core.pod(obj.key)) is not None:
-                    obj = sharing_equal_parts(pod, obj)
-                known = None if replaces else self.core.known(obj)
-                self.core.add(obj if known is None else merged(known, obj))
+        self.api_server.apply(sources)
 
-    def delete(self, source: Source) -> None:
-        """Remove an object, or those of a file or manifest: only their identity is looked at; unknown ones are ignored.
+    def delete(self, source: Source | Sequence[Source], *more: Source) -> None:
+        """Remove objects, given as for ``apply`` or by ``[KIND/][NAMESPACE/]NAME``.
 
-        Raises GangschedError.
+        A workload takes its pods and groups with it, and so does a group that is given by name. An unknown object is
+        ignored. Raises GangschedError for text that is neither a file nor the name of exactly one object.
         """
-        for obj in self._read("delete", source):
-            self.core.delete(obj)
-            self._settle()
-            self.decoder.forget(type(obj).__name__, obj.name)
+        self.api_server.delete((source, *more))
 
-    def _read(self, call: str, source: Source) -> Sequence[ClusterObject]:
-        if isinstance(source, str | os.PathLike):
-            return read_files([os.fspath(source)], decoder=self.decoder, now=self.core.now).objects
-        if isinstance(source, Mapping):
-            return tuple(self.decoder.decode(plain_document(source), now=self.core.now))
-        if isinstance(source, _OBJECTS):
-            if not self.config.gates[GROUPS]:
-                refuse_group(call, source, GROUPS)
-            return (source,)
-        allowed = "file names, manifests as dicts, and framework objects (of a builder: its .obj())"
-        raise GangschedError(f"{call}: found a {type(source).__name__}, allowed {allowed}")
+    def finish(self, name: str | Pod | Group) -> None:
+        """End a pod, or all pods of a group or workload, as Succeeded. Their resources are free at once.
+
+        ``name`` is ``[KIND/][NAMESPACE/]NAME``. Raises GangschedError if it is unknown or ambiguous.
+        """
+        self.api_server.finish(name)
 
     # --- time and cycles ----------------------------------------------------------------------------------------------
 
@@ -172,9 +147,13 @@ class Engine:
         """Engine time in nanoseconds since the start."""
         return self.core.now
 
-    def advance(self, seconds: int) -> None:
-        """Move the clock by whole seconds, at least 0, and flush what is due."""
-        self.core.advance(whole("advance", seconds, "seconds") * SECOND)
+    def advance(self, seconds: int | timedelta) -> None:
+        """Move the clock by whole seconds or by a ``timedelta``. Timers fire on the way, but no cycle runs."""
+        self.core.advance(seconds if isinstance(seconds, timedelta) else whole("advance", seconds, "seconds") * SECOND)
+
+    def next_due(self) -> int | None:
+        """The time in nanoseconds at which the next retry or session is due, or None if nothing waits for time."""
+        return self.core.next_due()
 
     def step(self) -> CycleReport | None:
         """One cycle, its decisions carried out; None when nothing is ready now."""
@@ -194,15 +173,15 @@ class Engine:
         return report
 
     def run_until(
-        self, time: int, events: Callable[[], object] | None = None, *, jump: bool = False
+        self, time: int | timedelta, events: Callable[[], object] | None = None, *, jump: bool = False
     ) -> list[SkippedRetries]:
-        """Move the clock to ``time`` (nanoseconds) and run what is ready now, on the way, and then.
+        """Move the clock to ``time`` (nanoseconds or a ``timedelta`` since the start), running every cycle up to it.
 
         ``events`` is called at ``time``, before timers fire and cycles run, to add and delete objects. With ``idle``,
         retries that are known to fail are skipped. A job's skipped retries are returned at the latest by the call in
         which it is next tried or changed; ``on_skipped`` hears of them before the job's next report.
 
-        ``jump`` runs nothing before ``time``. It is for a caller that stops at each ``core.next_due()`` itself.
+        ``jump`` runs nothing before ``time``. It is for a caller that stops at each ``next_due()`` itself.
         """
         time = whole("run_until", time, "nanoseconds")
         if time < self.now:
@@ -362,6 +341,7 @@ class Engine:
             "settings": self._settings,
             "core": self.core.export_state(),
             "host": self.host.export_state(),
+            "workloads": self.api_server.workloads.export_state(),
             "decoder": export_context(self.decoder.context),
         }
 
@@ -372,6 +352,7 @@ class Engine:
         engine._build(state["config"], state["settings"], registry or plugin_registry(plugins))
         engine.core.restore_state(state["core"])
         engine.host.restore_state(state["host"])
+        engine.api_server.workloads.restore_state(state.get("workloads"))
         restore_context(engine.decoder.context, state["decoder"])
         return engine
 

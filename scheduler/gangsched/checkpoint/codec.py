@@ -16,6 +16,7 @@ from gangsched_framework.errors import GangschedError
 from gangsched_framework.objects import EntityKey
 from gangsched_framework.plain import plain_scalar
 from gangsched_framework.saved_state import Derived
+from gangsched_framework.values import Unset
 
 _BUILD: Mapping[str, Callable[[list[Any]], Any]] = {
     "list": list,
@@ -66,6 +67,8 @@ class _Encoder:
             return value if math.isfinite(value) else ["float", str(value)]
         if kind is FeatureGates:
             return ["gates", dict(value)]
+        if kind is Unset:
+            return 0
         if kind is Derived:
             return None
         if (plain := plain_scalar(value)) is not value:

@@ -89,6 +89,7 @@ STATE = _keys(
         volcano=_keys("finished phases binding changed queues_changed times", plugins=_PLUGINS),
         plugins=[_PLUGINS],
     ),
+    workloads=_keys("applied succeeded"),
     host=_keys("bindings evicted controllers"),
     decoder=_keys(
         "defaults strict skipped priority_classes global_default runtime_classes training_runtimes operator_gangs "

@@ -44,9 +44,11 @@ def apply_files(
         made = named_nodes(nodes, decoder)
     progress = Progress()
     try:
-        loaded = read_files(
-            paths, decoder=decoder, now=engine.now, beside=made, progress=progress.reading, first=cluster
-        )
+        with engine.api_server.applying() as batch:
+            loaded = read_files(
+                paths, decoder=decoder, now=engine.now, beside=made, progress=progress.reading, first=cluster
+            )
+            batch.add((*made, *loaded.objects), replace=True)
     finally:
         progress.end()
     warn(
@@ -61,7 +63,6 @@ def apply_files(
         click.echo(dump_summary(loaded), err=True)
     else:
         tell_skipped(decoder.skipped)
-    engine.apply(*made, *loaded.objects)
     if engine.volcano_note:
         click.echo(engine.volcano_note, err=True)
     return [*made, *loaded.objects]

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Literal
+from typing import Any, Literal
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from gangsched.config.gates import FeatureGates
-from gangsched.engine.model.settings import GroupScheduling, Retry
+from gangsched.config.plugin_loading import plugin_registry
+from gangsched.engine.model.settings import GroupScheduling, Retry, Settings
 from gangsched_framework.profile import Profile
+from gangsched_framework.registry import Registry
 from gangsched_framework.volcano.tiers import VolcanoConfig
 
 NodeOrder = Literal["name", "upstream"]
@@ -39,3 +41,19 @@ class SchedulerConfig:
     warnings: tuple[str, ...] = ()
     retry: Retry = "backoff"
     volcano: VolcanoConfig | None = None
+
+    def settings(self, **changes: Any) -> Settings:
+        """The settings of a ``Scheduler`` with this configuration, with ``changes`` such as ``tracing=True``."""
+        own = Settings(
+            self.initial_backoff,
+            self.max_backoff,
+            node_order=self.node_order,
+            groups=self.group_scheduling,
+            retry=self.retry,
+        )
+        return evolve(own, **changes)
+
+    @staticmethod
+    def installed_plugins() -> Registry:
+        """The built-in and installed plugins, which the profiles may name."""
+        return plugin_registry()

@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from datetime import timedelta
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Self
 
 from attrs import evolve
 
 from gangsched.engine.given_up import give_up
 from gangsched.engine.kube.cycle import CYCLES, AnyCycle, Cycle, rehearse
 from gangsched.engine.kube.evaluate import Evaluation, evaluate
+from gangsched.engine.model.configuration import Configuration
 from gangsched.engine.model.decisions import Decision, RecordEvent, event_note
 from gangsched.engine.model.report import SESSION, CycleReport, SkippedRetries
 from gangsched.engine.model.results import NOMINATION_CLEARED, Failure
@@ -86,6 +88,30 @@ class Scheduler:
             raise ConfigurationError(
                 f"a kube profile and a Volcano configuration both serve schedulerName {VOLCANO}; leave one out"
             )
+
+    @classmethod
+    def from_config(
+        cls,
+        config: Configuration,
+        registry: Registry | None = None,
+        *,
+        settings: Settings | None = None,
+        default_volcano: bool = False,
+    ) -> Self:
+        """A core with every setting of a ``SchedulerConfig``: profiles, gates, backoffs, retries and Volcano's tiers.
+
+        ``registry`` defaults to the built-in and installed plugins, and ``settings`` to ``config.settings()``.
+        """
+        if not hasattr(config, "profiles"):
+            raise GangschedError("from_config takes a SchedulerConfig; get one from load_config or default_config")
+        return cls(
+            config.profiles,
+            registry or config.installed_plugins(),
+            settings=settings or config.settings(),
+            feature_gates=config.gates,
+            volcano=config.volcano,
+            default_volcano=default_volcano,
+        )
 
     def _start_volcano(self, config: VolcanoConfig = DEFAULT_VOLCANO) -> VolcanoScheduler | None:
         if self.volcano is None and self._sessions is not None:
@@ -210,7 +236,7 @@ class Scheduler:
 
     # --- time ---------------------------------------------------------------------------------------------------------
 
-    def advance(self, nanoseconds: int) -> None:
+    def advance(self, nanoseconds: int | timedelta) -> None:
         """Move the clock. At each whole second on the way what is due is flushed: backoff, and every 30 s leftovers."""
         target = self.clock.time + whole("advance", nanoseconds, "nanoseconds")
         self.queue.resume_all()
@@ -219,11 +245,12 @@ class Scheduler:
             self.flush()
         self.clock.time = target
 
-    def jump(self, time: int) -> None:
+    def jump(self, time: int | timedelta) -> None:
         """Set the clock and flush nothing: a replay delivers the events of an instant, then calls ``flush``.
 
         The caller jumps over no instant of ``next_due``.
         """
+        time = whole("jump", time, "nanoseconds")
         self._retries.pass_time(time)
         self.clock.time = time
 

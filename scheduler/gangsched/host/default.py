@@ -247,7 +247,8 @@ class Host:
         }
 
     def restore_state(self, state: State) -> None:
-        self.bindings, self.evicted = state["bindings"], state["evicted"]
+        self.bindings.update(state["bindings"])
+        self.evicted = state["evicted"]
         self.controllers.enabled = state.get("controllers", True)
 
     def delete_victim(self, evict: Evict) -> None:

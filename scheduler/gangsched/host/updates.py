@@ -13,7 +13,9 @@ from attrs import astuple, evolve
 from gangsched.documents.errors import InputError, describe
 from gangsched_framework.claims.devices import ResourceClaim
 from gangsched_framework.claims.volumes import PersistentVolume, PersistentVolumeClaim
-from gangsched_framework.objects import ClusterObject, CompositePodGroup, Group, Node, Pod, PodGroup
+from gangsched_framework.durations import SECOND
+from gangsched_framework.objects import ClusterObject, CompositePodGroup, Group, Node, Pod, PodGroup, Queue
+from gangsched_framework.values import Unset
 
 
 def updated_pod(current: Pod, new: Pod) -> Pod:
@@ -60,6 +62,19 @@ def sharing_equal_parts(current: Pod, new: Pod) -> Pod:
     if astuple(current.spec, recurse=False) == astuple(new.spec, recurse=False):
         equal["spec"] = current.spec
     return new if all(getattr(new, name) is part for name, part in equal.items()) else evolve(new, **equal)
+
+
+def with_creation_time(current: ClusterObject | None, new: ClusterObject, now: int) -> ClusterObject:
+    """``new``, created now if it gives no time and is not ``current`` again. The API server keeps whole seconds."""
+    if (
+        not isinstance(new, (Pod, PodGroup, CompositePodGroup, Node, Queue))
+        or type(new.creation_timestamp) is not Unset
+    ):
+        return new
+    time = now // SECOND * SECOND
+    if getattr(current, "uid", None) == new.uid:
+        time = getattr(current, "creation_timestamp", time)
+    return evolve(new, creation_timestamp=time) if time else new
 
 
 def updated_group(current: Group, new: Group) -> Group:

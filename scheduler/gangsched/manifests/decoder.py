@@ -7,6 +7,7 @@ from typing import Any
 
 from gangsched.documents.errors import InputError, describe, found, printable
 from gangsched.manifests.context import BUILT_IN_CLASSES, Context, Defaults, RuntimeClass
+from gangsched.manifests.expansion import Expansion, Expansions
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.kinds import CLASS_KINDS, Kind, kind_of
 from gangsched.manifests.lists import flattened, is_list
@@ -18,7 +19,7 @@ from gangsched.manifests.server import is_from_server, trimmed_pod, wants_pods
 from gangsched.manifests.templates import Templates
 from gangsched.manifests.workloads.workload import Workload
 from gangsched_framework.errors import path_text
-from gangsched_framework.objects import ClusterObject, CompositePodGroup, Pod, PodGroup
+from gangsched_framework.objects import ClusterObject, CompositePodGroup, Pod, PodGroup, SelectorOwner
 
 
 class Decoder:
@@ -34,6 +35,8 @@ class Decoder:
         self._context = Context(defaults or Defaults(), strict)
         self._templates = Templates(self._context)
         self._pods = PodReader(self._context, self._templates)
+        self.expansions: Expansions | None = None
+        """Set while an engine reads, so that a workload keeps its identity."""
 
     def heed_gates(self, gates: Mapping[str, bool]) -> None:
         """From now on, warn about what decides nothing because its feature gate is off.
@@ -159,6 +162,10 @@ class Decoder:
         self._context.label = f"{kind.scope.kind}/{meta.name}"
         if meta.annotations:
             warn_of_unread(self._context, kind.scope.kind, meta.annotations)
+        key = f"{kind.shape}/{meta.namespace}/{meta.name}"
+        if kind.expand is not None and self.expansions is not None and self.expansions.names_only:
+            self.expansions.add(Expansion(key))
+            return [SelectorOwner(kind.shape, meta.namespace, meta.name, None)] if kind.read else []
         objects: list[ClusterObject] = []
         if kind.read is not None:
             read = kind.read(self._context, manifest, meta)
@@ -168,7 +175,12 @@ class Decoder:
                 objects.append(read)
         if kind.expand is not None and self._expands(kind, manifest, meta):
             warn_of_marks(self._context, kind.scope.kind, meta.labels, meta.annotations)
-            objects += kind.expand(Workload(self._context, self._pods, manifest, meta, now))
+            uid, names = self.expansions.earlier(key) if self.expansions else ("", {})
+            meta = meta._replace(uid=uid or meta.uid)
+            objects += kind.expand(Workload(self._context, self._pods, manifest, meta, now, names))
+            if self.expansions is not None:
+                named = {**manifest, "metadata": {**manifest["metadata"], "name": meta.name}}
+                self.expansions.add(Expansion(key, meta.uid, named, tuple(objects)))
         return objects
 
     def _expands(self, kind: Kind, manifest: Raw, meta: Metadata) -> bool:

@@ -6,7 +6,8 @@ from collections.abc import Callable, Iterator
 
 from attrs import define, field, frozen
 
-from gangsched_framework.objects import DEFAULT_QUEUE, ClusterObject, Node, Pod, Queue, SelectorOwner
+from gangsched.manifests.expansion import identity_of
+from gangsched_framework.objects import DEFAULT_QUEUE, ClusterObject, Node, Pod, Queue
 
 _ROOT = "root"
 _MOST_NODES = 3
@@ -35,8 +36,7 @@ class Doubts:
 
     def add(self, obj: ClusterObject, where: str, place: Callable[[], str]) -> None:
         """The next object: ``where`` is its file, ``place`` finds the line, too."""
-        kind = obj.kind if isinstance(obj, SelectorOwner) else type(obj).__name__
-        identity = (kind, getattr(obj, "namespace", ""), obj.name)
+        identity = identity_of(obj)
         before = self._given.get(identity, 0)
         self._given[identity] = before + 1
         if before == 1:

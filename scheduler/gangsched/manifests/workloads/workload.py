@@ -49,6 +49,8 @@ class Workload:
     manifest: Raw
     meta: Metadata
     now: int
+    names: dict[str, list[str]] = field(factory=dict)
+    """By ``generateName``: the names of the pods that the workload already has. They are used before new ones."""
     _pods: int = field(default=0, init=False)
 
     @property
@@ -105,7 +107,7 @@ class Workload:
                     spec,
                     {
                         **shared,
-                        **({"name": member.name} if member.name else {"generateName": member.generate_name}),
+                        **self._name(member),
                         "labels": {**labels, **member.labels},
                         "annotations": {**annotations, **member.annotations},
                     },
@@ -121,6 +123,11 @@ class Workload:
         """``count`` pods of one role of an operator's job; ``path`` leads to its ``replicas`` and ``template``."""
         self.reserve(count, *path, "replicas")
         return self.pods(template, (*path, "template"), map(member, range(count)), self.owner)
+
+    def _name(self, member: Member) -> dict[str, str]:
+        if known := self.names.get(member.generate_name):
+            return {"name": known.pop()}
+        return {"name": member.name} if member.name else {"generateName": member.generate_name}
 
     def _pod(self, spec: Raw, metadata: Raw) -> Pod:
         manifest = {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}

@@ -11,7 +11,6 @@ from attrs import evolve
 
 from gangsched.api import Engine
 from gangsched.engine.inspection import Inspector
-from gangsched.host.updates import merged
 from gangsched.manifests import read_files
 from gangsched.traces.nodes import named_nodes
 from gangsched.why.documents import amounts_of
@@ -26,12 +25,8 @@ _COPIES = re.compile(r"([0-9]{1,20})(?:x(.+))?")
 
 def add(engine: Engine, paths: Sequence[str]) -> None:
     """Create or update the objects in the files. A workload that exists is submitted anew, in place of its pods."""
-    objects = read_files(paths, decoder=engine.decoder, now=engine.now).objects
-    for pod in _pods_of_workloads(engine, objects):
-        engine.delete(pod)
-    for obj in objects:
-        known = engine.core.known(obj)
-        engine.apply(obj if known is None else merged(known, obj))
+    with engine.api_server.applying(resubmit=True) as batch:
+        batch.add(read_files(paths, decoder=engine.decoder, now=engine.now).objects)
 
 
 def _pods_of_workloads(engine: Engine, objects: Sequence[ClusterObject]) -> list[Pod]:

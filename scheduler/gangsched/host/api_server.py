@@ -1,0 +1,248 @@
+"""Takes a user's requests to apply, delete and finish objects, and turns them into the core's events."""
+
+from __future__ import annotations
+
+import os
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from functools import cache
+from typing import Any, get_args
+
+from attrs import Factory, define, evolve
+
+from gangsched.documents.errors import InputError
+from gangsched.engine.model.group_gate import refuse_group
+from gangsched.host.default import Host
+from gangsched.host.lookup import Found, find, suggestion
+from gangsched.host.updates import merged, sharing_equal_parts, with_creation_time
+from gangsched.host.workloads import Plan, Workloads, workload_key
+from gangsched.manifests import Decoder, read_files
+from gangsched.manifests.context import GROUPS
+from gangsched.manifests.expansion import Expansion, Expansions, identity_of
+from gangsched_framework.errors import GangschedError
+from gangsched_framework.objects import POD_GROUP, ClusterObject, Group, Pod
+from gangsched_framework.plain import plain_document
+
+Source = str | os.PathLike[str] | Mapping[str, Any] | ClusterObject
+"""A file or directory name, a manifest as a dict, or a framework object."""
+
+_OBJECTS = get_args(ClusterObject)
+
+
+@define
+class Batch:
+    """Objects to apply together, each with whether it replaces a known one whole or updates it."""
+
+    entries: list[tuple[ClusterObject, bool]] = Factory(list)
+
+    def add(self, objects: Iterable[ClusterObject], *, replace: bool = False) -> None:
+        self.entries += ((obj, replace) for obj in objects)
+
+
+class ApiServer:
+    """``settle`` writes the conditions of skipped retries. ``idle`` says whether the core skips any."""
+
+    def __init__(self, host: Host, decoder: Decoder, settle: Callable[[], object], *, idle: bool) -> None:
+        self._host, self._core, self._decoder, self._settle, self._idle = host, host.core, decoder, settle, idle
+        self.workloads = Workloads(host.core)
+
+    def apply(self, sources: Iterable[Source | Sequence[Source]]) -> None:
+        given = _flat(sources)
+        if all(isinstance(source, _OBJECTS) for source in given):
+            for obj in [obj for source in given for obj in self._read("apply", source)]:
+                self._put(obj, replace=True)
+            return
+        with self.applying() as batch:
+            for source in given:
+                batch.add(self._read("apply", source), replace=isinstance(source, _OBJECTS))
+
+    @contextmanager
+    def applying(self, *, resubmit: bool = False) -> Iterator[Batch]:
+        """Read with the engine's decoder inside the block, and add the objects to the batch. They are applied after it.
+
+        With ``resubmit``, a workload that exists is deleted and created again. If an update is refused, none is made.
+        """
+        workloads, batch, plan = self.workloads, Batch(), Plan()
+        adopted = cache(workloads.adopted)
+
+        def known(key: str) -> Expansion | None:
+            return workloads.applied.get(key) or (
+                adopted().get(key) if self._decoder.context.has_cluster_pods else None
+            )
+
+        def names(key: str) -> tuple[str, list[str]]:
+            return (old.uid, workloads.pod_names(old)) if not resubmit and (old := known(key)) else ("", [])
+
+        with self._collecting(Expansions(names)) as read:
+            yield batch
+        for key, new in read.latest.items():
+            plan.records[key] = new
+            if (old := known(key)) and resubmit:
+                plan.deleted += workloads.existing(old.objects)
+            elif old:
+                workloads.plan(old, new, plan)
+        entries = _without_superseded(batch.entries, read)
+        self._check_updates(entries, plan)
+        self._remove(plan.deleted)
+        for key in read.latest if resubmit else ():
+            workloads.forget(key)
+        workloads.applied.update(plan.records)
+        for obj, replace in entries:
+            if not _is_kept(obj, plan):
+                self._put(obj, replace=replace)
+            elif (wanted := plan.kept[identity_of(obj)]) and (pod := self._core.pod(wanted.key)):
+                self._put(evolve(pod, labels=wanted.labels, annotations=wanted.annotations), replace=False)
+        for warning in plan.warnings:
+            self._decoder.tell(warning)
+
+    def _check_updates(self, entries: Sequence[tuple[ClusterObject, bool]], plan: Plan) -> None:
+        latest: dict[object, ClusterObject | None] = dict.fromkeys(map(identity_of, plan.deleted))
+        for obj, replace in () if all(replace for _, replace in entries) else entries:
+            if not _is_kept(obj, plan):
+                known = None if replace else latest.get(identity_of(obj), self._core.known(obj))
+                new = obj if known is None else merged(known, obj)
+                latest[identity_of(obj)] = None if isinstance(new, Pod) and new.terminal else new
+
+    def _put(self, obj: ClusterObject, *, replace: bool) -> None:
+        core = self._core
+        if self._idle and (late := core.before_update(obj)):
+            self._host.carry_out(late)
+        known = core.known(obj)
+        if isinstance(known, Pod) and isinstance(obj, Pod):
+            obj = sharing_equal_parts(known, obj)
+            if not replace and obj.workload is None:  # kubectl apply keeps the ownerReferences
+                obj = evolve(obj, workload=known.workload, owner=known.owner)
+            if obj.status.phase == "Succeeded":
+                self.workloads.succeeded(known)
+        core.add(with_creation_time(known, obj, core.now) if replace or known is None else merged(known, obj))
+
+    def delete(self, sources: Iterable[Source | Sequence[Source]]) -> None:
+        objects: list[ClusterObject] = []
+        keys: list[str] = []
+        for source in _flat(sources):
+            if isinstance(source, _OBJECTS):
+                objects += self._read("delete", source)
+            elif isinstance(source, str) and source != "-" and not os.path.exists(source):
+                found = self._find(source, "cannot be read: no such file or directory, and no object has this name")
+                objects += self._with_dependents(found)
+                keys += [found.key] if isinstance(found, Expansion) else []
+            else:
+                with self._collecting(Expansions(lambda _: ("", ()), names_only=True)) as read:
+                    objects += self._read("delete", source)
+                adopted = {} if read.latest.keys() <= self.workloads.applied.keys() else self.workloads.adopted()
+                for key in read.latest:
+                    if workload := self.workloads.applied.get(key) or adopted.get(key):
+                        objects += self._with_dependents(workload)
+                keys += read.latest
+        for obj in objects:
+            self._delete(obj)
+        for key in keys:
+            self.workloads.forget(key)
+
+    def finish(self, target: str | Pod | Group) -> None:
+        if not isinstance(target, str | Pod | Group):
+            raise GangschedError(f"finish takes a pod, a group or a name, not a {type(target).__name__}")
+        name = target if isinstance(target, str) else target.entity_key if isinstance(target, Pod) else target.key
+        # A key of ``bindings`` always means that pod.
+        found = self._core.pod(name) or self._find(name, "no pod or job has this name, or it has already ended")
+        if not isinstance(found, Pod | Group | Expansion):
+            raise GangschedError(f"{name} is a {type(found).__name__}; only a pod or a job can finish")
+        for obj in self._with_dependents(found):
+            if isinstance(obj, Pod):
+                self._put(obj.with_status(evolve(obj.status, phase="Succeeded")), replace=True)
+                self._settle()
+            elif isinstance(obj, Group):
+                self._delete(obj)
+        if isinstance(found, Expansion):
+            for pod in found.pods:  # the evicted ones too
+                self.workloads.succeeded(pod)
+        elif isinstance(found, Pod):
+            self._warn_of_completions(found)
+
+    def _warn_of_completions(self, pod: Pod) -> None:
+        job = self.workloads.applied.get(workload_key(pod))
+        spec = job.manifest["spec"] if job and job.kind == "Job" and job.manifest else {}
+        if (spec.get("completions") or 0) > (spec.get("parallelism") or 1):
+            self._decoder.tell(f"{workload_key(pod)}: no pods are created for the completions beyond its parallelism")
+
+    def _find(self, name: str, problem: str) -> Found:
+        found = find(self._core, self.workloads, name)
+        if found is None:
+            raise InputError(problem + suggestion(self._core, self.workloads, name), where=name)
+        return found
+
+    def _with_dependents(self, found: Found) -> list[ClusterObject]:
+        """Pods first, then the groups from the leaves up."""
+        world = self._core.world
+        if isinstance(found, Expansion):
+            return self.workloads.existing(found.objects)[::-1]
+        if not isinstance(found, Group):
+            return [found]
+        if found.kind == POD_GROUP:
+            # The forest leaves out the pods that wait for another scheduler.
+            members = world.forest.pods(found.key) or world.pods
+            return [*(world.pods[pod.key] for pod in members.values() if pod.group_key == found.key), found]
+        groups = [found]
+        for group in groups:
+            groups += [
+                each
+                for key in world.forest.children(group.key)
+                if (each := world.forest.group(key)) and each is not found
+            ]
+        return [
+            obj for each in groups[::-1] for obj in (self._with_dependents(each) if each.kind == POD_GROUP else [each])
+        ]
+
+    def _remove(self, objects: Sequence[ClusterObject]) -> None:
+        for obj in sorted(objects, key=lambda obj: not isinstance(obj, Pod)):
+            self._delete(obj)
+
+    def _delete(self, obj: ClusterObject) -> None:
+        self._core.delete(obj)
+        self._settle()
+        self._decoder.forget(type(obj).__name__, obj.name, getattr(obj, "namespace", ""))
+
+    @contextmanager
+    def _collecting(self, expansions: Expansions) -> Iterator[Expansions]:
+        self._decoder.expansions = expansions
+        try:
+            yield expansions
+        finally:
+            self._decoder.expansions = None
+
+    def _read(self, call: str, source: Source) -> Sequence[ClusterObject]:
+        if isinstance(source, _OBJECTS):
+            if not self._decoder.groups:
+                refuse_group(call, source, GROUPS)
+            return (source,)
+        if isinstance(source, str | os.PathLike):
+            return read_files([os.fspath(source)], decoder=self._decoder, now=self._core.now).objects
+        if isinstance(source, Mapping):
+            return self._decoder.decode(plain_document(source), now=self._core.now)
+        allowed = "file names, manifests as dicts, and framework objects (of a builder: its .obj())"
+        raise GangschedError(f"{call}: found a {type(source).__name__}, allowed {allowed}")
+
+
+def _flat(sources: Iterable[Any]) -> list[Source]:
+    return [each for source in sources for each in (source if isinstance(source, (list, tuple)) else (source,))]
+
+
+def _is_kept(obj: ClusterObject, plan: Plan) -> bool:
+    """A user's own manifest for the same pod or group is still applied."""
+    return bool(plan.kept) and getattr(obj, "workload", None) is not None and identity_of(obj) in plan.kept
+
+
+def _without_superseded(
+    entries: list[tuple[ClusterObject, bool]], read: Expansions
+) -> list[tuple[ClusterObject, bool]]:
+    """If a batch holds a workload twice, the last one counts."""
+    surplus = Counter(identity_of(obj) for each in read.superseded for obj in each.objects)
+    if not surplus:
+        return entries
+    left = []
+    for entry in entries:
+        surplus[identity_of(entry[0])] -= 1
+        if surplus[identity_of(entry[0])] < 0:
+            left.append(entry)
+    return left

@@ -1,0 +1,54 @@
+"""The dict behind ``Engine.bindings``."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+
+import yaml
+
+
+class Bindings(dict[str, str]):
+    """A live dict whose loops run over a copy, so that a loop may end the pods it visits.
+
+    A program may also remove the entry of a pod that it has ended, although the engine has dropped it already.
+    """
+
+    _dropped: tuple[str, str | None] = ("", None)
+
+    def drop(self, key: str) -> None:
+        self._dropped = key, super().pop(key, None)
+
+    def pop(self, key: str, *default: Any) -> Any:  # type: ignore[override]
+        if not default and key == self._dropped[0]:
+            default = (self._dropped[1],)
+        return super().pop(key, *default)
+
+    def __delitem__(self, key: str) -> None:
+        super().pop(key, None)
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(list(super().keys()))
+
+    def __reversed__(self) -> Iterator[str]:
+        return reversed(list(super().keys()))
+
+    def copy(self) -> dict[str, str]:
+        return dict(super().items())
+
+    def keys(self) -> Any:
+        return self.copy().keys()
+
+    def values(self) -> Any:
+        return self.copy().values()
+
+    def items(self) -> Any:
+        return self.copy().items()
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return dict, (self.copy(),)
+
+
+# PyYAML chooses by exact type, and would refuse a subclass of dict.
+for _representer in (yaml.representer.SafeRepresenter, yaml.representer.Representer):
+    _representer.add_representer(Bindings, yaml.representer.SafeRepresenter.represent_dict)

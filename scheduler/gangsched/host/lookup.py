@@ -1,0 +1,87 @@
+"""Finds what ``[KIND/][NAMESPACE/]NAME`` stands for in ``Engine.finish`` and ``Engine.delete``."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+
+from gangsched.engine.scheduler import Scheduler
+from gangsched.host.workloads import Workloads, workload_key
+from gangsched.manifests.expansion import Expansion, identity_of
+from gangsched.manifests.kinds import KINDS
+from gangsched_framework.errors import GangschedError, did_you_mean
+from gangsched_framework.objects import COMPOSITE_POD_GROUP, POD_GROUP, ClusterObject, EntityKey, Group, Pod
+
+SHORT_NAMES = {
+    "po": "pod",
+    "no": "node",
+    "pg": "podgroup",
+    "cpg": "compositepodgroup",
+    "deploy": "deployment",
+    "rs": "replicaset",
+    "sts": "statefulset",
+    "lws": "leaderworkerset",
+    "vcjob": "volcanojob",
+    "vj": "volcanojob",
+}
+_WORKLOADS = tuple(dict.fromkeys(kind.shape for kind in KINDS if kind.expand))
+
+Found = ClusterObject | Expansion
+
+
+def find(core: Scheduler, workloads: Workloads, text: str) -> Found | None:
+    """The namespace defaults to ``default``, as in kubectl. Raises GangschedError if several things have the name."""
+    found = list(_matches(core, workloads.applied, text)) or list(_matches(core, workloads.adopted(), text))
+    owners = {each.key for each in found if isinstance(each, Expansion)}
+    groups = {each.key for each in found if isinstance(each, Group)}
+    # A workload often gives its name to its group, and a group to its only pod.
+    found = [each for each in found if not (isinstance(each, Pod | Group) and workload_key(each) in owners)]
+    found = [
+        each
+        for each in found
+        if not (isinstance(each, Pod) and each.group_key in groups and len(core.world.forest.pods(each.group_key)) == 1)
+    ]
+    if len(found) > 1:
+        names = (
+            each.key if isinstance(each, Expansion) else "/".join(filter(None, identity_of(each))) for each in found
+        )
+        raise GangschedError(f"{text} is ambiguous; name one of {', '.join(names)}")
+    return found[0] if found else None
+
+
+def suggestion(core: Scheduler, workloads: Workloads, text: str) -> str:
+    world = core.world
+    names = [*workloads.applied, *(group.key for group in world.forest.groups()), *world.pods, *world.nodes]
+    last = text.rpartition("/")[2]
+    if same := [name for name in names if name.rpartition("/")[2] == last]:
+        return f'; did you mean "{same[0]}"?'
+    return did_you_mean(last, (name.rpartition("/")[2] for name in names))
+
+
+def _matches(core: Scheduler, workloads: Mapping[str, Expansion], text: str) -> Iterator[Found]:
+    match text.split("/"):
+        case [name]:
+            readings = [("", "")]
+        case [first, name] if first:
+            readings = [(first, ""), ("", first)]
+        case [first, second, name]:
+            readings = [(first, second)]
+        case _:
+            return
+    for kind, namespace in readings:
+        named = _named(core, workloads, namespace, name)
+        kind = "vcjob" if kind.endswith(".batch.volcano.sh") else kind.lower().partition(".")[0]
+        kind = SHORT_NAMES.get(kind, kind)
+        if kind in ("job", "jobs") and named["job"] is None:
+            kind = "volcanojob"
+        yield from (each for own, each in named.items() if each is not None and kind in ("", own, f"{own}s"))
+
+
+def _named(core: Scheduler, workloads: Mapping[str, Expansion], namespace: str, name: str) -> dict[str, Found | None]:
+    world, key = core.world, f"{namespace or 'default'}/{name}"
+    named: dict[str, Found | None] = {kind.lower(): workloads.get(f"{kind}/{key}") for kind in _WORKLOADS}
+    for kind in (POD_GROUP, COMPOSITE_POD_GROUP):
+        named[kind] = world.forest.group(EntityKey.of(kind, namespace or "default", name))
+    named["pod"] = world.pods.get(key)
+    if not namespace:
+        named.update(node=core.node(name), queue=world.queues.get(name), priorityclass=world.priority_classes.get(name))
+    return named

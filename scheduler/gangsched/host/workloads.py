@@ -1,0 +1,172 @@
+"""The workload controllers, as one rule: compare what a workload wants now with what it wanted before.
+
+They act when a workload is applied or deleted, and at no other time. A rollout takes no time.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from attrs import Factory, astuple, define, evolve
+
+from gangsched.documents.errors import InputError
+from gangsched.engine.scheduler import Scheduler
+from gangsched.host.updates import merged
+from gangsched.manifests.expansion import Expansion, Identity, identity_of
+from gangsched_framework.objects import ClusterObject, Group, Pod, PodGroup
+from gangsched_framework.saved_state import State
+
+_ROLLED_OUT = ("Deployment", "StatefulSet", "LeaderWorkerSet", "RayService", "SparkApplication")
+"""A new template replaces their pods."""
+_IMMUTABLE = ("Job", "JobSet", "VolcanoJob", "TrainJob")
+"""The API server or a webhook refuses a new template. All other kinds use it for new pods only."""
+_ENDLESS = (
+    *("Deployment", "StatefulSet", "LeaderWorkerSet", "RayService", "RayCluster"),
+    *("ReplicaSet", "ReplicationController", "DaemonSet"),
+)
+"""They replace a pod that has succeeded."""
+
+
+def workload_key(obj: Pod | Group) -> str:
+    """The ``Expansion.key`` of the object's workload, or ''."""
+    if obj.workload is None:
+        return ""
+    kind, name = obj.workload
+    if kind == "Job" and ("volcano.sh/job-name" in obj.labels if isinstance(obj, Pod) else obj.min_task_member):
+        kind = "VolcanoJob"
+    return f"{kind}/{obj.namespace}/{name}"
+
+
+@define
+class Plan:
+    """What applying workloads does beyond adding or updating each of their objects."""
+
+    deleted: list[ClusterObject] = Factory(list)
+    kept: dict[Identity, Pod | None] = Factory(dict)
+    """Objects that are not applied. A pod here has new labels or annotations for the one that exists."""
+    records: dict[str, Expansion] = Factory(dict)
+    warnings: list[str] = Factory(list)
+
+
+class Workloads:
+    """The workloads of one engine."""
+
+    def __init__(self, core: Scheduler) -> None:
+        self._core = core
+        self.applied: dict[str, Expansion] = {}
+        self._succeeded: dict[str, dict[str, None]] = {}
+
+    def adopted(self) -> dict[str, Expansion]:
+        """The workloads that only their pods and groups name. This reads every pod."""
+        world = self._core.world
+        objects: list[Pod | Group] = [*world.forest.groups(), *world.pods.values()]
+        owned: dict[str, list[ClusterObject]] = {}
+        for obj in objects:
+            if (key := workload_key(obj)) and key not in self.applied:
+                owned.setdefault(key, []).append(obj)
+        return {key: Expansion(key, objects=tuple(members)) for key, members in owned.items()}
+
+    def existing(self, objects: Iterable[ClusterObject]) -> list[ClusterObject]:
+        """The core's copies of a workload's objects, without those whose names another owner has taken."""
+        pairs = ((obj, self._core.known(obj)) for obj in objects)
+        return [now for obj, now in pairs if now and getattr(now, "workload", None) == getattr(obj, "workload", None)]
+
+    def pod_names(self, workload: Expansion) -> list[str]:
+        """Those to keep first. As with ActivePods upstream, scaling down removes pending pods, then the newest."""
+        pods = [pod for pod in self.existing(workload.pods) if isinstance(pod, Pod)]
+        pods.sort(key=lambda pod: (pod.deleting, not pod.node_name, pod.creation_timestamp))
+        return [*(pod.name for pod in pods), *self._succeeded.get(workload.key, ())]
+
+    def succeeded(self, pod: Pod) -> None:
+        """Remember that the pod's work is done, so that applying its job again does not repeat it."""
+        if (workload := self.applied.get(workload_key(pod))) and workload.kind not in _ENDLESS:
+            self._succeeded.setdefault(workload.key, {})[pod.name] = None
+
+    def forget(self, key: str) -> None:
+        self.applied.pop(key, None)
+        self._succeeded.pop(key, None)
+
+    def plan(self, old: Expansion, new: Expansion, plan: Plan) -> None:
+        """Add the update of one workload to ``plan``. Changes nothing. Raises InputError for a forbidden update."""
+        before = {identity_of(obj): obj for obj in old.objects}
+        wanted = {identity_of(obj): obj for obj in new.objects}
+        existing = {identity_of(obj): obj for obj in self.existing(old.objects)}
+        done = self._succeeded.get(new.key, {})
+        unfinished = {pod.group_name for pod in new.pods if pod.name not in done}
+        deleted = [obj for identity, obj in existing.items() if identity not in wanted]
+        for identity, obj in wanted.items():
+            now, was = existing.get(identity), before.get(identity)
+            if isinstance(obj, Pod) and isinstance(was, Pod):
+                if self._replaces(old, new, was, obj, plan):
+                    deleted += [now] if now else []
+                elif now is not None:
+                    relabelled = new.kind in _IMMUTABLE and _metadata(was) != _metadata(obj)
+                    plan.kept[identity] = obj if relabelled else None
+                    if not relabelled and old.manifest is not None:
+                        wanted[identity] = was
+            elif isinstance(obj, PodGroup) and now is not None and was is not None:
+                if _group_fields(was) == _group_fields(obj):
+                    plan.kept[identity] = None
+                elif _rolls_out(new) and not _can_update(now, obj):
+                    deleted.append(now)
+            if now is None and done and (obj.name in done if isinstance(obj, Pod) else obj.name not in unfinished):
+                plan.kept[identity] = None
+        plan.deleted += deleted
+        plan.records[new.key] = evolve(new, objects=tuple(wanted.values()))
+
+    @staticmethod
+    def _replaces(old: Expansion, new: Expansion, was: Pod, wanted: Pod, plan: Plan) -> bool:
+        """Whether the pod that was created as ``was`` must give way to ``wanted``."""
+        if old.manifest == new.manifest:
+            return False
+        if was.group_name != wanted.group_name:
+            return True
+        if old.manifest is None:  # admission has added to these pods, so only their requests show a new template
+            changed = was.incoming != wanted.incoming
+        else:
+            changed = not _same_template(was, wanted)
+            changed |= new.kind not in _IMMUTABLE and _metadata(was) != _metadata(wanted)
+        if changed and new.kind in _IMMUTABLE:
+            raise InputError("its pod template cannot change; delete it and apply it again", label=new.key)
+        if changed and not _rolls_out(new):
+            plan.warnings.append(f"{new.key}: only new pods get the new template; delete it first to replace all")
+        return changed and _rolls_out(new)
+
+    def export_state(self) -> State:
+        return {
+            "applied": self.applied.copy(),
+            "succeeded": {key: names.copy() for key, names in self._succeeded.items()},
+        }
+
+    def restore_state(self, state: State | None) -> None:
+        """A checkpoint without workloads still names each pod's owner."""
+        self.applied.update(self.adopted() if state is None else state["applied"])
+        self._succeeded = {} if state is None else state["succeeded"]
+
+
+def _rolls_out(workload: Expansion) -> bool:
+    strategy = ((workload.manifest or {}).get("spec") or {}).get("updateStrategy")
+    return workload.kind in _ROLLED_OUT and not (isinstance(strategy, dict) and strategy.get("type") == "OnDelete")
+
+
+def _metadata(pod: Pod) -> tuple[object, ...]:
+    return pod.labels, pod.annotations
+
+
+def _same_template(one: Pod, other: Pod) -> bool:
+    names = ("scheduler_name", "priority", "priority_class_name", "preemption_policy", "scheduling_gates", "node_name")
+    return all(getattr(one, name) == getattr(other, name) for name in names) and (
+        one.spec is other.spec or astuple(one.spec, recurse=False) == astuple(other.spec, recurse=False)
+    )
+
+
+def _group_fields(group: ClusterObject) -> tuple[object, ...]:
+    return astuple(group, recurse=False, filter=lambda field, _: field.name not in ("uid", "creation_timestamp"))
+
+
+def _can_update(current: ClusterObject, new: ClusterObject) -> bool:
+    try:
+        merged(current, new)
+    except InputError:
+        return False
+    return True
