@@ -42,12 +42,14 @@ _MISSING = frozenset(("", "nan", "nat", "na", "n/a", "<na>", "none", "null", "un
 _LONGEST = 60
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 _PLAIN = re.compile(r"[-+]?(\d+\.?\d*|\.\d+)([eE][-+]?\d{1,3})?", re.ASCII)
+_DECIMALS = re.compile(r"(\d+)\.(\d*?)0*", re.ASCII)
 _GROUPED = re.compile(r"[-+]?[1-9]\d{0,2}([, '’\xa0\u202f])\d{3}(\1\d{3})*(\.\d*)?", re.ASCII)
 _SWAP_MARKS = str.maketrans(".,", ",.")
 _WITH_UNIT = re.compile(r"(.*[0-9]) ?([A-Za-z]+)")
 _CLOCK = re.compile(r"(?:(\d+)(?:-| days?,? ))?(\d+):([0-5]\d):([0-5]\d(?:[.,]\d+)?)", re.ASCII)
 _ISO_SPAN = re.compile(r"P(?=.)(?:(\d+)D)?(?:T(?=.)(?:(\d+)H)?(?:(\d+)M)?(?:(\d+(?:\.\d+)?)S)?)?", re.ASCII)
 _DATE = re.compile(r"(\d{1,4}|[A-Za-z]{3,9})([-/. ])(\d\d?|[A-Za-z]{3,9}),?\2(\d{1,4})(?:,?[ T]+(.*))?", re.ASCII)
+_ISO_SECONDS = re.compile(r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d", re.ASCII)
 _TIME = re.compile(r"(\d\d?)(:[\d:.,]+)\s?([AP]M)? ?(Z|UTC|GMT|[-+][\d:]+)?")
 _PACKED_DATE = re.compile(r"(19|20)\d\d(0[1-9]|1[0-2])(0[1-9]|[12]\d|3[01])", re.ASCII)
 _ROUNDED = re.compile(r"\d([.,]\d{1,5})?E\+(09|1\d)", re.ASCII)
@@ -95,6 +97,8 @@ class Notation:
             raise ValueError(f"more than {_LONGEST} characters")
         if text.isdigit() and text.isascii():
             return int(text)
+        if self.decimal == "point" and (plain := _DECIMALS.fullmatch(text)):
+            return Fraction(int(plain[1] + plain[2]), 10 ** len(plain[2])) if plain[2] else int(plain[1])
         point, comma = _with_point(text), _with_point(text.translate(_SWAP_MARKS))
         if point is None and comma is None:
             raise ValueError("not a number")
@@ -130,7 +134,8 @@ class Notation:
             if clock is None:
                 raise ValueError("write hours, minutes and seconds, as in 1:30:00")
             minutes = (int(clock[1] or 0) * 24 + int(clock[2])) * 60 + int(clock[3])
-            return round(_within((minutes * 60 + Fraction(clock[4].replace(",", "."))) * SECOND, LATEST))
+            seconds = int(clock[4]) if len(clock[4]) == 2 else Fraction(clock[4].replace(",", "."))
+            return round(_within((minutes * 60 + seconds) * SECOND, LATEST))
         if text[-1:].isalpha():
             if len(text) <= _LONGEST and (span := _ISO_SPAN.fullmatch(text)):
                 parts = zip(span.groups("0"), "dhms", strict=True)
@@ -141,6 +146,8 @@ class Notation:
 
     def moment(self, text: str, unit: int | None) -> int:
         """Nanoseconds since the start of the trace or, for dates and Unix times, since 1970."""
+        if _ISO_SECONDS.fullmatch(text):  # the usual date needs no search for its form
+            return round(_within(int(datetime.fromisoformat(text + "Z").timestamp()) * SECOND, LATEST))
         if is_date(text) or (self.dates == "ymd" and may_be_packed_date(text)):
             return round(_within((self._date(text) - _EPOCH) // timedelta(microseconds=1) * 1000, LATEST))
         if ":" in text or text[-1:].isalpha():

@@ -28,6 +28,8 @@ _TRES_NAMES = {"gpus": "gres/gpu", "cpu": "cpu", "memory": "mem", "pods": "node"
 _SOURCES = {
     field: [normal(name.partition(":")[0]) for name in parse_columns(COLUMNS)[field].split()] for field in _TRES_NAMES
 }
+_SIZE_COLUMNS = sorted({name for names in _SOURCES.values() for name in names})
+_SIZE_FIELDS = (*_SOURCES, "gpu_model")
 _GRES = re.compile(r"(?:PER_NODE:|PER_JOB:)?(?:gres[/:])?(?:gpu|7696487)(:[^=:]+)??(?:[=:]([0-9]{1,9}))?")
 """Some old accounting databases hold the numeric id 7696487 in place of the name gpu."""
 _EMPTY_FOR_STEPS = ("user", "uid", "group", "partition", "qos")
@@ -60,6 +62,18 @@ def adapt(row: Mapping[str, str], cells: dict[str, str]) -> str | None:
         return "never started"
     if state in ("RUNNING", "SUSPENDED") or is_missing(row.get("end", "0")):
         return "still running"
+    cells.update(_requests(tuple(map(row.get, _SIZE_COLUMNS)), tuple(map(cells.get, _SIZE_FIELDS))))
+    for field in ("duration", "time_limit", "wait"):
+        if cells.get(field, "").count(":") == 1:  # MM:SS
+            cells[field] = f"0:{cells[field]}"
+    return None
+
+
+@lru_cache(maxsize=4096)
+def _requests(columns: tuple[str | None, ...], fields: tuple[str | None, ...]) -> Mapping[str, str]:
+    """Plain cells for the texts of ``_SIZE_COLUMNS`` and ``_SIZE_FIELDS``, which most jobs share with another."""
+    row = {name: text for name, text in zip(_SIZE_COLUMNS, columns, strict=True) if text is not None}
+    cells = {name: text for name, text in zip(_SIZE_FIELDS, fields, strict=True) if text is not None}
     sources = {field: _source(field, row, cells[field]) for field in _SOURCES if field in cells}
     for field, (_, amount) in sources.items():
         cells[field] = amount or ("0" if field == "gpus" and cells[field] else "")
@@ -76,10 +90,7 @@ def adapt(row: Mapping[str, str], cells: dict[str, str]) -> str | None:
         count = {"c": cells.get("cpu", ""), "n": nodes}.get(memory[3], "")
         size = round(float(memory[1]) * 1024 ** " KMGTP".index(memory[2] or "M"))
         cells["memory"] = f"{_times(str(size), count)}B"
-    for field in ("duration", "time_limit", "wait"):
-        if cells.get(field, "").count(":") == 1:  # MM:SS
-            cells[field] = f"0:{cells[field]}"
-    return None
+    return cells
 
 
 def _is_step(row: Mapping[str, str]) -> bool:
@@ -109,7 +120,6 @@ def _times(amount: str, count: str) -> str:
     return str(int(each[1]) * int(times[1])) if each and times else amount
 
 
-@lru_cache(maxsize=4096)
 def _amount(field: str, text: str) -> str:
     """What a list of resources or a single value says about ``field``; empty if nothing."""
     if field == "gpus":
@@ -128,7 +138,6 @@ def _gpus(resources: str) -> int:
     return sum(int(entry[2] or 1) for entry in [entry for entry in entries if not entry[1]] or entries)
 
 
-@lru_cache(maxsize=4096)
 def _gpu_types(*lists: str) -> str:
     """The types in the first list that has GPUs. Requests come first: a job that asked for any GPU may get any."""
     for resources in lists:
