@@ -14,16 +14,19 @@ from matplotlib.lines import Line2D
 from matplotlib.ticker import MaxNLocator, PercentFormatter
 from numpy.typing import NDArray
 
+from gangsched.experiments.metrics import SIZE_UNITS, size_unit
 from gangsched.experiments.run import Run
 from gangsched.replay.result_tables import Row
 from gangsched_framework.errors import on_one_line
 
 POINTS = 300
 MOST_QUEUES = 24
+MOST_JOBS = 30
 
 Floats = NDArray[np.float64]
 
 _COLOURS = ("#0072b2", "#d55e00", "#009e73", "#cc79a7", "#e69f00", "#56b4e9", "#000000", "#7f3c8d", "#8c8c8c")
+_RECORDED: Any = {"color": "#444444", "linestyle": "--"}
 _TICKS = {0: "0", 1: "1 s", 10: "10 s", 60: "1 min", 600: "10 min", 3600: "1 h", 21_600: "6 h", 86_400: "1 d"}
 _TICKS |= {604_800: "7 d", 2_592_000: "30 d", 31_536_000: "365 d"}
 _STYLE: Any = {
@@ -53,14 +56,16 @@ def svg(draw: Callable[..., Figure], *arguments: Any) -> str:
     return "<svg" + text.getvalue().partition("<svg")[2]
 
 
-def waiting_cdf(runs: Sequence[Run]) -> Figure:
-    figure, (axes,) = _figure(runs)
+def waiting_cdf(runs: Sequence[Run], recorded: Sequence[float] = ()) -> Figure:
+    figure, (axes,) = _figure(runs, recorded=bool(recorded))
     waits = [np.sort([job["wait"] for job in run.jobs if job["wait"] is not None]) for run in runs]
-    longest = 1.2 * max(each.max(initial=10) for each in waits)
+    longest = 1.2 * max(each.max(initial=10) for each in (*waits, np.array(recorded)))
     times = np.concatenate(([0], np.geomspace(0.1, longest, POINTS)))
     for number, (run, each) in enumerate(zip(runs, waits, strict=True)):
         started = np.searchsorted(each, times, side="right") / max(len(run.jobs), 1)
         axes.plot(times, started, color=_colour(number))
+    if recorded:
+        axes.plot(times, np.searchsorted(np.sort(recorded), times, side="right") / len(recorded), **_RECORDED)
     axes.set_xscale("symlog", linthresh=1, linscale=0.3)
     axes.set_xticks(list(_TICKS), _TICKS.values())
     axes.minorticks_off()
@@ -86,8 +91,12 @@ def waiting_by_size(runs: Sequence[Run], by_size: Sequence[Row]) -> Figure:
         axes.bar(at, height, width * 0.92, color=_colour(number))
         if row["never_placed"]:
             axes.text(at, 0, f" {row['never_placed']:,} never placed", rotation=90, ha="center", va="bottom", size=8)
-    axes.set_xticks(range(len(sizes)), [f"{size}\nn = {jobs[size]:,}" for size in sizes])
-    measured = "GPUs" if by_size and by_size[0]["unit"] == "gpus" else "pods"
+    labels = [f"{size}\nn = {jobs[size]:,}" for size in sizes]
+    if len(sizes) > 10:  # a supercomputer's classes
+        upper = {row["size"]: row["up_to"] for row in by_size}
+        labels = [f"≤{upper[size]}\nn={jobs[size]}" for size in sizes]
+    axes.set_xticks(range(len(sizes)), labels, size=7 if len(sizes) > 10 else 9)
+    measured = SIZE_UNITS[by_size[0]["unit"] if by_size else "pods"] + "s"
     axes.set(xlabel=f"{measured} per job", ylabel=f"mean wait ({unit})", ylim=(0, 1.05 * longest / seconds or 1))
     axes.grid(visible=False, axis="x")
     return figure
@@ -96,27 +105,95 @@ def waiting_by_size(runs: Sequence[Run], by_size: Sequence[Row]) -> Figure:
 def over_time(runs: Sequence[Run], start: float, end: float) -> Figure:
     figure, (use, backlog) = _figure(runs, rows=2, height=2.3)
     edges, (unit, seconds) = np.linspace(start, end, POINTS + 1), _time_unit(end)
-    gpus = all(run.summary["gpu_utilisation"] and any(pod["gpus"] for pod in run.pods) for run in runs)
+    counted = size_unit([run.jobs for run in runs])
+    counted = counted if all(_utilisation(run, counted) for run in runs) else "pods"
     for number, run in enumerate(runs):
         waiting = span_means([(job["created"], until, 1) for job, until in run.waits()], edges)
-        for axes, means in ((use, usage(run, edges, gpus)), (backlog, waiting)):
+        for axes, means in ((use, usage(run, edges, counted)), (backlog, waiting)):
             axes.plot(_middles(edges) / seconds, means, color=_colour(number))
-    use.set(ylabel="GPU utilisation" if gpus else "running pods", xlim=(start / seconds, end / seconds), ylim=(0, None))
-    if gpus:
+    label = "running pods" if counted == "pods" else f"{SIZE_UNITS[counted]} utilisation"
+    use.set(ylabel=label, xlim=(start / seconds, end / seconds), ylim=(0, None))
+    if counted != "pods":
         use.yaxis.set_major_formatter(PercentFormatter(1))
     backlog.set(xlabel=f"time ({unit})", ylabel="waiting jobs", xlim=(start / seconds, end / seconds), ylim=(0, None))
     return figure
 
 
-def usage(run: Run, edges: Floats, gpus: bool) -> Floats:
-    """GPUs in use as a part of the run's mean capacity, or else running pods."""
+def usage(run: Run, edges: Floats, unit: str) -> Floats:
+    """``gpus`` or ``cpus`` in use as a part of the run's mean capacity, or the number of running ``pods``."""
+    cpus = {job["job"]: job["cpus"] / job["pods"] for job in run.jobs if job.get("cpus") and job["pods"]}
     spans = []
     for pod in run.pods:
         if pod["bound"] is not None:
-            until = next(time for time in (pod["finished"], pod["deleted"], run.end) if time is not None)
-            spans.append((pod["bound"], until, (pod["gpus"] or 0) if gpus else 1))
-    capacity = span_means(spans, np.array([0, run.end]))[0] / run.summary["gpu_utilisation"] if gpus else 1
+            amount = pod["gpus"] if unit == "gpus" else cpus.get(pod["job"]) if unit == "cpus" else 1
+            spans.append((pod["bound"], _end_of(pod, run), amount or 0))
+    utilisation = _utilisation(run, unit)
+    capacity = span_means(spans, np.array([0, run.end]))[0] / utilisation if utilisation else 1
     return span_means(spans, edges) / capacity
+
+
+def _utilisation(run: Run, unit: str) -> float | None:
+    return {"gpus": run.summary["gpu_utilisation"], "cpus": run.summary["utilisation"].get("cpu")}.get(unit)
+
+
+def _end_of(pod: Row, run: Run) -> float:
+    return float(next(time for time in (pod["finished"], pod["deleted"], run.end) if time is not None))
+
+
+def timeline_jobs(run: Run) -> list[Row]:
+    """Jobs that arrived one after another, around the one that waited longest to start. They show who passed it."""
+    jobs = sorted(run.jobs, key=lambda job: job["created"])
+    longest = max(range(len(jobs)), key=lambda at: jobs[at]["wait"] or 0, default=0)
+    first = max(0, min(longest - MOST_JOBS // 3, len(jobs) - MOST_JOBS))
+    return jobs[first : first + MOST_JOBS]
+
+
+def timeline(runs: Sequence[Run], jobs: Sequence[Row]) -> Figure:
+    """A panel for each run, with a row for each of ``jobs``."""
+    across, rows = 2 if len(runs) == 4 else min(len(runs), 3), {job["job"]: at for at, job in enumerate(jobs)}
+    figure, panels = _figure(runs, -(-len(runs) // across), across, height=max(1.4, 0.14 * len(jobs)))
+    figure.subplots_adjust(left=0.22, wspace=0.08)
+    waits = [
+        [(rows[job["job"]], job["created"], until) for job, until in run.waits() if job["job"] in rows] for run in runs
+    ]
+    bars = [
+        sorted(
+            {
+                (rows[pod["job"]], pod["bound"], _end_of(pod, run))
+                for pod in run.pods
+                if pod["job"] in rows and pod["bound"] is not None
+            }
+        )
+        for run in runs
+    ]
+    start = jobs[0]["created"]
+    starts = max([jobs[-1]["created"], *(bar[1] for each in bars for bar in each)]) - start
+    ends = max([jobs[-1]["created"], *(bar[2] for each in bars for bar in each)]) - start
+    length = (ends if ends < 3 * starts or not starts else 3 * starts) or 1  # one long job must not squeeze the others
+    (unit, seconds), counted = _time_unit(length), size_unit([run.jobs for run in runs])
+    labels = [f"{_short(str(job['name']), 16)} ({job[counted] or 0:g} {SIZE_UNITS[counted]})" for job in jobs]
+    for number, axes in enumerate(panels[: len(runs)]):
+        for spans, colour, width in ((waits[number], "#666666", 0.8), (bars[number], _colour(number), 6)):
+            row, left, right = _merged(spans, length / POINTS)
+            axes.hlines(row, (left - start) / seconds, (right - start) / seconds, colour, linewidth=width)
+        axes.set(xlim=(0, 1.02 * length / seconds), ylim=(len(jobs) - 0.4, -0.6))
+        axes.set_yticks(*((range(len(jobs)), labels) if number % across == 0 else ([], [])), size=7.5)
+        axes.xaxis.set_major_locator(MaxNLocator(5, prune="upper"))
+        axes.grid(visible=False, axis="y")
+    for axes in panels[len(runs) :]:
+        axes.remove()
+    figure.supxlabel(f"{unit} after the first of these arrivals", size=9)
+    return figure
+
+
+def _merged(spans: Sequence[tuple[int, float, float]], least: float) -> Floats:
+    """Rows, starts and ends. Spans get a visible length, and those that then touch become one."""
+    merged: list[list[float]] = []
+    for row, start, end in sorted(spans):
+        if not merged or merged[-1][0] != row or merged[-1][2] < start:
+            merged.append([row, start, start + least])
+        merged[-1][2] = max(merged[-1][2], end)
+    return np.array(merged, float).reshape(-1, 3).T
 
 
 def queue_shares(runs: Sequence[Run], queues: Sequence[str], resource: str, start: float, end: float) -> Figure:
@@ -155,16 +232,19 @@ def span_means(spans: Sequence[tuple[float, float, float]], edges: Floats) -> Fl
     return means
 
 
-def _figure(runs: Sequence[Run], rows: int = 1, across: int = 1, height: float = 2.7) -> tuple[Figure, list[Any]]:
+def _figure(
+    runs: Sequence[Run], rows: int = 1, across: int = 1, height: float = 2.7, recorded: bool = False
+) -> tuple[Figure, list[Any]]:
     """Panels under a legend of the runs. Margins are fixed, because automatic layout draws everything twice."""
-    labels = [_short(run.name) for run in runs]
+    labels = [_short(run.name) for run in runs] + ["recorded"] * recorded
     in_a_row = 110 // (max(map(len, labels)) + 10)
-    top, bottom = 0.3 + 0.22 * -(-len(runs) // in_a_row), 0.65
+    top, bottom = 0.3 + 0.22 * -(-len(labels) // in_a_row), 0.65
     total = rows * height + top + bottom
     figure = Figure((9, total))
     figure.subplots_adjust(0.09, bottom / total, 0.98, 1 - top / total, wspace=0.15, hspace=0.75 / height)
     handles = [Line2D([], [], color=_colour(number), linewidth=4) for number in range(len(runs))]
-    legend = figure.legend(handles, ["run"] * len(runs), loc="upper center", ncols=in_a_row, frameon=False)
+    handles += [Line2D([], [], **_RECORDED)] * recorded
+    legend = figure.legend(handles, ["run"] * len(labels), loc="upper center", ncols=in_a_row, frameon=False)
     for text, label in zip(legend.get_texts(), labels, strict=True):
         text.set_text(label)  # set afterwards, as matplotlib may drop a label that starts with an underscore
     return figure, list(figure.subplots(rows, across, squeeze=False).flat)
@@ -183,6 +263,6 @@ def _colour(number: int) -> str:
     return _COLOURS[number % len(_COLOURS)]
 
 
-def _short(name: str) -> str:
+def _short(name: str, most: int = 44) -> str:
     text = on_one_line(name)
-    return text if len(text) <= 44 else f"{text[:20]}…{text[-23:]}"
+    return text if len(text) <= most else f"{text[: most // 2 - 2]}…{text[-most // 2 - 1 :]}"

@@ -6,6 +6,7 @@ import os
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import closing
 from functools import cached_property
+from itertools import chain
 from typing import Any, Unpack
 
 from gangsched.documents.columns import columns
@@ -13,18 +14,25 @@ from gangsched.documents.errors import found
 from gangsched.documents.writing import write_whole
 from gangsched.experiments.causes import causes_of_longest_waits
 from gangsched.experiments.difference import difference_lines, first_difference
+from gangsched.experiments.finding import finding
 from gangsched.experiments.inputs import rereadable
 from gangsched.experiments.metrics import (
     DEFINITIONS,
     METRICS,
+    SIZE_UNITS,
+    Metric,
+    as_recorded,
+    gpu_or_pod_sizes,
     idle_warnings,
     measure,
+    measure_recorded,
+    optional_metrics,
     shown,
     size_columns,
     size_unit,
     waits_by_size,
 )
-from gangsched.experiments.page import check_report, report_page
+from gangsched.experiments.page import Best, check_report, report_page
 from gangsched.experiments.policies import Policies, listed, named_policies
 from gangsched.experiments.run import Run, read_run
 from gangsched.experiments.workers import in_processes, usable_cpus
@@ -39,27 +47,45 @@ class Comparison:
 
     def __init__(self, runs: Sequence[Run]) -> None:
         self.runs = list(runs)
+        self._unit = size_unit([run.jobs for run in self.runs])
 
     @cached_property
     def by_size(self) -> list[Row]:
         """One row per class of gang sizes and run."""
-        unit = size_unit(run.jobs for run in self.runs)
-        rows = [{"run": run.name, **row} for run in self.runs for row in waits_by_size(run.jobs, unit)]
+        rows = [{"run": run.name, **row} for run in self.runs for row in waits_by_size(run.jobs, self._unit)]
         return sorted(rows, key=lambda row: row["up_to"])
 
     @cached_property
     def table(self) -> list[Row]:
         """One row per run, with every metric."""
+        sizes = [gpu_or_pod_sizes(run.jobs, self._unit) for run in self.runs]
+        optional = [optional_metrics(run.summary, run.jobs, self._unit) for run in self.runs]
+        every_size = size_columns(sorted(chain(*sizes), key=lambda row: row["up_to"]))
         return [
             {
                 "run": run.name,
                 **measure(run.summary, run.jobs),
                 "decisions_hash": run.summary["decisions_hash"],
-                **dict.fromkeys(size_columns(self.by_size)),
-                **size_columns(row for row in self.by_size if row["run"] == run.name),
+                **dict.fromkeys(chain(every_size, *optional)),
+                **size_columns(own_sizes),
+                **own_optional,
             }
-            for run in self.runs
+            for run, own_sizes, own_optional in zip(self.runs, sizes, optional, strict=True)
         ]
+
+    @cached_property
+    def recorded(self) -> Row | None:
+        """The metrics of the start times that the trace records. None without them, or if the runs' traces differ."""
+        return measure_recorded(self._recorded_jobs, self._unit) if self._recorded_jobs else None
+
+    @cached_property
+    def _recorded_jobs(self) -> list[Row]:
+        return [] if self._traces_differ else next(filter(None, (as_recorded(run.jobs) for run in self.runs)), [])
+
+    @cached_property
+    def _traces_differ(self) -> bool:
+        traces = {run.trace_sha256 for run in self.runs} - {None}
+        return len(traces) > 1 or not all(_same_arrivals(self.runs[0], run) for run in self.runs[1:])
 
     @cached_property
     def first_difference(self) -> Row | None:
@@ -69,12 +95,12 @@ class Comparison:
     def document(self) -> dict[str, Any]:
         """What ``gangsched compare -o json`` prints."""
         tables = {"runs": self.table, "by_size": self.by_size, "first_difference": self.first_difference}
-        return {**tables, "warnings": self.warnings, "definitions": DEFINITIONS}
+        recorded = {"recorded": self.recorded} if self.recorded else {}
+        return {**tables, **recorded, "warnings": self.warnings, "definitions": DEFINITIONS}
 
     @property
     def warnings(self) -> list[str]:
-        traces = {run.trace_sha256 for run in self.runs} - {None}
-        differ = len(traces) > 1 or not all(_same_arrivals(self.runs[0], run) for run in self.runs[1:])
+        differ = self._traces_differ
         idle = dict.fromkeys(text for run in self.runs for text in idle_warnings(run.jobs))
         return ["these runs did not replay the same trace, or not the same part of it", *idle] if differ else [*idle]
 
@@ -82,7 +108,8 @@ class Comparison:
         """Write one self-contained HTML file. It names ``command`` as the way to reproduce it."""
         check_report(path)
         notes = [*(f"Warning: {text}." for text in self.warnings), *self._difference()]
-        page = report_page(self.runs, self._cells(), self.by_size, notes, command)
+        opening, recorded = finding(self.table, self.recorded), [job["wait"] for job in self._recorded_jobs]
+        page = report_page(self.runs, opening, self._cells(), self.by_size, recorded, notes, command)
         os.makedirs(os.path.dirname(os.path.abspath(path)), exist_ok=True)
         write_whole(os.fspath(path), page.encode())
 
@@ -107,19 +134,34 @@ class Comparison:
         return difference_lines(self.first_difference) if len(self.runs) == 2 else []
 
     def _cells(self) -> list[list[str]]:
-        lines = [["", *(run.name for run in self.runs)]]
+        records = [*self.table, *([{"run": "recorded", **self.recorded}] if self.recorded else [])]
+        lines = [["", *(row["run"] for row in records)]]
         for name, metric in METRICS.items():
-            if any(row[name] is not None for row in self.table):
-                lines.append([metric.title, *(shown(row[name], metric.unit) for row in self.table)])
-        sizes: dict[str, dict[str, str]] = {}
-        for row in self.by_size:
-            unit = ("GPU" if row["unit"] == "gpus" else "pod") + ("" if row["up_to"] == 1 else "s")
-            starved = f" ({row['never_placed']:,} never)" if row["never_placed"] else ""
-            counts = {each["jobs"] for each in self.by_size if each["size"] == row["size"]}
-            jobs = f" (n={row['jobs']:,})" if len(counts) == 1 else ""
-            cells = sizes.setdefault(f"mean wait, {row['size']} {unit}{jobs}", {})
-            cells[row["run"]] = shown(row["wait_mean"], "seconds") + starved
-        return lines + [[title, *(cells.get(run.name, "-") for run in self.runs)] for title, cells in sizes.items()]
+            values = [row.get(name) for row in records]
+            not_asked_for = metric.unit == "part" and not any(values)
+            if any(value is not None for value in values) and not not_asked_for:
+                lines.append(self._line(metric, values, [0] * len(values)))
+        for size in dict.fromkeys(row["size"] for row in self.by_size):
+            counts = {row["jobs"] for row in self.by_size if row["size"] == size}
+            title = f"mean wait, {size} {SIZE_UNITS[self._unit]}{'s' * (size != '1')}"
+            title += f" (n={min(counts):,})" if len(counts) == 1 else ""
+            waits = [row.get(f"wait_mean_{size}_{self._unit}") for row in records]
+            starved = [row.get(f"never_placed_{size}_{self._unit}") or 0 for row in records]
+            lines.append(self._line(Metric(title, "seconds"), waits, starved))
+        return lines
+
+    def _line(self, metric: Metric, values: Sequence[float | None], starved: Sequence[int]) -> list[str]:
+        """A row of the table. If the runs differ in it, those that starve the fewest jobs compete to be ``Best``."""
+        cells = [
+            shown(value, metric.unit) + (f" ({count:,} never)" if count else "")
+            for value, count in zip(values, starved, strict=True)
+        ]
+        sign, runs = -1 if metric.best == "most" else 1, len(self.runs)
+        ranks = {cells[at]: (starved[at], sign * value) for at, value in enumerate(values[:runs]) if value is not None}
+        if metric.best is not None and len(ranks) > 1:
+            best = min(ranks, key=ranks.__getitem__)
+            cells[:runs] = [Best(cell) if cell == best else cell for cell in cells[:runs]]
+        return [metric.title, *cells]
 
 
 def _same_arrivals(one: Run, other: Run) -> bool:

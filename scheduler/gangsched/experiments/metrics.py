@@ -9,6 +9,7 @@ from typing import Any, Literal, NamedTuple
 from gangsched.documents.columns import duration
 from gangsched.replay.queue_summary import jain
 from gangsched.replay.result_tables import Row
+from gangsched.replay.spread import Spread
 
 SLOWDOWN_BOUND = 10
 """Seconds. Without a bound, the shortest jobs would decide the mean slowdown."""
@@ -19,12 +20,13 @@ Unit = Literal["count", "seconds", "part", "ratio", "index"]
 class Metric(NamedTuple):
     title: str
     unit: Unit
+    best: Literal["least", "most", None] = "least"
 
 
 METRICS = {
-    "jobs": Metric("jobs", "count"),
+    "jobs": Metric("jobs", "count", None),
     "never_placed": Metric("never placed", "count"),
-    "unfinished": Metric("placed, not finished", "count"),
+    "unfinished": Metric("placed, not finished", "count", None),
     "wait_mean": Metric("wait, mean", "seconds"),
     "wait_p50": Metric("wait, p50", "seconds"),
     "wait_p90": Metric("wait, p90", "seconds"),
@@ -33,13 +35,19 @@ METRICS = {
     "completion_mean": Metric("completion, mean", "seconds"),
     "completion_p99": Metric("completion, p99", "seconds"),
     "slowdown_mean": Metric("bounded slowdown, mean", "ratio"),
-    "gpu_utilisation": Metric("GPU utilisation", "part"),
-    "gpu_utilisation_until_last_arrival": Metric("GPU utilisation to last arrival", "part"),
-    "cpu_utilisation": Metric("CPU utilisation", "part"),
-    "jain_share": Metric("fairness of shares", "index"),
-    "jain_waiting": Metric("fairness of waits", "index"),
+    "gpu_utilisation": Metric("GPU utilisation", "part", "most"),
+    "gpu_utilisation_until_last_arrival": Metric("GPU utilisation to last arrival", "part", "most"),
+    "cpu_utilisation": Metric("CPU utilisation", "part", "most"),
+    "cpu_utilisation_until_last_arrival": Metric("CPU utilisation to last arrival", "part", "most"),
+    "memory_utilisation_until_last_arrival": Metric("memory utilisation to last arrival", "part", "most"),
+    "jain_share": Metric("fairness of shares", "index", "most"),
+    "jain_waiting": Metric("fairness of waits", "index", "most"),
     "evictions": Metric("evictions", "count"),
 }
+OPTIONAL = ("cpu_utilisation_until_last_arrival", "memory_utilisation_until_last_arrival")
+"""A run has one of these metrics if its jobs ask for no GPUs."""
+
+SIZE_UNITS = {"gpus": "GPU", "cpus": "CPU", "pods": "pod"}
 
 DEFINITIONS = {
     "job": "A PodGroup, or a pod without one.",
@@ -57,12 +65,14 @@ DEFINITIONS = {
     "1 is even; 1/n means that one of n queues got everything.",
     "fairness of waits": "Jain's index of the queues' mean waits.",
     "evictions": "How often a running pod was evicted.",
-    "gang size": "The GPUs of a job; its pods if a run records no GPUs.",
+    "gang size": "The GPUs of a job; its CPUs if no job asks for GPUs; its pods if a run records neither.",
+    "recorded": "What happened on the real cluster, for the jobs whose start the trace records. Its distance from the "
+    "run under that cluster's own policy shows how far to trust the replay.",
 }
 
 
 def measure(summary: Mapping[str, Any], jobs: Sequence[Row]) -> dict[str, float | None]:
-    """A value for each of ``METRICS``; None where the run has nothing to measure."""
+    """A value for each of ``METRICS`` that is not optional; None where the run has nothing to measure."""
     waits: dict[str, list[float]] = {}
     for job in jobs:
         if job["wait"] is not None:
@@ -79,7 +89,40 @@ def measure(summary: Mapping[str, Any], jobs: Sequence[Row]) -> dict[str, float 
     }
     for prefix, spread in (("wait", summary["waiting_seconds"]), ("completion", summary["completion_seconds"])):
         values |= {f"{prefix}_{name}": value for name, value in spread.items() if spread["count"]}
-    return {name: None if values.get(name) is None else round(values[name], 6) for name in METRICS}
+    return {
+        name: None if values.get(name) is None else round(values[name], 6) for name in METRICS if name not in OPTIONAL
+    }
+
+
+def optional_metrics(summary: Mapping[str, Any], jobs: Sequence[Row], unit: str) -> dict[str, float | None]:
+    """The metrics that only some traces have. They end a row, because scripts read the other columns by number."""
+    values = size_columns(waits_by_size(jobs, unit)) if unit == "cpus" else {}
+    if (name := f"{summary.get('main_resource')}_utilisation_until_last_arrival") in OPTIONAL:
+        values[name] = summary["main_utilisation_until_last_arrival"]
+    if summary.get("recorded"):
+        values["recorded_wait_mean"] = summary["recorded"]["waiting_seconds"]["mean"]
+    return values
+
+
+def as_recorded(jobs: Sequence[Row]) -> list[Row]:
+    """The jobs whose start the trace records, with their recorded times in place of the simulated ones."""
+    return [
+        {**job, "wait": wait, "completion": None if job["duration"] is None else wait + job["duration"]}
+        for job in jobs
+        if (wait := job.get("recorded_wait")) is not None
+    ]
+
+
+def measure_recorded(jobs: Sequence[Row], unit: str) -> Row:
+    """The metrics that follow from the times of ``as_recorded``."""
+    waits, completions = (
+        Spread.of(round(job[time] * 1e9) for job in jobs if job[time] is not None).document()
+        for time in ("wait", "completion")
+    )
+    summary = {"waiting_seconds": waits, "completion_seconds": completions, "utilisation": {}}
+    known = ("jobs", "wait_", "completion_", "slowdown_", "jain_waiting")
+    values = {name: value for name, value in measure(summary, jobs).items() if name.startswith(known)}
+    return {"waiting_seconds": waits, **values, **size_columns(waits_by_size(jobs, unit))}
 
 
 def idle_warnings(jobs: Sequence[Row]) -> list[str]:
@@ -109,9 +152,10 @@ def _mean(values: Sequence[float]) -> float | None:
     return round(fmean(values), 6) if values else None
 
 
-def size_unit(runs: Iterable[Sequence[Row]]) -> str:
+def size_unit(runs: Sequence[Sequence[Row]]) -> str:
     """The column that gives a gang's size in all these tables of jobs."""
-    return "gpus" if all(any(job["gpus"] for job in jobs) for jobs in runs) else "pods"
+    units = (unit for unit in SIZE_UNITS if all(any(job.get(unit) for job in jobs) for jobs in runs))
+    return next(units, "pods")
 
 
 def waits_by_size(jobs: Sequence[Row], unit: str) -> list[Row]:
@@ -132,6 +176,11 @@ def waits_by_size(jobs: Sequence[Row], unit: str) -> list[Row]:
 def size_columns(sizes: Iterable[Row]) -> dict[str, float | None]:
     """The rows of ``waits_by_size`` as flat metrics, such as ``wait_mean_5-8_gpus``."""
     return {f"{name}_{row['size']}_{row['unit']}": row[name] for row in sizes for name in ("wait_mean", "never_placed")}
+
+
+def gpu_or_pod_sizes(jobs: Sequence[Row], unit: str) -> list[Row]:
+    """The classes that every row of metrics has; those by CPUs are among the ``optional_metrics``."""
+    return waits_by_size(jobs, "pods" if unit == "cpus" else unit)
 
 
 def shown(value: float | None, unit: Unit) -> str:

@@ -10,12 +10,13 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from importlib.util import find_spec
 
 from gangsched.documents.errors import found
-from gangsched.experiments.metrics import DEFINITIONS, shown
+from gangsched.experiments.metrics import DEFINITIONS, shown, size_unit
 from gangsched.experiments.policies import Options, listed
 from gangsched.experiments.run import Run
+from gangsched.extras import missing_extra
 from gangsched.replay.result_tables import Row
 from gangsched.replay.run import File
-from gangsched_framework.errors import GangschedError, on_one_line
+from gangsched_framework.errors import on_one_line
 
 _MOST_QUEUE_ROWS = 1000
 _FLAGS = (
@@ -39,8 +40,16 @@ table { border-collapse: collapse; width: 100%; font-size: .9rem; font-variant-n
 th, td { padding: .2rem .6rem; border-bottom: 1px solid #e2e5ea; text-align: left; vertical-align: top }
 th { border-color: #1c2330 } tr:hover td, pre { background: #f4f6f9 }
 .figures tr > * + * { text-align: right } .waits td:last-child { width: 50% }
+h1 + p { font-size: 1.15rem; color: inherit; margin-bottom: 1.2rem }
+mark { background: #dcf3e4; color: inherit; font-weight: 700; padding: 0 .3rem; margin: 0 -.3rem }
 pre { padding: .7rem; white-space: pre-wrap; font-size: .85rem }
 </style>"""
+
+
+class Best(str):
+    """The text of a cell that holds the best value of its row."""
+
+    __slots__ = ()
 
 
 def check_report(path: File) -> None:
@@ -54,13 +63,19 @@ def check_report(path: File) -> None:
     if not os.path.isdir(folder) or not os.access(folder, os.W_OK):
         raise found(repr(name), "a file in a folder that you can write to", "--report")
     if find_spec("matplotlib") is None:
-        raise GangschedError("--report needs matplotlib: run pip install '.[report]' in the checkout")
+        raise missing_extra("--report", "report")
 
 
 def report_page(
-    runs: Sequence[Run], cells: list[list[str]], by_size: Sequence[Row], notes: Sequence[str], command: str
+    runs: Sequence[Run],
+    finding: str,
+    cells: list[list[str]],
+    by_size: Sequence[Row],
+    recorded: Sequence[float],
+    notes: Sequence[str],
+    command: str,
 ) -> str:
-    """The whole page. ``cells`` is the table of the comparison, and ``notes`` stand under it."""
+    """The whole page. ``cells`` is the table, with ``notes`` below it. ``recorded`` holds the trace's own waits."""
     from importlib.metadata import version
 
     from gangsched.experiments import charts
@@ -77,12 +92,14 @@ def report_page(
         _HEAD,
         _tag("title", title),
         _tag("h1", title),
+        _tag("p", finding),
         _table(cells, "figures"),
+        _tag("p", "Where the runs differ, the best value of the row is marked.") if len(runs) > 1 else "",
         _tag("pre", *notes) if notes else "",
         _chart(
             "Waiting time",
             "Higher is better. A curve that stays below 100 % has jobs that were never placed.",
-            charts.svg(charts.waiting_cdf, runs),
+            charts.svg(charts.waiting_cdf, runs, recorded),
         ),
         _chart(
             "Waiting by gang size",
@@ -94,6 +111,7 @@ def report_page(
             f"Each point is the mean over {step}. Equal curves hide each other.{tail}",
             charts.svg(charts.over_time, runs, start, end),
         ),
+        *_timeline(runs),
         *_queues(runs, start, end),
         *_longest_waits(runs),
         _tag("h2", "Definitions"),
@@ -104,6 +122,16 @@ def report_page(
         *(_tag("pre", f"# {run.name}: {run.summary['decisions_hash']}", replay_command(run.options)) for run in runs),
     ]
     return "\n".join(parts) + "\n"
+
+
+def _timeline(runs: Sequence[Run]) -> Iterator[str]:
+    from gangsched.experiments import charts
+
+    if jobs := charts.timeline_jobs(runs[0]):
+        text = "A job waits along the thin line and runs along the bar."
+        if len(jobs) < (total := len(runs[0].jobs)):
+            text += f" Of {total:,} jobs, these {len(jobs)} arrived around the longest wait under {runs[0].name}."
+        yield _chart("Timeline of jobs", text, charts.svg(charts.timeline, runs, jobs))
 
 
 def _queues(runs: Sequence[Run], start: float, end: float) -> Iterator[str]:
@@ -140,12 +168,13 @@ def _queues(runs: Sequence[Run], start: float, end: float) -> Iterator[str]:
 def _longest_waits(runs: Sequence[Run]) -> Iterator[str]:
     yield _tag("h2", "Longest waits")
     yield _tag("p", "Causes are sampled, each with one example. Add --why JOB to a command below for exact times.")
+    unit, title = ("cpus", "CPUs") if size_unit([run.jobs for run in runs]) == "cpus" else ("gpus", "GPUs")
     for run in runs:
-        rows: list[Sequence[str | list[str]]] = [["job", "queue", "pods", "GPUs", "arrived", "waited", "causes"]]
+        rows: list[Sequence[str | list[str]]] = [["job", "queue", "pods", title, "arrived", "waited", "causes"]]
         for job, until in run.longest_waits():
             causes = ["{share:.0%} {cause}: {example}".format(**each) for each in run.causes.get(job["job"], ())]
             causes += [f"never placed: {job['why']}"] if job["placed"] is None else []
-            sizes = ("-" if job[column] is None else f"{job[column]:,}" for column in ("pods", "gpus"))
+            sizes = ("-" if job[column] is None else f"{job[column]:,}" for column in ("pods", unit))
             times = (shown(time, "seconds") for time in (job["created"], until - job["created"]))
             rows.append([job["name"], job["queue"], *sizes, *times, causes or "not recorded"])
         yield _tag("h3", run.name) + (_table(rows, "waits") if len(rows) > 1 else _tag("p", "No job waited."))
@@ -174,7 +203,10 @@ def _word(value: object) -> str:
 
 def _tag(name: str, *lines: str) -> str:
     """All text outside the charts passes through here, so a user's name never becomes markup."""
-    return f"<{name}>{'<br>'.join(html.escape(on_one_line(line)) for line in lines)}</{name}>"
+    texts = (
+        ("<mark>{}</mark>" if isinstance(line, Best) else "{}").format(html.escape(on_one_line(line))) for line in lines
+    )
+    return f"<{name}>{'<br>'.join(texts)}</{name}>"
 
 
 def _table(rows: Iterable[Sequence[str | list[str]]], kind: str) -> str:

@@ -20,8 +20,8 @@ from gangsched.replay.run import File, Replay
 from gangsched_framework.errors import InputError, unreadable
 from gangsched_framework.objects import DEFAULT_QUEUE
 
-_TIMES = ("created", "placed", "bound", "finished", "deleted", "duration", "time")
-_NUMBERS = frozenset({*_TIMES, "pods", "minimum", "row", "gpus", "allocated", "deserved", "share"})
+_TIMES = ("created", "placed", "bound", "finished", "deleted", "duration", "time", "recorded_wait")
+_NUMBERS = frozenset({*_TIMES, "pods", "minimum", "row", "gpus", "cpus", "allocated", "deserved", "share"})
 _NEVER_EMPTY = frozenset({"pod", "created", "pods", "time", "resource", "allocated", "deserved"})
 
 
@@ -62,7 +62,7 @@ def read_run(path: File) -> Run:
     """Read a folder that ``replay --out`` wrote. Raises InputError."""
     folder, name = Path(path), os.path.normpath(path)
     if not all((folder / marker).is_file() for marker in ("summary.json", "run.json")):
-        raise InputError(name, None, "found no summary.json and run.json, allowed a folder that replay --out wrote")
+        raise InputError(name, None, "summary.json or run.json is missing; give a folder that replay --out wrote")
     with _reading(folder / "run.json") as file:
         record = json.loads(file.read_bytes())
         options, digest = {**record["options"], "seed": record["seed"]}, str(record["inputs"][0]["sha256"])
@@ -154,10 +154,11 @@ def _jobs(groups: list[Row], pods: list[Row], evictions: bool) -> list[Row]:
 def _job(row: Row, pods: list[Row]) -> Row:
     ran = (pod["finished"] - pod["bound"] for pod in pods if None not in (pod["finished"], pod["bound"]))
     return {
-        **{key: row.get(key) for key in ("job", "pods", "gpus", "created", "placed", "finished", "why")},
+        **{key: row.get(key) for key in ("job", "pods", "gpus", "cpus", "created", "placed", "finished", "why")},
         "name": row.get("name") or str(row["job"]).rpartition("/")[2],
         "queue": row["queue"] or (pods and pods[0]["queue"]) or DEFAULT_QUEUE,
         "duration": row["duration"] if "duration" in row else max(ran, default=None),
         "wait": None if row["placed"] is None else row["placed"] - row["created"],
+        "recorded_wait": row.get("recorded_wait"),
         "completion": None if row["finished"] is None else row["finished"] - row["created"],
     }

@@ -23,7 +23,17 @@ from gangsched.documents.writing import write_whole
 from gangsched.experiments.comparison import process_count, replay_with_shares
 from gangsched.experiments.inputs import Packed, Packer, code_digest, installed_plugins, rereadable
 from gangsched.experiments.intervals import mean_interval
-from gangsched.experiments.metrics import METRICS, idle_warnings, measure, shown, size_columns, size_unit, waits_by_size
+from gangsched.experiments.metrics import (
+    METRICS,
+    OPTIONAL,
+    gpu_or_pod_sizes,
+    idle_warnings,
+    measure,
+    optional_metrics,
+    shown,
+    size_columns,
+    size_unit,
+)
 from gangsched.experiments.policies import Policies, listed, named_policies
 from gangsched.experiments.workers import in_processes, on_dask
 from gangsched.replay.options import File, ReplayKeywords, ReplayOptions, lists_options, merge_options
@@ -41,6 +51,8 @@ _HEADLINES = {
     "wait_mean": "MEAN WAIT",
     "slowdown_mean": "SLOWDOWN",
     "gpu_utilisation_until_last_arrival": "GPU USE",
+    "cpu_utilisation_until_last_arrival": "CPU USE",
+    "memory_utilisation_until_last_arrival": "MEMORY USE",
     "never_placed": "UNPLACED",
 }
 _VARIED = ("trace", "nodes", "load", "seed")
@@ -70,10 +82,12 @@ class Sweep:
     def __repr__(self) -> str:
         axes = [axis for axis in AXES if axis == "policy" or len({run[axis] for run in self.runs}) > 1]
         cells = {(_setting(row), row["metric"]): row for row in self.table}
-        lines = [[*map(str.upper, axes), "RUNS", *_HEADLINES.values()]]
+        used = {row["metric"] for row in self.table if row["mean"]}
+        headlines = {name: title for name, title in _HEADLINES.items() if name in used or METRICS[name].unit != "part"}
+        lines = [[*map(str.upper, axes), "RUNS", *headlines.values()]]
         for setting, run in {_setting(run): run for run in self.runs}.items():
             count = cells.get((setting, "jobs"), {"n": 0})["n"]
-            figures = (_with_interval(cells.get((setting, name))) for name in _HEADLINES)
+            figures = (_with_interval(cells.get((setting, name))) for name in headlines)
             lines.append([*(str(run[axis]) for axis in axes), str(count), *figures])
         return columns(lines, right=range(len(axes), len(lines[0])))
 
@@ -189,7 +203,9 @@ def _run(packed: Packed, *blobs: bytes) -> Row:
             replay, notes = replay_with_shares(options)
         except GangschedError as problem:
             raise GangschedError(with_own_paths(str(problem))) from None
-    metrics = measure(replay.summary, replay.jobs) | size_columns(waits_by_size(replay.jobs, size_unit([replay.jobs])))
+    unit = size_unit([replay.jobs])
+    metrics = measure(replay.summary, replay.jobs) | size_columns(gpu_or_pod_sizes(replay.jobs, unit))
+    metrics |= optional_metrics(replay.summary, replay.jobs, unit)
     row = {"error": None, "decisions_hash": replay.summary["decisions_hash"], **metrics}
     idle = [f"warning: {text}" for text in idle_warnings(replay.jobs)]
     return {"row": row, "notes": [*map(with_own_paths, notes[:100]), *idle]}
@@ -212,7 +228,7 @@ class _Cache:
             return None
         try:
             result: Row = json.loads((self._folder / f"{key}.json").read_bytes())
-            return result if {"error", *METRICS} <= set(result["row"]) and "notes" in result else None
+            return result if {"error", *METRICS} <= {*result["row"], *OPTIONAL} and "notes" in result else None
         except (OSError, ValueError, LookupError, TypeError):
             return None
 

@@ -171,7 +171,7 @@ def test_the_series_of_the_report():
     from gangsched.experiments import charts
 
     (run,) = compare("jobs.csv", "1x8gpu", policies="strict-fifo").runs
-    assert charts.usage(run, np.array([0, 100, 200, 350]), True) == pytest.approx([0.5, 0.75, 0.5], abs=1e-5)
+    assert charts.usage(run, np.array([0, 100, 200, 350]), "gpus") == pytest.approx([0.5, 0.75, 0.5], abs=1e-5)
     assert [(job["name"], until) for job, until in run.longest_waits()] == [
         ("huge", 350),
         ("small", 150),
@@ -187,4 +187,4 @@ def test_the_report_of_a_replay_has_the_causes_of_why():
     page = Path("new/r.html").read_text(encoding="utf-8")
     assert f"<td>3m 21s</td><td>100% {cause['cause']}" in page
     assert " ".join(line) in page
-    assert page.count("<svg") == 4
+    assert page.count("<svg") == 5
