@@ -34,12 +34,12 @@ _MORE_ORACLE = 10
     metavar="FILE",
     help="Take the cases from a performance-config.yaml of scheduler_perf.",
 )
-@click.option("--list", "only_list", is_flag=True, help="Name the cases and stop.")
+@click.option("--list", "only_list", is_flag=True, help="List the cases without running them.")
+@click.option("--nodes", type=click.IntRange(1, MOST_NODES), metavar="N", help="Use N nodes in every scheduling case.")
+@click.option("--oracle", is_flag=True, help="Measure the oracle ratio on ten times as many pods.")
 @click.option(
-    "--nodes", type=click.IntRange(1, MOST_NODES), metavar="N", help="Another number of nodes in every scheduling case."
+    "--rounds", type=click.IntRange(1), default=3, show_default=True, help="Report the median of this many runs."
 )
-@click.option("--oracle", is_flag=True, help="Let the per-node form run ten times as many pods.")
-@click.option("--rounds", type=click.IntRange(1), default=3, show_default=True, help="Runs whose median is taken.")
 @click.option(
     "--limit",
     type=click.FloatRange(min=0, min_open=True),
@@ -62,14 +62,19 @@ def bench(
     output: str,
     plugins: tuple[str, ...],
 ) -> None:
-    """Run benchmark cases: by name, family (SchedulingBasic) or glob; without a name all of them.
+    """Time scheduling cycles.
 
-    Timed from the arrival of the pods (the nodes are there) to the last confirmed binding, all nodes scored, medians
-    of the rounds. The oracle ratio is the CPU time per pod of the plugins' per-node form by that of the columns. Exit
-    code 1 when the two forms place a pod differently.
+    CASE is a name, a family such as SchedulingBasic, or a glob; the default is every case. With -f it may also be a
+    label, such as integration-test.
 
-    With -f, CASE may also be a label such as integration-test. A case that cannot run is named on stderr, the others
-    still run, and the exit code is 2.
+    The clock runs from the arrival of the pods to the last binding, and every node is scored. The oracle ratio says how
+    many times more CPU a pod costs with the fast paths off.
+
+    Exit code 1 if the fast paths change a placement. If a case cannot run, the others still do, and the code is 2.
+
+    \b
+    Example:
+      gangsched bench GangScheduling/100Nodes_50x4
     """
     if len(files) > 1:
         raise click.UsageError("-f takes one file")

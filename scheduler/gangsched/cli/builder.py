@@ -26,9 +26,13 @@ DEFAULT_PORT = 8737
 )
 @click.option("--no-browser", is_flag=True, help="Only print the address.")
 def builder(files: tuple[str, ...], more: tuple[str, ...], port: int, no_browser: bool) -> None:
-    """Compose a tree of groups in a browser and watch it being scheduled.
+    """Build a scenario in a browser and step through it.
 
     Serves one page on 127.0.0.1 and prints its address. Exit code 0 after Ctrl-C, 2 for bad input or a busy port.
+
+    \b
+    Example:
+      gangsched builder -f cluster.yaml
     """
     if not (find_spec("starlette") and find_spec("uvicorn")):
         raise missing_extra("the builder", "builder")

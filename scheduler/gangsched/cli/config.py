@@ -35,7 +35,12 @@ from gangsched_framework.volcano.tiers import VolcanoConfig
 @click.group(invoke_without_command=True)
 @click.pass_context
 def config(context: click.Context) -> None:
-    """Look at scheduler configurations."""
+    """Show the effective scheduler configuration.
+
+    \b
+    Example:
+      gangsched config view -c scheduler.yaml
+    """
     if context.invoked_subcommand is None:
         click.echo(context.get_help())
 
@@ -47,10 +52,14 @@ def config(context: click.Context) -> None:
 @groups_option
 @click.option("-o", "--output", type=Words(["table", "json", "yaml"]), default="table", show_default=True)
 def view(config: str | None, plugins: tuple[str, ...], gates: str, groups: str, output: str) -> None:
-    """Print the effective configuration: settings, gates, plugins with points, weights, arguments, origins.
+    """Print the settings, feature gates and plugins in force.
 
-    A last table names any plugin or setting that switches a fast path off.
-    Exit code 0, 2 for bad input.
+    Each value comes with its origin. The last table names any plugin or setting that switches a fast path off. Exit
+    code 0, or 2 for bad input.
+
+    \b
+    Example:
+      gangsched config view -c scheduler.yaml
     """
     registry = plugin_registry(plugins)
     switched = FeatureGates.parse(gates)

@@ -23,13 +23,13 @@ from gangsched.conform.scenario import Difference, Options, Outcome
 @click.option(
     "-k", "pattern", default="", metavar="PATTERN", help="Only names that contain PATTERN, or match it (* ? [)."
 )
-@click.option("--list", "list_only", is_flag=True, help="Print the names of the scenarios and play nothing.")
+@click.option("--list", "list_only", is_flag=True, help="List the scenarios without running them.")
 @config_option
 @plugin_option
 @click.option("--fields", default="", metavar="A,B,-C", help="Compare only fields A and B; leave out C.")
-@click.option("--state-only", is_flag=True, help="Of Volcano's sessions: shares and orders when the first one opened.")
+@click.option("--state-only", is_flag=True, help="For Volcano, compare only the initial shares and orders.")
 @click.option("-o", "--output", type=Words(["text", "json"]), default="text", show_default=True)
-@click.option("--jobs", type=click.IntRange(min=1), default=1, show_default=True, help="Processes to play in.")
+@click.option("--jobs", type=click.IntRange(min=1), default=1, show_default=True, help="Number of worker processes.")
 @click.pass_context
 def conform(
     context: click.Context,
@@ -43,13 +43,17 @@ def conform(
     output: str,
     jobs: int,
 ) -> None:
-    """Play recorded scenarios (files or folders) on the engine and compare with what the real scheduler did.
+    """Check the engine against recordings of the real schedulers.
 
-    Prints one line a difference and ends with the number of passed, failed and skipped scenarios. A scenario recorded
-    as deliberately differing passes if and only if it differs. -c stands in for the configuration of kube scenarios
-    that bring none; --plugin applies to all kube scenarios.
+    PATH is a recording or a folder of them. Each difference gets one line. A scenario marked as differing on purpose
+    passes only if it does differ. -c applies to kube-scheduler scenarios that have no configuration, and --plugin to
+    all kube-scheduler scenarios.
 
-    Exit code 0 when all pass, 1 when one fails, 2 for files that are no scenarios.
+    Exit code 0 if all pass, 1 if one fails, 2 for bad input.
+
+    \b
+    Example, in the gangsched repository:
+      gangsched conform tests/conformance -k walkthrough
     """
     if config is not None or plugins:
         warn(Engine(config, plugins=plugins).warnings)  # a fault in these is their own, not that of a scenario

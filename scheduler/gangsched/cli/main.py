@@ -35,6 +35,31 @@ VERBS = {
 }
 """Verb -> ``module:command``. A module is imported when its verb is asked for, so each verb pays for itself alone."""
 
+SUMMARIES = {
+    "Ask about a cluster": {
+        "run": "Schedule manifests and show where each pod goes.",
+        "why": "Say why a job waits and what would start it.",
+        "whatif": "Show which jobs start or are evicted after a change.",
+        "explain": "Show each node's score or rejection for a pod or group.",
+        "top": "Show the usage and fair share of queues or jobs.",
+        "builder": "Build a scenario in a browser and step through it.",
+    },
+    "Replay traces": {
+        "replay": "Replay a trace and report waits and utilisation.",
+        "compare": "Compare policies on one trace.",
+        "sweep": "Replay every mix of policies, clusters, loads and seeds.",
+    },
+    "Work with a real cluster": {
+        "record": "Record a cluster's workload as a trace.",
+        "schedule": "Run as a second scheduler, which binds and evicts real pods.",
+    },
+    "Inspect the scheduler": {
+        "config": "Show the effective scheduler configuration.",
+        "bench": "Time scheduling cycles.",
+        "conform": "Check the engine against recordings of the real schedulers.",
+    },
+}
+"""The sections of ``gangsched --help``. They are kept here so that printing them imports no command."""
 
 _LONGEST = 1000
 """Characters of an error line."""
@@ -50,6 +75,12 @@ class Gangsched(click.Group):
 
     def list_commands(self, ctx: click.Context) -> list[str]:
         return list(VERBS)
+
+    def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        width = max(map(len, VERBS))
+        for title, summaries in SUMMARIES.items():
+            with formatter.section(title):
+                formatter.write_dl([(verb.ljust(width), summary) for verb, summary in summaries.items()])
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         if cmd_name not in VERBS:
@@ -116,12 +147,13 @@ def _give_up_stdout() -> None:
 @click.group(
     cls=Gangsched,
     name="gangsched",
+    epilog="Run gangsched COMMAND --help for its options and an example.",
     invoke_without_command=True,
     context_settings={"help_option_names": ["-h", "--help"]},
 )
 @click.version_option(package_name="gangsched")
 @click.pass_context
 def main(context: click.Context) -> None:
-    """Gang scheduling for PodGroups and CompositePodGroups, as kube-scheduler does it."""
+    """Simulate and explain gang scheduling, as kube-scheduler and Volcano do it."""
     if context.invoked_subcommand is None:
         click.echo(context.get_help())

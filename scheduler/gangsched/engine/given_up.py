@@ -17,7 +17,7 @@ class GivenUp:
         found = object.__getattribute__(self, "__dict__")
         if name.startswith("__"):
             return object.__getattribute__(self, name)
-        raise GangschedError(f"the engine was broken off half-way by {found['why']}; make a new one")
+        raise GangschedError(f"this engine failed earlier ({found['why']}); create a new one")
 
 
 def give_up(core: object, problem: BaseException) -> None:

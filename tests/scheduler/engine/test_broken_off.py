@@ -117,7 +117,7 @@ def test_a_plugin_that_breaks_its_contract_ends_the_engine(
     for again in USES.values():
         with pytest.raises(GangschedError) as refused:
             again(engine)
-        assert str(refused.value) == f"the engine was broken off half-way by {broken.value}; make a new one"
+        assert str(refused.value) == f"this engine failed earlier ({broken.value}); create a new one"
 
 
 @pytest.mark.parametrize("problem", [RuntimeError("a bug"), KeyboardInterrupt()], ids=["a bug", "an interrupt"])
@@ -133,7 +133,7 @@ def test_so_does_whatever_else_is_raised_inside_a_cycle(
     with pytest.raises(type(problem)):
         engine.run()
     told = "RuntimeError: a bug" if str(problem) else "KeyboardInterrupt"
-    with pytest.raises(GangschedError, match=f"^the engine was broken off half-way by {told}; make a new one$"):
+    with pytest.raises(GangschedError, match=rf"^this engine failed earlier \({told}\); create a new one$"):
         engine.run()
     assert engine.bindings == {}
 
@@ -240,5 +240,5 @@ def test_what_breaks_off_a_cycle_of_a_host_ends_the_core(monkeypatch: pytest.Mon
         GangschedError, match=r"submit: the cycle of pod/default/p is broken off; call submit.. only when it is decided"
     ):
         cycle.submit()
-    with pytest.raises(GangschedError, match="the engine was broken off half-way by RuntimeError: a bug; make a new"):
+    with pytest.raises(GangschedError, match=r"this engine failed earlier \(RuntimeError: a bug\); create a new one"):
         core.pop()
