@@ -80,7 +80,8 @@ class Grouped(Reporting):
     """A command whose help lists the options under the headings of ``_GROUPS``."""
 
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        records = {each.opts[-1]: record for each in self.get_params(ctx) if (record := each.get_help_record(ctx))}
+        options = [each for each in self.get_params(ctx) if isinstance(each, click.Option)]
+        records = {each.opts[-1]: record for each in options if (record := each.get_help_record(ctx))}
         for title, flags in _GROUPS.items():
             with formatter.section(title):
                 formatter.write_dl([records.pop(flag) for flag in flags.split() if flag in records])
@@ -201,11 +202,11 @@ def replay(
         context.exit(1)
     finally:
         progress.end()
-    warn(late_start_warnings([pod.created / SECOND for pod in played.figures.result.ledger.all_pods()]))
+    warn(late_start_warnings([job.created / SECOND for job in played.figures.records.jobs]))
     moments = explained[0].moments if explained else None
     if explained and not moments:
         warn([f"--explain: pod {explain} was never tried"])
-    watch.close(played.figures.result.end)
+    watch.close(played.figures.records.end)
     warn(f"--why: no job {name} arrived; --out lists the jobs in groups.csv" for name in why if name not in watch.waits)
     code = 1 if played.figures.skipped and not played.figures.pods_submitted else 0
     if output == "json":

@@ -11,8 +11,9 @@ from typing import TypeVar
 
 from attrs import define, evolve, field, frozen
 
-from gangsched.traces.annotations import source_of
+from gangsched.traces.annotations import recorded_wait_of, source_of
 from gangsched_framework.gpus import GPU_MILLI, WHOLE_GPU
+from gangsched_framework.job_columns import columns_of
 from gangsched_framework.objects import QUEUE_NAME, EntityKey, Group, Node, Pod, PodGroup
 from gangsched_framework.resources import CPU, MEMORY, PODS, Resources
 
@@ -75,9 +76,13 @@ class GangRecord:
     first_pod: Pod | None = None
     name: str = field(init=False)
     row: int | None = field(init=False)
+    milli_cpu: int = field(init=False, default=0)
+    recorded_wait: int | None = field(init=False)
+    columns: Mapping[str, str] = field(init=False)
 
     def __attrs_post_init__(self) -> None:
         self.name, self.row = source_of(self.group)
+        self.recorded_wait, self.columns = recorded_wait_of(self.group), columns_of(self.group)
 
     def shrink(self, members: Iterable[PodRecord]) -> None:
         """Drop the uids and annotations of a table's finished job. No result needs them, and long traces add up."""
@@ -95,6 +100,7 @@ class GangRecord:
         self.first_pod = self.first_pod or record.pod
         if not record.restarts:
             self.gpus = round(self.gpus + record.gpus, 3)
+            self.milli_cpu += record.pod.incoming.requested.milli_cpu
         if record.duration is not None:
             self.duration = max(self.duration or 0, record.duration)
 

@@ -8,7 +8,7 @@ from typing import Any
 from attrs import frozen
 
 from gangsched.documents.columns import columns, duration, grouped
-from gangsched.replay.share_series import QueueHistory, ShareSeries
+from gangsched.replay.share_log import QueueHistory, ShareLog
 from gangsched.replay.spread import PERCENTS, Spread
 from gangsched.traces.times import seconds
 from gangsched_framework.resources import MEMORY
@@ -53,9 +53,9 @@ class QueuesSummary:
     jain_waiting: float | None
 
     @classmethod
-    def of(cls, series: ShareSeries, end: int) -> QueuesSummary:
+    def of(cls, shares: ShareLog, end: int) -> QueuesSummary:
         """``end``: the length of the replay in nanoseconds."""
-        queues = tuple(_summary(series.histories[name], end) for name in sorted(series.histories))
+        queues = tuple(_summary(history, end) for _, history in sorted(shares.histories.items()))
         return cls(
             queues,
             jain([queue.share for queue in queues if queue.share is not None]),

@@ -5,62 +5,81 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Any
 
-from gangsched.replay.ledger import GangRecord, PodRecord
+from gangsched.replay.records import Records
+from gangsched.replay.share_log import ShareLog
 from gangsched.replay.summary import ReplaySummary
-from gangsched.replay.unplaced import Reasons
-from gangsched.traces.annotations import source_of
 from gangsched.traces.times import seconds
-from gangsched_framework.objects import DEFAULT_QUEUE, QUEUE_NAME, Pod, PodGroup
 
 Row = dict[str, Any]
 
 POD_COLUMNS = ("pod", "group", "node", "created", "bound", "finished", "deleted", "queue", "job", "gpus", "why")
 GROUP_COLUMNS = (
     *("group", "minimum", "pods", "created", "placed", "finished", "deleted", "why", "queue"),
-    *("name", "row", "gpus", "duration"),
+    *("name", "row", "gpus", "duration", "cpus", "recorded_wait"),
 )
 """The columns of pods.csv and groups.csv. Scripts read them by number, so new ones go at the end."""
+SHARE_COLUMNS = ("time", "queue", "resource", "allocated", "deserved", "share")
+_OWN_COLUMNS = frozenset({*GROUP_COLUMNS, *POD_COLUMNS, *SHARE_COLUMNS, "priority", "wait", "completion"})
 
 
-def pod_rows(summary: ReplaySummary) -> Iterator[Row]:
+def extra_columns(records: Records) -> list[str]:
+    """The names of the trace's other columns. One that a result table uses itself gets the prefix ``trace_``."""
+    names = []
+    for own in records.extra_columns:
+        name = own
+        while name in _OWN_COLUMNS or (name != own and name in records.extra_columns):
+            name = f"trace_{name}"
+        names.append(name)
+    return names
+
+
+def pod_rows(records: Records) -> Iterator[Row]:
     """One row per run of a pod. ``queue`` is the one that the pod names itself."""
-    reasons = Reasons(summary.result)
-    for record in summary.result.ledger.all_pods():
-        pod = record.pod
-        group = pod.group_key.full_name if pod.group_key else None
+    for run in records.pods.runs():
+        row = run._asdict()
+        for name in ("created", "bound", "finished", "deleted"):
+            row[name] = _seconds(row[name])
+        yield row
+
+
+def group_rows(records: Records) -> Iterator[Row]:
+    """One row per PodGroup. ``queue`` is the one that the group names itself."""
+    for job, row in zip(records.jobs, job_rows(records), strict=True):
+        if job.kind == "gang":
+            yield row | {"group": job.key, "deleted": _seconds(job.deleted), "queue": job.own_queue}
+
+
+def job_rows(records: Records) -> Iterator[Row]:
+    """One row per PodGroup, then one per pod without a group, however often it restarted."""
+    extra = extra_columns(records)
+    for job in records.jobs:
         yield {
-            "pod": pod.key,
-            "group": group,
-            "node": record.node or None,
-            "created": seconds(record.created),
-            "bound": _seconds(record.bound),
-            "finished": _seconds(record.finished),
-            "deleted": _seconds(record.gone),
-            "queue": pod.annotations.get(QUEUE_NAME),
-            "job": group if record.gang is not None else str(pod.entity_key),
-            "gpus": record.gpus,
-            "why": reasons.of_pod(record) if record.bound is None else None,
+            "job": job.key,
+            "name": job.name or job.key.rpartition("/")[2],
+            "row": job.row,
+            "queue": job.queue,
+            "priority": job.priority,
+            "pods": job.pods,
+            "minimum": job.minimum,
+            "gpus": job.gpus,
+            "duration": _seconds(job.duration),
+            "created": seconds(job.created),
+            "placed": _seconds(job.placed),
+            "finished": _seconds(job.finished),
+            "wait": None if job.placed is None else seconds(job.placed - job.created),
+            "completion": None if job.finished is None else seconds(job.finished - job.created),
+            "why": job.why,
+            "cpus": job.milli_cpu / 1000 if job.milli_cpu % 1000 else job.milli_cpu // 1000,
+            "recorded_wait": _seconds(job.recorded_wait),
+            **{name: cell or None for name, cell in zip(extra, job.extra, strict=True)},
         }
 
 
-def group_rows(summary: ReplaySummary) -> Iterator[Row]:
-    """One row per PodGroup. ``queue`` is the one that the group names itself."""
-    reasons = Reasons(summary.result)
-    for gang in summary.result.ledger.all_gangs():
-        own = {"deleted": _seconds(gang.gone), "queue": gang.group.annotations.get(QUEUE_NAME)}
-        yield {**_gang_row(gang, reasons), "group": gang.group.key.full_name, **own}
-
-
-def job_rows(summary: ReplaySummary) -> Iterator[Row]:
-    """One row per PodGroup, then one per pod without a group, however often it restarted."""
-    ledger, reasons = summary.result.ledger, Reasons(summary.result)
-    for gang in ledger.all_gangs():
-        yield _gang_row(gang, reasons)
-    alone = [record for record in ledger.all_pods() if record.gang is None]
-    last_run = {(record.pod.key, record.arrived): record for record in alone if record.restarts}
-    for record in alone:
-        if not record.restarts:
-            yield _plain_row(record, last_run.get((record.pod.key, record.arrived), record), reasons)
+def share_rows(shares: ShareLog) -> Iterator[Row]:
+    """One row per sample, queue and resource. The share is allocated / deserved."""
+    for time, queue, resource, held, deserved in shares.rows():
+        values = seconds(time), queue, resource, held, deserved, held / deserved if deserved else None
+        yield dict(zip(SHARE_COLUMNS, values, strict=True))
 
 
 def queue_rows(summary: ReplaySummary, jobs: Sequence[Row]) -> Iterator[Row]:
@@ -80,47 +99,6 @@ def queue_rows(summary: ReplaySummary, jobs: Sequence[Row]) -> Iterator[Row]:
             "max_wait": max(waits, default=None),
             "share": shares.get(name),
         }
-
-
-def _gang_row(gang: GangRecord, reasons: Reasons) -> Row:
-    group = gang.group
-    return {
-        **_names(group.key.full_name, gang.name, gang.row, group, gang.first_pod),
-        "priority": group.effective_priority,
-        "pods": gang.pods,
-        "minimum": group.required,
-        "gpus": gang.gpus,
-        **_times(gang.duration, gang.created, gang.placed, gang.finished),
-        "why": reasons.of_gang(gang) if gang.placed is None else None,
-    }
-
-
-def _plain_row(first: PodRecord, last: PodRecord, reasons: Reasons) -> Row:
-    return {
-        **_names(str(first.pod.entity_key), *source_of(first.pod), first.pod),
-        "priority": first.pod.priority,
-        "pods": 1,
-        "minimum": 1,
-        "gpus": first.gpus,
-        **_times(first.duration, first.created, first.bound, last.finished),
-        "why": reasons.of_pod(first) if first.bound is None else None,
-    }
-
-
-def _names(key: str, name: str, row: int | None, *objects: Pod | PodGroup | None) -> Row:
-    queues = (obj.annotations.get(QUEUE_NAME) for obj in objects if obj is not None)
-    return {"job": key, "name": name, "row": row, "queue": next(filter(None, queues), DEFAULT_QUEUE)}
-
-
-def _times(duration: int | None, created: int, placed: int | None, finished: int | None) -> Row:
-    return {
-        "duration": _seconds(duration),
-        "created": seconds(created),
-        "placed": _seconds(placed),
-        "finished": _seconds(finished),
-        "wait": None if placed is None else seconds(placed - created),
-        "completion": None if finished is None else seconds(finished - created),
-    }
 
 
 def _seconds(time: int | None) -> int | float | None:

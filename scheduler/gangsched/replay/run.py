@@ -31,7 +31,8 @@ from gangsched.replay.options import (
 from gangsched.replay.options import nanoseconds as nanoseconds
 from gangsched.replay.player import Player
 from gangsched.replay.recorded import for_engine
-from gangsched.replay.share_series import HEADER, ShareSeries, csv_row
+from gangsched.replay.share_log import ShareLog
+from gangsched.replay.share_series import ShareSeries
 from gangsched.replay.summary import ReplaySummary, summarise
 from gangsched.replay.text import replay_text
 from gangsched.traces.complaints import Complaints
@@ -51,9 +52,9 @@ _ENGINE_OPTIONS = ("policy", "retry", "plugins", "node_order", "group_scheduling
 class Replay:
     """A finished replay. Each table is a list of dicts for ``pandas.DataFrame``, built when it is first used."""
 
-    def __init__(self, figures: ReplaySummary, series: ShareSeries | None) -> None:
+    def __init__(self, figures: ReplaySummary, shares: ShareLog | None) -> None:
         self.figures = figures
-        self._samples = [] if series is None else list(series.rows())  # the series itself cannot be pickled
+        self._shares = shares
 
     @cached_property
     def summary(self) -> dict[str, Any]:
@@ -63,13 +64,13 @@ class Replay:
     @cached_property
     def jobs(self) -> list[tables.Row]:
         """One row per gang or plain pod."""
-        return list(tables.job_rows(self.figures))
+        return list(tables.job_rows(self.figures.records))
 
     @cached_property
     def pods(self) -> list[tables.Row]:
         """One row per run of a pod; joins ``jobs`` on ``job`` and ``queues`` on ``queue``."""
         queues = {job["job"]: job["queue"] for job in self.jobs}
-        return [row | {"queue": queues.get(row["job"], row["queue"])} for row in tables.pod_rows(self.figures)]
+        return [row | {"queue": queues.get(row["job"], row["queue"])} for row in tables.pod_rows(self.figures.records)]
 
     @cached_property
     def queues(self) -> list[tables.Row]:
@@ -79,13 +80,12 @@ class Replay:
     @cached_property
     def shares(self) -> list[tables.Row]:
         """What each queue held and deserved over time. Empty unless the policy shares fairly or queues were given."""
-        rows = (zip(HEADER, csv_row(sample), strict=True) for sample in self._samples)
-        return [{name: None if value == "" else value for name, value in row} for row in rows]
+        return [] if self._shares is None else list(tables.share_rows(self._shares))
 
     @property
     def bindings(self) -> dict[str, str]:
         """The node of every pod that was ever bound."""
-        return self.figures.result.bindings
+        return self.figures.records.pods.bindings()
 
     def __repr__(self) -> str:
         return replay_text(self.figures)
@@ -126,7 +126,7 @@ def replay_trace(
             grace=nanoseconds(options.grace, "grace"),
             declare_queues=series is not None and isinstance(source, TableTrace),
         )
-        replay = Replay(_play(player, source, present, options.policy, series), series)
+        replay = Replay(_play(player, source, present, options.policy, series), None if series is None else series.log)
         if folder is not None:
             _publish(folder, replay, engine, source, _recorded(options, complaints.path))
     return replay
@@ -153,7 +153,11 @@ def _play(
     result = player.play(notes.watching(for_engine(source, player.engine, policy)), present)
     for line in notes.lines():
         player.complaints.tell(line)
-    figures = summarise(result, series, source.reader.left_out if isinstance(source, TableTrace) else {})
+    figures = (
+        summarise(result, series, source.reader.left_out, source.extra_columns)
+        if isinstance(source, TableTrace)
+        else summarise(result, series)
+    )
     return evolve(figures, skipped=tuple(source.decoder.context.skipped_workloads.values()))
 
 
@@ -256,11 +260,14 @@ def _publish(folder: RunFolder, replay: Replay, engine: Engine, source: EventSou
         "options": {**options, "load": variation.load, "operator_gangs": source.decoder.context.operator_gangs},
     }
     csvs: dict[str, CsvTable] = {
-        "pods.csv": (tables.POD_COLUMNS, tables.pod_rows(replay.figures)),
-        "groups.csv": (tables.GROUP_COLUMNS, tables.group_rows(replay.figures)),
+        "pods.csv": (tables.POD_COLUMNS, tables.pod_rows(replay.figures.records)),
+        "groups.csv": (
+            (*tables.GROUP_COLUMNS, *tables.extra_columns(replay.figures.records)),
+            tables.group_rows(replay.figures.records),
+        ),
     }
     if replay.figures.queues is not None:
-        csvs["queues.csv"] = (HEADER, replay.shares)
+        csvs["queues.csv"] = (tables.SHARE_COLUMNS, replay.shares)
     config = describe(engine.config, engine.registry).as_dict()
     folder.publish({"config.json": config, "summary.json": replay.summary, "run.json": run}, csvs)
 

@@ -2,12 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
+from math import fsum
+from typing import TypeVar
 
 from attrs import frozen
 
 PERCENTS = (50, 90, 99)
+SLOWDOWN_BOUND = 10
+"""Seconds. Without a bound, the shortest jobs would decide the mean slowdown."""
 _MILLISECOND = 1_000_000
+_Number = TypeVar("_Number", int, float)
 
 
 @frozen
@@ -27,11 +32,23 @@ class Spread:
         values = sorted(durations)
         if not values:
             return cls(0, 0, (0,) * len(PERCENTS), 0)
-        ranks = (-(-percent * len(values) // 100) for percent in PERCENTS)
-        return cls(len(values), sum(values) // len(values), tuple(values[rank - 1] for rank in ranks), values[-1])
+        return cls(len(values), sum(values) // len(values), _percentiles(values), values[-1])
 
     def document(self) -> dict[str, float | int]:
         """In seconds, to the millisecond."""
         named = {f"p{percent}": value for percent, value in zip(PERCENTS, self.percentiles, strict=True)}
         values = {"mean": self.mean, **named, "max": self.maximum}
         return {"count": self.count, **{name: (value // _MILLISECOND) / 1000 for name, value in values.items()}}
+
+
+def spread_of_ratios(ratios: Iterable[float]) -> dict[str, float]:
+    """The keys of ``Spread.document``, for values that are not durations."""
+    values = sorted(ratios)
+    known = values or [0.0]
+    named = {f"p{percent}": value for percent, value in zip(PERCENTS, _percentiles(known), strict=True)}
+    figures = {"mean": fsum(known) / len(known), **named, "max": known[-1]}
+    return {"count": len(values), **{name: round(value, 6) for name, value in figures.items()}}
+
+
+def _percentiles(ordered: Sequence[_Number]) -> tuple[_Number, ...]:
+    return tuple(ordered[-(-percent * len(ordered) // 100) - 1] for percent in PERCENTS)

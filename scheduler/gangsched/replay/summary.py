@@ -3,23 +3,23 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from attrs import asdict, frozen
+from attrs import asdict, evolve, frozen
 
 from gangsched.manifests.context import SkippedWorkload
 from gangsched.replay import queue_summary
+from gangsched.replay.engine_records import records_of
 from gangsched.replay.evictions import Evictions
-from gangsched.replay.ledger import GangRecord, Integrals, PodRecord, gpus_in
+from gangsched.replay.ledger import Integrals, gpus_in
 from gangsched.replay.player import ReplayResult
 from gangsched.replay.queue_summary import QueuesSummary
+from gangsched.replay.records import JobRecord, NeverPlaced, Records
+from gangsched.replay.share_log import ShareLog
 from gangsched.replay.share_series import ShareSeries
-from gangsched.replay.spread import Spread
-from gangsched.replay.unplaced import Reasons
-from gangsched.traces.annotations import JOB_NAME
-from gangsched.traces.times import seconds
-from gangsched_framework.objects import Pod, PodGroup
+from gangsched.replay.spread import SLOWDOWN_BOUND, Spread, spread_of_ratios
+from gangsched.traces.times import SECOND, seconds
 from gangsched_framework.resources import CPU, MEMORY
 
 DEFINITIONS = {
@@ -32,11 +32,16 @@ DEFINITIONS = {
     "of placed plain pods, from arrival to the first binding",
     "completion": "of finished gangs, from the arrival of the group to the end of its last pod; "
     "of finished plain pods, from arrival to end",
+    "recorded": "the waits that the trace itself recorded, of all jobs that arrived in the replay and have one",
+    "bounded_slowdown": f"of finished jobs, max(1, completion / max(duration, {SLOWDOWN_BOUND} s))",
     "percentiles": "nearest rank: the smallest value that so many percent of all do not exceed",
     "gpu_utilisation": "GPUs requested by running pods, integrated over time, divided by the integral of the "
     "allocatable GPUs, from time 0 to the last thing that happened; resources named */gpu count",
     "gpu_utilisation_until_last_arrival": "the same up to the last event of the trace, without the tail in which "
     "the cluster empties",
+    "main_resource": "gpu if any job asks for GPUs, else cpu, else memory. main_utilisation is defined for it as "
+    "gpu_utilisation is for GPUs",
+    "path": "engine, or job-level if the replay kept one record for each job and no pods; the results are equal",
     "preemption": "cycles: those that evicted somebody. victims: evictions of pods, by priority of what was evicted "
     "(the group that decided, else the pod). finished: victims that succeeded within the grace period. "
     "lost_gpu_seconds: of the other victims, the time from binding to the decision to evict, times the GPUs requested; "
@@ -45,16 +50,6 @@ DEFINITIONS = {
     "decisions_hash": "SHA-256 chain over bindings, nominations, evictions and condition transitions with their "
     "time, in the order of decision; equal for equal inputs on every machine and Python",
 }
-
-
-@frozen
-class NeverPlaced:
-    """A gang or pod that was not placed, since when it waits (ns) and why. ``name`` is its name in a job table."""
-
-    gang: str
-    since: int
-    why: str
-    name: str = ""
 
 
 @frozen
@@ -96,7 +91,7 @@ class PreemptionSummary:
 class ReplaySummary:
     """The figures of one replay; times in nanoseconds, shares from 0 to 1 (None = nothing of the kind was offered)."""
 
-    result: ReplayResult
+    records: Records
     gangs_submitted: int
     gangs_placed: int
     gangs_finished: int
@@ -105,19 +100,31 @@ class ReplaySummary:
     pods_finished: int
     waiting: Spread
     completion: Spread
+    recorded_waiting: Spread
+    bounded_slowdown: Mapping[str, float]
+    main_resource: str | None
     gpu_utilisation: float | None
     gpu_utilisation_until_last_arrival: float | None
     utilisation: Mapping[str, float]
     never_placed: tuple[NeverPlaced, ...]
-    preemption: PreemptionSummary | None
     queues: QueuesSummary | None = None
     never_placed_pods: tuple[NeverPlaced, ...] = ()
     left_out: Mapping[str, int] = {}
     skipped: tuple[SkippedWorkload, ...] = ()
+    preemption: PreemptionSummary | None = None
+    result: ReplayResult | None = None
+    """The player's result, if the replay ran on the engine."""
+
+    def utilisation_of(self, resource: str | None) -> tuple[float | None, float | None]:
+        """Of ``gpu``, ``cpu`` or ``memory``: over the whole replay, and until the last arrival."""
+        if resource == "gpu":
+            return self.gpu_utilisation, self.gpu_utilisation_until_last_arrival
+        return _share(self.records.whole, resource or ""), _share(self.records.busy, resource or "")
 
     def document(self) -> dict[str, Any]:
         """For JSON: everything but the bindings, with the definitions."""
-        result = self.result
+        result, main = self.records, self.utilisation_of(self.main_resource)
+        recorded = {"waiting_seconds": self.recorded_waiting.document()}
         return {
             "trace": {
                 "format": result.header.format,
@@ -129,7 +136,8 @@ class ReplaySummary:
             },
             "end_seconds": seconds(result.end),
             "last_arrival_seconds": seconds(result.arrived),
-            "cycles": result.tries,
+            "path": result.path,
+            "cycles": result.cycles,
             "gangs": {
                 "submitted": self.gangs_submitted,
                 "placed": self.gangs_placed,
@@ -143,6 +151,11 @@ class ReplaySummary:
             },
             "waiting_seconds": self.waiting.document(),
             "completion_seconds": self.completion.document(),
+            "bounded_slowdown": dict(self.bounded_slowdown),
+            **({"recorded": recorded} if self.recorded_waiting.count else {}),
+            "main_resource": self.main_resource,
+            "main_utilisation": main[0],
+            "main_utilisation_until_last_arrival": main[1],
             "gpu_utilisation": self.gpu_utilisation,
             "gpu_utilisation_until_last_arrival": self.gpu_utilisation_until_last_arrival,
             "utilisation": dict(self.utilisation),
@@ -161,45 +174,59 @@ class ReplaySummary:
         }
 
     def _definitions(self) -> dict[str, str]:
-        own = {name: text for name, text in DEFINITIONS.items() if name != "preemption" or self.preemption is not None}
+        applies = {"preemption": self.preemption is not None, "recorded": self.recorded_waiting.count > 0}
+        own = {name: text for name, text in DEFINITIONS.items() if applies.get(name, True)}
         return own | (queue_summary.DEFINITIONS if self.queues is not None else {})
 
 
 def summarise(
-    result: ReplayResult, series: ShareSeries | None = None, left_out: Mapping[str, int] | None = None
+    result: ReplayResult,
+    series: ShareSeries | None = None,
+    left_out: Mapping[str, int] | None = None,
+    extra_columns: Sequence[str] = (),
 ) -> ReplaySummary:
     """All figures of a replay; with a ``series`` those of queues too. ``left_out``: rows of a table by reason."""
-    ledger = result.ledger
-    pods, gangs = list(ledger.all_pods()), list(ledger.all_gangs())
-    first = [record for record in pods if not record.restarts]
-    plain = [record for record in pods if not record.pod.group_name]
-    whole, busy = ledger.integrals_at(result.end), ledger.arrived
-    reasons = Reasons(result)
-    unplaced = [pod for pod in pods if pod.bound is None and (pod.gang is None or pod.gang.placed is not None)]
+    summary = summarise_records(records_of(result, extra_columns), None if series is None else series.log, left_out)
+    return evolve(summary, preemption=PreemptionSummary.of(result.evictions), result=result)
+
+
+def summarise_records(records: Records, shares: ShareLog | None, left_out: Mapping[str, int] | None) -> ReplaySummary:
+    jobs, whole = [job for job in records.jobs if job.kind != "orphan"], records.whole
+    gangs = [job for job in jobs if job.kind == "gang"]
+    unplaced = tuple(NeverPlaced(job.key, job.created, job.why or "", job.name) for job in gangs if job.placed is None)
     return ReplaySummary(
-        result,
+        records,
         len(gangs),
-        sum(gang.placed is not None for gang in gangs),
+        len(gangs) - len(unplaced),
         sum(gang.finished is not None for gang in gangs),
-        len(first),
-        sum(pod.bound is not None for pod in first),
-        sum(pod.finished is not None for pod in pods),
-        Spread.of(_spans(gangs, "placed") + _spans([pod for pod in plain if not pod.restarts], "bound")),
-        Spread.of(_spans(gangs, "finished") + _spans(plain, "finished")),
-        _gpu_share(whole),
-        _gpu_share(busy),
-        {name: share for name in _used(whole) if (share := _share(whole, name)) is not None},
-        tuple(_never_placed(gang.group, gang.created, reasons.of_gang(gang)) for gang in gangs if gang.placed is None),
-        PreemptionSummary.of(result.evictions),
-        QueuesSummary.of(series, result.end) if series is not None else None,
-        tuple(_never_placed(pod.pod, pod.created, reasons.of_pod(pod)) for pod in unplaced),
-        dict(left_out or {}),
+        *records.pods.counts(),
+        waiting=Spread.of([job.placed - job.created for job in jobs if job.placed is not None]),
+        completion=Spread.of([job.finished - job.created for job in jobs if job.finished is not None]),
+        recorded_waiting=Spread.of([job.recorded_wait for job in jobs if job.recorded_wait is not None]),
+        bounded_slowdown=spread_of_ratios(_slowdowns(jobs)),
+        main_resource=_main_resource(records),
+        gpu_utilisation=_gpu_share(whole),
+        gpu_utilisation_until_last_arrival=_gpu_share(records.busy),
+        utilisation={name: share for name in _used(whole) if (share := _share(whole, name)) is not None},
+        never_placed=unplaced,
+        queues=None if shares is None else QueuesSummary.of(shares, records.end),
+        never_placed_pods=records.pods.never_placed(),
+        left_out=dict(left_out or {}),
     )
 
 
-def _spans(records: list[GangRecord] | list[PodRecord], end: str) -> list[int]:
-    """Nanoseconds from arrival to the moment named ``end``, of those that came so far."""
-    return [moment - record.arrived for record in records if (moment := getattr(record, end)) is not None]
+def _slowdowns(jobs: Sequence[JobRecord]) -> Iterator[float]:
+    bound = SLOWDOWN_BOUND * SECOND
+    for job in jobs:
+        if job.finished is not None and job.placed is not None:
+            ran = job.finished - job.placed if job.duration is None else job.duration
+            yield max(1.0, (job.finished - job.created) / max(ran, bound))
+
+
+def _main_resource(records: Records) -> str | None:
+    if any(job.gpus for job in records.jobs):
+        return "gpu"
+    return CPU if any(job.milli_cpu for job in records.jobs) else MEMORY if records.whole.served.get(MEMORY) else None
 
 
 def _gpu_share(integrals: Integrals) -> float | None:
@@ -217,7 +244,3 @@ def _used(integrals: Integrals) -> list[str]:
 def _share(integrals: Integrals, name: str) -> float | None:
     offered = integrals.offered.get(name, 0)
     return round(integrals.served.get(name, 0) / offered, 6) if offered else None
-
-
-def _never_placed(obj: Pod | PodGroup, since: int, why: str) -> NeverPlaced:
-    return NeverPlaced(f"{obj.namespace}/{obj.name}", since, why, obj.annotations.get(JOB_NAME, ""))

@@ -2,18 +2,22 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+
 from gangsched.documents.columns import columns, duration, grouped
 from gangsched.replay.queue_summary import queues_text
+from gangsched.replay.records import NeverPlaced
 from gangsched.replay.spread import PERCENTS, Spread
-from gangsched.replay.summary import NeverPlaced, PreemptionSummary, ReplaySummary
+from gangsched.replay.summary import PreemptionSummary, ReplaySummary
 from gangsched.traces.times import seconds
 
 _MOST_REASONS = 10
+_TITLES = {"gpu": "GPU", "cpu": "CPU", "memory": "memory"}
 
 
 def replay_text(summary: ReplaySummary) -> str:
     """The table ``gangsched replay`` prints; no bindings."""
-    result = summary.result
+    result = summary.records
     counts = [
         ("", "SUBMITTED", "PLACED", "FINISHED"),
         ("gangs", *map(grouped, (summary.gangs_submitted, summary.gangs_placed, summary.gangs_finished))),
@@ -22,12 +26,15 @@ def replay_text(summary: ReplaySummary) -> str:
     spreads = [
         ("", "MEAN", *(f"P{percent}" for percent in PERCENTS), "MAX"),
         ("waiting", *_spread(summary.waiting)),
+        *([("recorded waiting", *_spread(summary.recorded_waiting))] if summary.recorded_waiting.count else []),
         ("completion", *_spread(summary.completion)),
+        ("bounded slowdown", *_ratios(summary.bounded_slowdown)),
     ]
+    asked = [name for name in _TITLES if name == (summary.main_resource or "gpu") or name in summary.utilisation]
     facts = [
         ("virtual time", f"{duration(result.end)} (last arrival at {duration(result.arrived)})"),
-        ("cycles", grouped(result.tries)),
-        ("GPU utilisation", _utilisation(summary)),
+        ("cycles", grouped(result.cycles)),
+        *((f"{_TITLES[name]} utilisation", _utilisation(summary, name)) for name in asked),
         ("decisions", grouped(result.decisions)),
         ("decisions_hash", result.decisions_hash),
     ]
@@ -49,12 +56,16 @@ def _spread(spread: Spread) -> list[str]:
     return [duration(value) for value in (spread.mean, *spread.percentiles, spread.maximum)]
 
 
-def _utilisation(summary: ReplaySummary) -> str:
-    if summary.gpu_utilisation is None:
-        has_gpus = any(amount for name, amount in summary.result.ledger.capacity.items() if name.endswith("/gpu"))
-        return "- (no time passed)" if has_gpus else "- (no node has GPUs)"
-    until = summary.gpu_utilisation_until_last_arrival
-    return f"{summary.gpu_utilisation:.1%}" + ("" if until is None else f" ({until:.1%} until the last arrival)")
+def _ratios(spread: Mapping[str, float]) -> list[str]:
+    return [f"{value:,.2f}" if spread["count"] else "-" for name, value in spread.items() if name != "count"]
+
+
+def _utilisation(summary: ReplaySummary, resource: str) -> str:
+    whole, until = summary.utilisation_of(resource)
+    if whole is None:
+        offered = any(amount for name, amount in summary.records.capacity.items() if name.split("/")[-1] == resource)
+        return "- (no time passed)" if offered else f"- (no node has {_TITLES[resource]}{'s' * (resource != 'memory')})"
+    return f"{whole:.1%}" + ("" if until is None else f" ({until:.1%} until the last arrival)")
 
 
 def _preemption(preemption: PreemptionSummary) -> str:

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from gangsched.replay.queue_summary import jain
-from gangsched.replay.share_series import MOST_SAMPLES
+from gangsched.replay.share_log import MOST_SAMPLES
 from tests.scheduler.cli.command import gangsched, gangsched_json
 
 HEADER = {

@@ -1,0 +1,133 @@
+"""Turns the ledger of a replay on the engine into plain records."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+
+from attrs import frozen
+
+from gangsched.replay.ledger import GangRecord, PodRecord
+from gangsched.replay.player import ReplayResult
+from gangsched.replay.records import JobRecord, NeverPlaced, PodRun, Records
+from gangsched.replay.unplaced import Reasons
+from gangsched.traces.annotations import JOB_NAME, recorded_wait_of, source_of
+from gangsched_framework.job_columns import columns_of
+from gangsched_framework.objects import DEFAULT_QUEUE, QUEUE_NAME
+
+
+def records_of(result: ReplayResult, extra_columns: Sequence[str] = ()) -> Records:
+    """``extra_columns``: the other columns of a job table. Those that annotations name are added to them."""
+    ledger, reasons = result.ledger, Reasons(result)
+    alone = [record for record in ledger.all_pods() if record.gang is None]
+    last_run = {(record.pod.key, record.arrived): record for record in alone if record.restarts}
+    cells = [*(gang.columns for gang in ledger.all_gangs()), *(columns_of(record.pod) for record in alone)]
+    columns = tuple(dict.fromkeys([*extra_columns, *(name for each in cells for name in each)]))
+    jobs = [_gang(gang, columns, reasons) for gang in ledger.all_gangs()]
+    for record in alone:
+        if not record.restarts:
+            jobs.append(_pod(record, last_run.get((record.pod.key, record.arrived), record), columns, reasons))
+    return Records(
+        path="engine",
+        header=result.header,
+        jobs=jobs,
+        extra_columns=columns,
+        pods=_LedgerPods(result, reasons),
+        capacity=ledger.capacity,
+        whole=ledger.integrals_at(result.end),
+        busy=ledger.arrived,
+        arrived=result.arrived,
+        end=result.end,
+        events=result.events,
+        skipped=result.skipped,
+        first_skipped=result.first_skipped,
+        cycles=result.tries,
+        decisions=result.decisions,
+        decisions_hash=result.decisions_hash,
+    )
+
+
+def _gang(gang: GangRecord, columns: Sequence[str], reasons: Reasons) -> JobRecord:
+    group, queue = gang.group, gang.group.annotations.get(QUEUE_NAME)
+    return JobRecord(
+        kind="gang",
+        key=group.key.full_name,
+        name=group.annotations.get(JOB_NAME, "") if gang.name == group.name else gang.name,
+        row=gang.row,
+        queue=queue or (gang.first_pod.annotations.get(QUEUE_NAME) if gang.first_pod else None) or DEFAULT_QUEUE,
+        own_queue=queue,
+        priority=group.effective_priority,
+        pods=gang.pods,
+        minimum=group.required,
+        gpus=gang.gpus,
+        milli_cpu=gang.milli_cpu,
+        duration=gang.duration,
+        recorded_wait=gang.recorded_wait,
+        extra=_cells(gang.columns, columns),
+        created=gang.created,
+        placed=gang.placed,
+        finished=gang.finished,
+        deleted=gang.gone,
+        why=reasons.of_gang(gang) if gang.placed is None else None,
+    )
+
+
+def _pod(first: PodRecord, last: PodRecord, columns: Sequence[str], reasons: Reasons) -> JobRecord:
+    pod, queue = first.pod, first.pod.annotations.get(QUEUE_NAME)
+    return JobRecord(
+        kind="orphan" if pod.group_name else "pod",
+        key=str(pod.entity_key),
+        name=pod.annotations.get(JOB_NAME, ""),
+        row=source_of(pod)[1],
+        queue=queue or DEFAULT_QUEUE,
+        own_queue=queue,
+        priority=pod.priority,
+        pods=1,
+        minimum=1,
+        gpus=first.gpus,
+        milli_cpu=pod.incoming.requested.milli_cpu,
+        duration=first.duration,
+        recorded_wait=recorded_wait_of(pod),
+        extra=_cells(columns_of(pod), columns),
+        created=first.created,
+        placed=first.bound,
+        finished=last.finished,
+        deleted=last.gone,
+        why=reasons.of_pod(first) if first.bound is None else None,
+    )
+
+
+def _cells(cells: Mapping[str, str], columns: Sequence[str]) -> tuple[str, ...]:
+    return tuple(cells.get(name, "") for name in columns)
+
+
+@frozen
+class _LedgerPods:
+    """Implements ``Pods``."""
+
+    _result: ReplayResult
+    _reasons: Reasons
+
+    def runs(self) -> Iterator[PodRun]:
+        for record in self._result.ledger.all_pods():
+            pod, times = record.pod, (record.created, record.bound, record.finished, record.gone)
+            group = pod.group_key.full_name if pod.group_key else None
+            job = group if record.gang is not None else str(pod.entity_key)
+            why = self._reasons.of_pod(record) if record.bound is None else None
+            yield PodRun(
+                pod.key, group, record.node or None, *times, pod.annotations.get(QUEUE_NAME), job, record.gpus, why
+            )
+
+    def bindings(self) -> dict[str, str]:
+        return self._result.bindings
+
+    def counts(self) -> tuple[int, int, int]:
+        pods = list(self._result.ledger.all_pods())
+        first = [record for record in pods if not record.restarts]
+        return len(first), sum(pod.bound is not None for pod in first), sum(pod.finished is not None for pod in pods)
+
+    def never_placed(self) -> tuple[NeverPlaced, ...]:
+        return tuple(
+            NeverPlaced(each.pod.key, each.created, self._reasons.of_pod(each), each.pod.annotations.get(JOB_NAME, ""))
+            for each in self._result.ledger.all_pods()
+            if each.bound is None and (each.gang is None or each.gang.placed is not None)
+        )

@@ -1,0 +1,103 @@
+"""The plain records that a replay leaves. Reports read only these. Times are nanoseconds; None did not happen."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Literal, NamedTuple, Protocol
+
+from attrs import define, frozen
+
+from gangsched.replay.ledger import Integrals
+from gangsched.traces.events import TraceHeader
+
+
+@define(eq=False, weakref_slot=False)
+class JobRecord:
+    """A PodGroup, or a pod without one however often it restarted. An ``orphan`` pod names a group that is not there.
+
+    ``name`` and ``row`` are those in a job table, if there is one. ``own_queue`` is the queue that the group itself
+    names. ``recorded_wait`` is the wait that the trace recorded. ``extra`` has a cell for each of
+    ``Records.extra_columns``. ``why`` is the reason for never being placed.
+    """
+
+    kind: Literal["gang", "pod", "orphan"]
+    key: str
+    name: str
+    row: int | None
+    queue: str
+    own_queue: str | None
+    priority: int
+    pods: int
+    minimum: int
+    gpus: float
+    milli_cpu: int
+    duration: int | None
+    recorded_wait: int | None
+    extra: Sequence[str]
+    created: int
+    placed: int | None = None
+    finished: int | None = None
+    deleted: int | None = None
+    why: str | None = None
+
+
+class PodRun(NamedTuple):
+    """One run of a pod. ``queue`` is the one that the pod itself names; ``job`` is the key of its JobRecord."""
+
+    pod: str
+    group: str | None
+    node: str | None
+    created: int
+    bound: int | None
+    finished: int | None
+    deleted: int | None
+    queue: str | None
+    job: str | None
+    gpus: float
+    why: str | None
+
+
+@frozen
+class NeverPlaced:
+    """A gang or pod that was not placed, since when it waits and why. ``name`` is its name in a job table."""
+
+    gang: str
+    since: int
+    why: str
+    name: str = ""
+
+
+class Pods(Protocol):
+    """The pods of a replay. There can be millions, so they are listed only on request."""
+
+    def runs(self) -> Iterator[PodRun]: ...
+    def bindings(self) -> dict[str, str]: ...
+    def counts(self) -> tuple[int, int, int]:
+        """Submitted, placed and finished."""
+        ...
+
+    def never_placed(self) -> tuple[NeverPlaced, ...]:
+        """The pods left without a node, apart from those of gangs that were never placed."""
+        ...
+
+
+@frozen(kw_only=True)
+class Records:
+    """One replay. ``whole`` and ``busy`` are the integrals up to ``end`` and up to the last arrival."""
+
+    path: Literal["engine", "job-level"]
+    header: TraceHeader
+    jobs: Sequence[JobRecord]
+    extra_columns: Sequence[str]
+    pods: Pods
+    capacity: Mapping[str, int]
+    whole: Integrals
+    busy: Integrals
+    arrived: int
+    end: int
+    events: int
+    skipped: int
+    first_skipped: str
+    cycles: int
+    decisions: int
+    decisions_hash: str
