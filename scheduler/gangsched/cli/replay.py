@@ -39,6 +39,7 @@ from gangsched.replay.run import nanoseconds, replay_trace
 from gangsched.replay.text import replay_text
 from gangsched.replay.waits import WaitWatch
 from gangsched.traces.formats import FORMATS
+from gangsched.traces.tables.variation import Resample
 
 
 class Moment(click.ParamType[str]):
@@ -99,13 +100,26 @@ class Grouped(Reporting):
     help=f"One of {', '.join(FORMATS)}. By default the content decides.",
 )
 @click.option("--columns", metavar="FIELD=NAME,…", help="Job tables: like submit=arrival,duration=took:min,gpus=cards.")
-@click.option("--nodes", metavar="FILE|COUNTxSHAPE", help="Nodes at time 0, as manifests, a table or like 80x8gpu.")
+@click.option(
+    "--nodes",
+    multiple=True,
+    callback=lambda _context, _option, names: names[0] if len(names) == 1 else list(names) or None,
+    metavar="FILE|COUNTxSHAPE",
+    help="Nodes at time 0, as manifests, a table or like 80x8gpu. Repeat it to add more to the same cluster.",
+)
 @click.option("--queues", metavar="FILE", help="Queues at time 0, as manifests; then shares are reported, too.")
 @click.option("--until", type=Moment(), help="End after this time: seconds, or like 1d12h.")
 @click.option(
     "--load", type=float, default=1, metavar="FACTOR", help="Job tables: jobs arrive this many times as fast."
 )
 @click.option("--seed", type=click.IntRange(min=0), metavar="N", help="Job tables: resample the jobs, as sweep does.")
+@click.option(
+    "--resample",
+    type=Words(get_args(Resample)),
+    default="jobs",
+    show_default=True,
+    help="What a seed does: draw jobs with replacement, or shuffle whole weeks or days, which keeps the load.",
+)
 @gangs_option
 @policy_option
 @retry_option
@@ -129,9 +143,15 @@ class Grouped(Reporting):
 @click.option(
     "--evicted",
     type=Words(get_args(Fate)),
-    default="restart",
-    show_default=True,
-    help="What becomes of an evicted pod: it restarts from the beginning, or never comes back.",
+    help="An evicted pod restarts from the beginning, resumes where it stopped, or never comes back.  "
+    "[default: restart; resume under srtf or with --restart-cost]",
+)
+@click.option(
+    "--restart-cost",
+    type=Moment(),
+    metavar="DURATION",
+    default="0s",
+    help="Extra run time that a resumed pod needs each time it starts again.",
 )
 @click.option(
     "--grace",

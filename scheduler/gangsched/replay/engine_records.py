@@ -23,9 +23,8 @@ def records_of(result: ReplayResult, extra_columns: Sequence[str] = ()) -> Recor
     cells = [*(gang.columns for gang in ledger.all_gangs()), *(columns_of(record.pod) for record in alone)]
     columns = tuple(dict.fromkeys([*extra_columns, *(name for each in cells for name in each)]))
     jobs = [_gang(gang, columns, reasons) for gang in ledger.all_gangs()]
-    for record in alone:
-        if not record.restarts:
-            jobs.append(_pod(record, last_run.get((record.pod.key, record.arrived), record), columns, reasons))
+    firsts = (record for record in alone if not record.restarts)
+    jobs += [_pod(first, last_run.get((first.pod.key, first.arrived), first), columns, reasons) for first in firsts]
     return Records(
         path="engine",
         header=result.header,

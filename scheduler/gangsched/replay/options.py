@@ -18,6 +18,7 @@ from gangsched.documents.errors import InputError, closest, found, not_one_of, p
 from gangsched.manifests.context import OperatorGangs
 from gangsched.replay.evictions import Fate
 from gangsched.replay.player import Player
+from gangsched.traces.tables.variation import Resample
 from gangsched.traces.times import parse_seconds, parse_span
 from gangsched_framework.errors import on_one_line
 from gangsched_framework.objects import Queue
@@ -27,7 +28,7 @@ Config = File | Mapping[str, Any] | Sequence[File | Mapping[str, Any]] | Schedul
 Time = float | str | timedelta
 _Function = TypeVar("_Function", bound=Callable[..., Any])
 
-TIMES = ("until", "grace")
+TIMES = ("until", "grace", "restart_cost")
 """The options that take a ``Time``."""
 
 
@@ -46,7 +47,7 @@ class ReplayOptions:
     trace: File | Iterable[Any] | None = None
     """A path, a DataFrame or rows."""
     nodes: File | Iterable[Any] | None = None
-    """A path, a shape such as ``"80x8gpu"``, manifests, Node objects, or a node table."""
+    """A path, a shape such as ``"80x8gpu"``, a list of those, manifests, Node objects, or a node table."""
     queues: File | Iterable[Queue | Mapping[str, Any]] | None = None
     """A path, manifests or Queue objects. Any value, even ``[]``, makes the replay measure shares."""
 
@@ -62,6 +63,8 @@ class ReplayOptions:
     """The jobs of a table arrive this many times as fast."""
     seed: int | None = None
     """Resample the jobs of a table with this seed."""
+    resample: Resample = "jobs"
+    """Whether a seed draws ``jobs`` with replacement, or shuffles whole ``weeks`` or ``days``."""
     lenient: bool = False
     """Skip and count bad lines."""
 
@@ -79,8 +82,10 @@ class ReplayOptions:
 
     until: Time | None = None
     """Stop after this time."""
-    evicted: Fate = "restart"
-    """What becomes of an evicted pod."""
+    evicted: Fate | None = None
+    """What becomes of an evicted pod. It resumes under ``srtf`` or with a ``restart_cost``, and else restarts."""
+    restart_cost: Time = 0
+    """The extra run time that a resumed pod needs each time it starts again."""
     grace: Time = 0
     """How long an evicted pod keeps running."""
     check: bool = False
@@ -102,12 +107,14 @@ class ReplayOptions:
         return object.__new__(cls)
 
     def __attrs_post_init__(self) -> None:
-        for name, words in (("evicted", Fate), ("operator_gangs", OperatorGangs)):
-            if getattr(self, name) not in get_args(words):
+        for name, words in (("evicted", Fate), ("operator_gangs", OperatorGangs), ("resample", Resample)):
+            if getattr(self, name) not in (*get_args(words), fields_dict(ReplayOptions)[name].default):
                 raise not_one_of(getattr(self, name), get_args(words), name)
         for name in TIMES:
             if (time := getattr(self, name)) is not None:
                 nanoseconds(time, name)
+        if self.evicted not in (None, "resume") and nanoseconds(self.restart_cost, "restart_cost"):
+            raise InputError(f"applies only to pods that resume; leave out --evicted {self.evicted}", "--restart-cost")
         if isinstance(self.plugins, Iterator):  # a second replay would get none
             object.__setattr__(self, "plugins", tuple(self.plugins))
 
@@ -134,6 +141,7 @@ class ReplayKeywords(TypedDict, total=False):
     operator_gangs: OperatorGangs
     load: float
     seed: int | None
+    resample: Resample
     lenient: bool
     policy: str | None
     retry: str | None
@@ -146,7 +154,8 @@ class ReplayKeywords(TypedDict, total=False):
     logging: bool
     idle: bool
     until: Time | None
-    evicted: Fate
+    evicted: Fate | None
+    restart_cost: Time
     grace: Time
     check: bool
     out: File | None

@@ -92,6 +92,7 @@ class Player:
     arrived: int = 0
     before_instant: Callable[[int], None] | None = field(default=None, kw_only=True)
     """Told the next time before the clock moves."""
+    restart_cost: int = field(default=0, kw_only=True)
     _stream: Iterator[TraceEvent] = field(init=False)
     _next_event: TraceEvent | None = None
     _end: int = 0
@@ -104,7 +105,9 @@ class Player:
 
     def play(self, stream: Iterator[TraceEvent], present: Sequence[ClusterObject] = ()) -> ReplayResult:
         """Play ``stream`` to its end, with the nodes and queues of ``present`` besides those it brings itself."""
-        self._evictions = Evictions(self.engine, self.ledger, self._departures, self.evicted, self.grace)
+        self._evictions = Evictions(
+            self.engine, self.ledger, self._departures, self.evicted, self.grace, restart_cost=self.restart_cost
+        )
         self.engine.host.evict = self._evictions.carry_out
         self.engine.on_report.append(self._on_report)
         self.engine.on_skipped.append(self._on_skipped)
@@ -292,13 +295,14 @@ class Player:
             self.ledger.node_updated(new)
         elif isinstance(new, Stored):
             new = merged(core.known(new) or new, new)
-        core.update(new)
+        core.update(self._evictions.as_resumed(new) if isinstance(new, Pod) else new)
         return new
 
     def _expect(self, key: str) -> None:
         record = self.ledger.pods[key]
         if record.bound is not None and record.duration is not None:
-            self._departures.expect(max(record.bound + record.duration, self.ledger.now), key, record.pod.uid)
+            end = record.bound + self._evictions.run_time(record)
+            self._departures.expect(max(end, self.ledger.now), key, record.pod.uid)
 
     # --- decisions --------------------------------------------------------------------------------------------------
 

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import ExitStack, closing
-from functools import cached_property, partial
+from functools import cached_property
 from pathlib import Path
 from typing import Any, Unpack
 
@@ -14,11 +14,11 @@ from attrs import evolve
 from gangsched.api import Engine, plugin_registry
 from gangsched.config import FeatureGates, SchedulerConfig, describe, load_config
 from gangsched.config.plugin_loading import plugin_sources
-from gangsched.documents.errors import found
-from gangsched.manifests import Decoder, InputError
+from gangsched.manifests import InputError
 from gangsched.manifests.sources import manifests_in
 from gangsched.replay import result_tables as tables
 from gangsched.replay.decision_log import OutcomeLog
+from gangsched.replay.evictions import Fate, default_fate
 from gangsched.replay.folder import CsvTable, RunFolder
 from gangsched.replay.notes import Notes
 from gangsched.replay.options import File as File
@@ -35,13 +35,15 @@ from gangsched.replay.share_log import ShareLog
 from gangsched.replay.share_series import ShareSeries
 from gangsched.replay.summary import ReplaySummary, summarise
 from gangsched.replay.text import replay_text
+from gangsched.traces.cluster import cluster_nodes, cluster_queues
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.events import EventSource, TraceHeader
 from gangsched.traces.formats import open_trace
-from gangsched.traces.nodes import Present, named_nodes, nodes_from_rows, read_queues, with_shared_gpus
+from gangsched.traces.nodes import with_shared_gpus
 from gangsched.traces.reading import sha256_of
 from gangsched.traces.tables.trace import TableTrace
 from gangsched.traces.tables.variation import Variation
+from gangsched.traces.times import seconds
 from gangsched_framework.errors import ConfigurationError
 from gangsched_framework.objects import Node, Queue
 from gangsched_framework.volcano.tiers import VOLCANO
@@ -122,13 +124,14 @@ def replay_trace(
             until=_until(options),
             log=None if folder is None else OutcomeLog(folder.decisions),
             watch=_each(options.on_instant, series),
-            evicted=options.evicted,
+            evicted=_fate(options, engine),
+            restart_cost=nanoseconds(options.restart_cost, "restart_cost"),
             grace=nanoseconds(options.grace, "grace"),
             declare_queues=series is not None and isinstance(source, TableTrace),
         )
         replay = Replay(_play(player, source, present, options.policy, series), None if series is None else series.log)
         if folder is not None:
-            _publish(folder, replay, engine, source, _recorded(options, complaints.path))
+            _publish(folder, replay, engine, source, _recorded(options, engine, complaints.path))
     return replay
 
 
@@ -136,12 +139,16 @@ def _until(options: ReplayOptions) -> int | None:
     return None if options.until is None else nanoseconds(options.until, "until")
 
 
+def _fate(options: ReplayOptions, engine: Engine) -> Fate:
+    return options.evicted or ("resume" if nanoseconds(options.restart_cost, "restart_cost") else default_fate(engine))
+
+
 def _open(options: ReplayOptions, complaints: Complaints) -> EventSource:
     trace, known = options.trace, None if options.format == "auto" else options.format
     rows = None if _path(trace) is not None else () if trace is None else trace
     source = open_trace(complaints, known, pod_per_gpu=options.pod_per_gpu, columns=options.columns, rows=rows)
     source.decoder.context.operator_gangs = options.operator_gangs
-    _vary(source, Variation(options.load, options.seed))
+    _vary(source, Variation(options.load, options.seed, options.resample))
     return source
 
 
@@ -164,7 +171,7 @@ def _play(
 def _vary(source: EventSource, variation: Variation) -> None:
     if isinstance(source, TableTrace):
         source.variation = variation
-    elif variation != Variation():
+    elif variation.load != 1 or variation.seed is not None:
         raise InputError(
             "applies to job tables only; leave it out for a native trace", "load" if variation.seed is None else "seed"
         )
@@ -193,43 +200,14 @@ def _cluster(
     """The queues and nodes that are there at time 0."""
     decoder = source.decoder
     decoder.heed_gates(engine.gates)
-    cluster = _nodes(nodes, decoder, tell)
+    cluster = cluster_nodes(nodes, source, tell)
     if isinstance(source, TableTrace):
-        cluster = source.default_nodes() if nodes is None else cluster
         kube = engine.config.volcano is None or policy not in (None, VOLCANO)
         source.run_on(cluster, engine.core.frameworks if kube else [VOLCANO])
         framework = engine.core.frameworks[source.scheduler] if kube else None
         if framework is not None and any(getattr(each, "shares_gpus", False) for each in framework.filter_plugins):
             source.shares_gpus, cluster = True, list(map(with_shared_gpus, cluster))
-    return [*_objects(Queue, queues, read_queues, decoder), *cluster]
-
-
-def _nodes(given: Any, decoder: Decoder, tell: Callable[[str], None]) -> list[Node]:
-    if isinstance(given, Iterator):
-        given = list(given)
-    first = given[0] if isinstance(given, list | tuple) and given else given
-    if isinstance(first, Mapping):
-        is_table = first.keys().isdisjoint(("apiVersion", "metadata", "items"))
-    else:
-        is_table = hasattr(given, "itertuples") or (isinstance(first, list | tuple) and bool(first))
-    return nodes_from_rows(given, tell) if is_table else _objects(Node, given, partial(named_nodes, tell=tell), decoder)
-
-
-def _objects(
-    kind: type[Present], given: Any, read: Callable[[str, Decoder], list[Present]], decoder: Decoder
-) -> list[Present]:
-    if given is None:
-        return []
-    if (path := _path(given)) is not None:
-        return read(path, decoder)
-    objects: list[Present] = []
-    for item in given if isinstance(given, Iterable) and not isinstance(given, Mapping) else [given]:
-        for obj in decoder.decode(item) if isinstance(item, Mapping) else [item]:
-            if not isinstance(obj, kind):
-                allowed = f"a path, manifests or {kind.__name__} objects" + (', or "80x8gpu"' if kind is Node else "")
-                raise found(f"a {type(obj).__name__}", allowed, f"{kind.__name__.lower()}s")
-            objects.append(obj)
-    return objects
+    return [*cluster_queues(queues, decoder), *cluster]
 
 
 def _each(*watchers: Callable[[Player], None] | None) -> Callable[[Player], None]:
@@ -247,8 +225,8 @@ def _each(*watchers: Callable[[Player], None] | None) -> Callable[[Player], None
 def _publish(folder: RunFolder, replay: Replay, engine: Engine, source: EventSource, options: dict[str, Any]) -> None:
     from importlib.metadata import version  # slow to import, and only a run folder needs it
 
-    configs = options["config"] if isinstance(options["config"], list) else [options["config"]]
-    named = [*configs, options["nodes"], options["queues"]]
+    given = (options[name] for name in ("config", "nodes", "queues"))
+    named = [name for each in given for name in (each if isinstance(each, list) else [each])]
     named += [plugin.rpartition(":")[0] or plugin for plugin in options["plugins"]]
     files = [file for name in named if name for file in _files(name)]
     inputs = {options["trace"]: source.sha256(), **{file: sha256_of(file) for file in files}}
@@ -272,12 +250,14 @@ def _publish(folder: RunFolder, replay: Replay, engine: Engine, source: EventSou
     folder.publish({"config.json": config, "summary.json": replay.summary, "run.json": run}, csvs)
 
 
-def _recorded(options: ReplayOptions, trace: str) -> dict[str, Any]:
+def _recorded(options: ReplayOptions, engine: Engine, trace: str) -> dict[str, Any]:
     """The options as run.json holds them."""
     config, plugins = options.config, plugin_sources(options.plugins)
+    nodes = [*map(_path, options.nodes)] if isinstance(options.nodes, list | tuple) else []
+    cost = nanoseconds(options.restart_cost, "restart_cost")
     return {
         "trace": trace,
-        "nodes": _path(options.nodes),
+        "nodes": nodes if any(nodes) else _path(options.nodes),
         "queues": _path(options.queues),
         "config": [*map(_path, config)] if isinstance(config, list | tuple) else _path(config),
         "format": None if options.format == "auto" else options.format,
@@ -285,7 +265,9 @@ def _recorded(options: ReplayOptions, trace: str) -> dict[str, Any]:
         "pod_per_gpu": options.pod_per_gpu,
         "until_nanoseconds": _until(options),
         "lenient": options.lenient,
-        "evicted": options.evicted,
+        "evicted": _fate(options, engine),
+        **({"restart_cost": seconds(cost)} if cost else {}),
+        **({"resample": options.resample} if options.resample != "jobs" else {}),
         "grace_nanoseconds": nanoseconds(options.grace, "grace"),
         "feature_gates": _as_flag(options.feature_gates or ""),
         "group_scheduling": _as_flag(options.group_scheduling or ""),

@@ -22,7 +22,7 @@ def test_the_keywords_have_the_types_of_the_fields():
     fields = get_type_hints(ReplayOptions)
     del fields["trace"], fields["nodes"]
     assert get_type_hints(ReplayKeywords) == fields
-    assert inspect.signature(compare).parameters["evicted"].default == "restart"
+    assert inspect.signature(compare).parameters["load"].default == 1
 
 
 @pytest.mark.parametrize("as_value", [False, True])
