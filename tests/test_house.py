@@ -38,7 +38,7 @@ SHARED_BY_PLUGINS = {"common", "fairshare", "names"}
 NAMES_ALL_PLUGINS = "default_registry"
 
 # Files and folders of the top room that may import gangsched_plugins. The engine may not: it knows contracts only.
-MAY_IMPORT_PLUGINS = {"gangsched/api.py", "gangsched/config", "gangsched/conform", "gangsched/why"}
+MAY_IMPORT_PLUGINS = {"gangsched/api.py", "gangsched/config", "gangsched/conform", "gangsched/replay", "gangsched/why"}
 
 # Decisions depend on events, configuration and seed alone, so nothing below may reach for the world outside.
 SANS_IO = ["framework", "queue", "plugins", "scheduler/gangsched/engine"]

@@ -26,7 +26,7 @@ from gangsched.replay.result_tables import Row
 
 _OF_REPLAY = (
     *("format", "columns", "queues", "until", "retry", "plugins", "gates", "groups"),
-    *("lenient", "pod_per_gpu", "gangs", "evicted", "grace"),
+    *("lenient", "pod_per_gpu", "gangs", "evicted", "grace", "restart_cost", "resample"),
 )
 _HOW_TO_VARY = {
     **dict.fromkeys(("nodes", "load", "seed"), "gangsched sweep takes several clusters, loads and seeds"),
@@ -40,7 +40,8 @@ class _Experiment(Reporting):
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         _, _, given = self.make_parser(ctx).parse_args(list(args))
         for option in given:
-            if option in replay.params and not option.multiple and given.count(option) > 1:
+            once = not option.multiple or option.name == "nodes"
+            if option in replay.params and once and given.count(option) > 1:
                 hint = _HOW_TO_VARY.get(option.name or "", "to vary it, compare the folders of replay --out")
                 raise click.UsageError(f"{option.opts[-1]} may be given once; {hint}", ctx)
         return super().parse_args(ctx, args)

@@ -188,10 +188,10 @@ def _engine(options: ReplayOptions, header: TraceHeader, complaints: Complaints)
             config = load_config(header.config, gates, plugin_registry(plugins))
     except ConfigurationError as problem:
         raise complaints.at(1, InputError(str(problem))) from None
-    engine = Engine(config, feature_gates=gates, **{name: getattr(options, name) for name in _ENGINE_OPTIONS})
-    for warning in engine.config.warnings if options.on_note is not None else ():
-        options.note(f"warning: {warning}")
-    return engine
+    warn = None if options.on_note is None else lambda text: options.note(f"warning: {text}")
+    return Engine(
+        config, feature_gates=gates, on_warning=warn, **{name: getattr(options, name) for name in _ENGINE_OPTIONS}
+    )
 
 
 def _cluster(

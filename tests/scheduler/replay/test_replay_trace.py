@@ -28,9 +28,10 @@ def test_every_form_of_a_table_gives_the_same_jobs(tmp_path):
     jobs = replay_trace(ROWS, "2x8gpu").jobs
     assert [(job["name"], job["row"], job["finished"]) for job in jobs] == [("early", 1, 10), ("late", 0, 25)]
     lists = [list(ROWS[0]), *(list(row.values()) for row in ROWS)]
-    frames = frame.convert_dtypes(), dated.set_index("submit"), frame.itertuples(), frame.to_dict("list")
+    frames = frame.convert_dtypes(), dated.set_index("submit"), frame.itertuples(index=False), frame.to_dict("list")
     for trace in (*frames, lists, tmp_path / "jobs.csv"):
         assert replay_trace(trace, "2x8gpu").jobs == jobs
+    assert replay_trace(frame.itertuples(), "2x8gpu").jobs == [job | {"Index": str(job["row"])} for job in jobs]
 
 
 def test_the_tables_join(tmp_path):

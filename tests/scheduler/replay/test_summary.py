@@ -66,7 +66,8 @@ def test_every_figure_by_hand(tmp_path: Path) -> None:
 def test_no_gpu_no_utilisation(tmp_path: Path) -> None:
     summary = summarise(play(write(tmp_path / "t.jsonl", [add(0, node("n1")), add(0, pod("a"))])))
     assert summary.gpu_utilisation is None
-    assert "GPU utilisation   - (no node has GPUs)" in replay_text(summary)
+    assert "GPU" not in replay_text(summary)
+    assert "CPU utilisation   - (no time passed)" in replay_text(summary)
 
 
 def test_useless_retries_do_not_stretch_the_time(tmp_path: Path) -> None:
