@@ -7,7 +7,7 @@ from datetime import timedelta
 from difflib import get_close_matches
 from numbers import Real
 from operator import index
-from typing import Any, SupportsIndex
+from typing import Any, Self, SupportsIndex
 
 
 class GangschedError(Exception):
@@ -39,17 +39,37 @@ class PluginError(GangschedError):
 
 
 class InputError(GangschedError):
-    """A file that cannot be read as what it should be: ``FILE:LINE: what``.
+    """Input that a user must correct: ``FILE:LINE: kind/name: field.path: message``, without the unknown parts.
 
-    ``line`` counts from 1; None = no line can be named. ``message`` is the text without the place.
+    ``source`` is the file, and ``line`` counts from 1 or is None. ``label`` is ``kind/name`` of the object, ``path``
+    leads to the field, and ``message`` is the text without any of these.
     """
 
     def __init__(self, source: str, line: int | None, message: str) -> None:
-        place = source if line is None else f"{source}:{line}"
-        self.message = on_one_line(message)
-        super().__init__(f"{place}: {self.message}" if place else self.message)
-        self.source = source
-        self.line = line
+        self.source, self.line, self.message = source, line, on_one_line(message)
+        self.label = ""
+        self.path: tuple[str | int, ...] = ()
+        super().__init__(str(self))
+
+    @property
+    def where(self) -> str:
+        """``FILE:LINE``, or the file alone. Setting it sets ``source`` and ``line``."""
+        return self.source if self.line is None else f"{self.source}:{self.line}"
+
+    @where.setter
+    def where(self, place: str) -> None:
+        source, _, line = place.rpartition(":")
+        self.source, self.line = (
+            (source, int(line)) if source and line.isdecimal() and line[0] != "0" else (place, None)
+        )
+
+    def under(self, *steps: str | int) -> Self:
+        """This error, with ``steps`` put in front of its path."""
+        self.path = (*steps, *self.path)
+        return self
+
+    def __str__(self) -> str:
+        return ": ".join(part for part in (self.where, self.label, path_text(self.path), self.message) if part)
 
 
 def unreadable(problem: Exception) -> str:

@@ -18,6 +18,8 @@ from gangsched_framework.profile import POINTS
 from gangsched_framework.runtime.guards import CONTRACT, Guard
 
 ENTRY_POINT_GROUP = "gangsched.plugins"
+INSTANCE = "_gangsched_instance"
+"""The attribute under which a class from ``class_of_instance`` holds the user's object, in a tuple."""
 
 
 class _Classes(UserDict[str, Any]):
@@ -154,6 +156,28 @@ class Registry:
         return plugin
 
 
+class _Forwarded:
+    """Reads an attribute of the user's object, whether it is asked of the class or of a plugin built from it."""
+
+    def __init__(self, instance: object, name: str) -> None:
+        self._instance, self._name = instance, name
+
+    def __get__(self, plugin: object, owner: object = None) -> Any:
+        return getattr(self._instance, self._name)
+
+
+def class_of_instance(instance: object) -> type[Any]:
+    """A plugin class whose methods and declarations are those of ``instance``. Every profile calls that one object."""
+
+    def construct(_self: Any, args: Mapping[str, Any], _handle: Handle) -> None:
+        if args:
+            raise ConfigurationError("an instance takes no args; remove them from pluginConfig, or pass its class")
+
+    cls = type(instance)
+    body = {name: _Forwarded(instance, name) for name in dir(instance) if not name.startswith("_")}
+    return type(cls.__name__, (), {**body, "__init__": construct, "__module__": cls.__module__, INSTANCE: (instance,)})
+
+
 def _completed(cls: Any, name: str) -> type[Any]:
     """The class, or a subclass that adds the name and the ``(args, handle)`` constructor it lacks."""
     body: dict[str, Any] = {} if getattr(cls, "name", None) == name else {"name": name}
@@ -180,8 +204,17 @@ def _guarded(guard: Guard) -> Callable[..., Any]:
     return make
 
 
-@lru_cache(maxsize=4096)
 def _positional(function: Any, *, bound: bool) -> range | None:
+    """As ``_count_positional``, whose cache must not keep a user's object alive."""
+    if inspect.ismethod(function):
+        return _count_positional(function.__func__, bound=False)
+    if hasattr(function, INSTANCE):
+        return range(2, 3)
+    return _count_positional(function, bound=bound)
+
+
+@lru_cache(maxsize=4096)
+def _count_positional(function: Any, *, bound: bool) -> range | None:
     """How many positional arguments (self excluded) a method can take; None when it cannot be told."""
     try:
         parameters = list(inspect.signature(function).parameters.values())

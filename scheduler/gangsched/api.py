@@ -1,4 +1,4 @@
-"""``Engine``: the user's door. Reads files and configurations, hosts the core, confirms bindings at once."""
+"""``Engine``: the scheduler, the default host and a clock, as one object to embed."""
 
 from __future__ import annotations
 
@@ -12,9 +12,10 @@ from warnings import warn
 from attrs import evolve
 
 from gangsched.checkpoint.file import read_checkpoint, write_checkpoint
+from gangsched.checkpoint.user_objects import copied_attributes, copied_plugin, picklable_attributes
 from gangsched.config import FeatureGates, SchedulerConfig, check_choices, default_config, load_config, override
 from gangsched.config.load import ConfigSource
-from gangsched.config.plugin_loading import PluginSource, plugin_sources
+from gangsched.config.plugin_loading import PluginSource, is_instance, plugin_sources
 from gangsched.config.plugin_loading import plugin_registry as plugin_registry
 from gangsched.config.policies import with_policy
 from gangsched.config.user_plugins import enable_supplied, require_same_plugins
@@ -41,18 +42,28 @@ if TYPE_CHECKING:
     from gangsched.why.model import Answer
     from gangsched_plugins.fairshare.view import ShareWatch
 
+_PARTS = (
+    *("api_server", "cluster", "config", "core", "decoder", "host", "on_report", "on_skipped", "registry"),
+    *("_carrying_out", "_plugins", "_settings", "_watch"),
+)
+"""The attributes that a copy builds for itself."""
+
 
 class Engine:
-    """A scheduler with its own small world (architecture.md §3).
+    """A scheduler with an in-memory cluster. Give it objects and move its clock; it applies its own decisions.
 
-    ``config``: file name, mapping, or SchedulerConfig; None = the product's default. ``feature_gates`` override the
-    base set. ``node_order``: ``name`` or ``upstream``; ``group_scheduling``: choices by their names in a configuration
-    (docs/choices.md), such as ``{"childOrder": "smallest"}``; both override the configuration. Raises GangschedError
-    for bad input.
+    - ``config``: a KubeSchedulerConfiguration or volcano-scheduler.conf as a file name or mapping, a list with one of
+      each, or a ``SchedulerConfig``. None gives the default.
+    - ``policy``: a preset such as ``fifo``. ``retry``: ``backoff`` or ``on-release``.
+    - ``plugins``: classes, instances or ``file.py:Class``. Each runs at every extension point that it serves, unless
+      ``config`` enables it.
+    - ``feature_gates``, ``node_order`` and ``group_scheduling`` (such as ``{"childOrder": "smallest"}``) override the
+      configuration.
+    - ``tracing`` keeps the steps of each cycle in its report. ``logging`` logs each stage through structlog.
+    - ``idle`` lets ``run_until`` skip retries that are known to fail.
+    - ``on_warning`` receives the configuration's warnings, in place of ``warnings.warn``.
 
-    A file or mapping may be a volcano-scheduler.conf; a list gives one for each scheduler (docs/volcano.md).
-    ``policy``: a preset such as ``fifo``; ``retry``: ``backoff`` or ``on-release`` (docs/policies.md).
-    ``plugins``: classes or ``file.py:Class``. Each is enabled at every point it serves, unless ``config`` enables it.
+    Raises GangschedError for bad input.
     """
 
     def __init__(
@@ -108,7 +119,7 @@ class Engine:
         self.decoder = Decoder()
         self.decoder.heed_gates(self.gates)
         self.api_server = ApiServer(self.host, self.decoder, self._settle, idle=settings.idle)
-        self.cluster = ClusterView(self.core, self.api_server.workloads)
+        self.cluster = ClusterView(self)
         """A read-only view of the nodes with their free resources, and of the pods, jobs and queues."""
         self._watch: ShareWatch | None = None
         self.on_report: list[Callable[[CycleReport], None]] = []
@@ -156,7 +167,7 @@ class Engine:
         return self.core.next_due()
 
     def step(self) -> CycleReport | None:
-        """One cycle, its decisions carried out; None when nothing is ready now."""
+        """Run one cycle, apply its decisions and return its report. Returns None if nothing is ready now."""
         # The conditions of skipped retries are written first, or they would replace those of this cycle.
         late = self._settle() if self._settings.idle else ()
         report = self.core.step()
@@ -218,11 +229,11 @@ class Engine:
                 listener(retries)
 
     def run_ready(self, max_cycles: int | None = None) -> list[CycleReport]:
-        """Cycles at the present instant, until each ready entity was tried since the last change of state."""
+        """Run cycles without moving the clock, until each ready job has been tried since the last change."""
         return self._run(max_cycles, wait=False)
 
     def run(self, max_cycles: int | None = None) -> list[CycleReport]:
-        """Cycles, the clock jumping over backoffs, until a whole round changes nothing, or ``max_cycles``."""
+        """Run cycles and skip over backoffs, until a whole round changes nothing or ``max_cycles`` have run."""
         return self._run(max_cycles, wait=True)
 
     def _run(self, max_cycles: int | None, *, wait: bool) -> list[CycleReport]:
@@ -302,19 +313,38 @@ class Engine:
     # --- copies (docs/checkpoints.md) ---------------------------------------------------------------------------------
 
     def fork(self) -> Self:
-        """An independent engine that decides as this one would. Callbacks are not copied.
+        """An independent copy of this engine, without its callbacks.
 
-        Raises GangschedError in the middle of a cycle.
+        Plugin instances and a subclass's attributes are deep-copied. A plugin class is constructed again, and a warning
+        names the state that it does not export. Raises GangschedError in the middle of a cycle.
         """
-        return self._restored(self._export("fork"), self._plugins, self.registry)
+        return self._copy({})
 
     __copy__ = fork
 
     def __deepcopy__(self, memo: dict[int, Any]) -> Self:
-        return self.fork()
+        return self._copy(memo) if type(self).fork is Engine.fork else self.fork()
+
+    def _copy(self, memo: dict[int, Any]) -> Self:
+        state = self._export("fork")
+        engine = memo[id(self)] = type(self).__new__(type(self))
+        plugins = tuple(copied_plugin(each, memo) for each in self._plugins)
+        engine._restore(state, plugins, None if any(map(is_instance, plugins)) else self.registry)
+        memo.update((id(getattr(self, name)), getattr(engine, name)) for name in ("core", "host", "bindings"))
+        vars(engine).update(copied_attributes(self._added_attributes(), memo))
+        return engine
 
     def __reduce__(self) -> tuple[Any, ...]:
-        return self._restored, (self._export("pickle"), self._plugins)
+        added = picklable_attributes(self._added_attributes(), self)
+        return object.__new__, (type(self),), (self._export("pickle"), self._plugins, added)
+
+    def __setstate__(self, pickled: tuple[State, tuple[PluginSource, ...], State]) -> None:
+        self._restore(pickled[0], pickled[1])
+        vars(self).update(pickled[2])
+
+    def _added_attributes(self) -> State:
+        """Those that a subclass or a user has set. A replaced method is a callback, so it is not copied."""
+        return {name: value for name, value in vars(self).items() if name not in _PARTS and not hasattr(Engine, name)}
 
     def save(self, path: str | os.PathLike[str]) -> None:
         """Write a checkpoint that every later release can load, replacing the file atomically."""
@@ -330,7 +360,9 @@ class Engine:
         registry = plugin_registry(sources)
         with read_checkpoint(path) as state:
             require_same_plugins(state["config"], registry)
-            return cls._restored(state, sources, registry)
+            engine = cls.__new__(cls)
+            engine._restore(state, sources, registry)
+            return engine
 
     def _export(self, call: str) -> State:
         self.core.require_closed(call)
@@ -345,18 +377,20 @@ class Engine:
             "decoder": export_context(self.decoder.context),
         }
 
-    @classmethod
-    def _restored(cls, state: State, plugins: tuple[PluginSource, ...], registry: Registry | None = None) -> Self:
-        engine = cls.__new__(cls)
-        engine._plugins = plugins
-        engine._build(state["config"], state["settings"], registry or plugin_registry(plugins))
-        engine.core.restore_state(state["core"])
-        engine.host.restore_state(state["host"])
-        engine.api_server.workloads.restore_state(state.get("workloads"))
-        restore_context(engine.decoder.context, state["decoder"])
-        return engine
+    def _restore(self, state: State, plugins: tuple[PluginSource, ...], registry: Registry | None = None) -> None:
+        self._plugins = plugins
+        self._build(state["config"], state["settings"], registry or plugin_registry(plugins))
+        self.core.restore_state(state["core"])
+        self.host.restore_state(state["host"])
+        self.api_server.workloads.restore_state(state.get("workloads"))
+        restore_context(self.decoder.context, state["decoder"])
 
     # --- views --------------------------------------------------------------------------------------------------------
+
+    @property
+    def supplied_plugins(self) -> tuple[Any, ...]:
+        """What was passed as ``plugins``. A fork has its own copy of each instance here."""
+        return self._plugins
 
     @property
     def gates(self) -> Mapping[str, bool]:
@@ -441,7 +475,7 @@ class Engine:
         return self.config.volcano is not None or next(iter(self.core.frameworks.values())).fair_order is not None
 
     def share_watch(self) -> ShareWatch:
-        """What ``shares`` reads, for whoever follows shares over time."""
+        """The accounts behind ``shares``, for code that follows shares over time."""
         if self._watch is None:
             order = next(iter(self.core.frameworks.values())).fair_order
             accounts = self.core.world.keep_accounts(self.core.snapshot)
@@ -454,7 +488,7 @@ class Engine:
         return self._watch
 
     def queue_state(self) -> QueueState:
-        """Every waiting entity and where it stands."""
+        """Every waiting pod and group, and the queue that holds it: active, backoff or unschedulable."""
         state = self.core.queue_state()
         self._settle()
         return state

@@ -2,13 +2,19 @@
 
 from __future__ import annotations
 
+import hashlib
+import inspect
+import io
+import pickle
 import warnings
 from collections.abc import Collection, Mapping
 from typing import Any
 
 from gangsched_framework.errors import GangschedError, GangschedWarning
-from gangsched_framework.registry import Registry
+from gangsched_framework.registry import INSTANCE, Registry
 from gangsched_framework.saved_state import State, detached
+
+_OURS = ("gangsched", "gangsched_framework", "gangsched_plugins", "gangsched_queue")
 
 
 def export_plugins(plugins: Mapping[str, Any], registry: Registry) -> State:
@@ -32,17 +38,50 @@ def restore_plugins(plugins: Mapping[str, Any], saved: State) -> None:
             plugin.restore_state(record["state"])
             continue
         new = _fingerprint(plugin)
-        if lost := [key for key, value in record["attributes"].items() if new.get(key) != value]:
+        if lost := [key for key, value in record["attributes"].items() if _differs(value, new.get(key, ""))]:
             text = f'plugin "{name}": the copy starts without {", ".join(lost)}; define export_state and restore_state'
             warnings.warn(text, GangschedWarning, stacklevel=2)
 
 
+def _differs(saved: str, new: str) -> bool:
+    """Older checkpoints hold the size of a collection without the digest of its content."""
+    return saved != new and saved != new.partition(" #")[0]
+
+
 def _fingerprint(plugin: object) -> dict[str, str]:
-    """The numbers, and the sizes of the collections, among a plugin's attributes."""
+    """For each attribute of a plugin, a text that changes with its value."""
+    (plugin,) = getattr(plugin, INSTANCE, (plugin,))
+    state: Any = object.__getstate__(plugin)  # with slots it is a pair
     found = {}
-    for key, value in getattr(plugin, "__dict__", {}).items():
-        if isinstance(value, int | float):
-            found[key] = repr(value)
-        elif isinstance(value, Collection) and getattr(value, "ndim", 1) > 0:
-            found[key] = f"{len(value)} items"
+    for part in state if isinstance(state, tuple) else (state,):
+        for key, value in (part or {}).items():
+            if isinstance(value, int | float):
+                found[key] = repr(value)
+            else:
+                sized = isinstance(value, Collection) and getattr(value, "ndim", 1) > 0
+                found[key] = f"{len(value) if sized else 1} items #{_digest(value)}"
     return found
+
+
+def _digest(value: object) -> str:
+    stream = io.BytesIO()
+    pickler = _Content(stream, protocol=4)
+    pickler.fast = True  # equal values must give equal bytes, whichever objects they share
+    try:
+        pickler.dump(value)
+    except Exception:  # a user's object may raise anything; a file or a lock has no content to compare
+        return "started" if inspect.isgenerator(value) and value.gi_suspended else ""
+    return hashlib.sha256(stream.getvalue()).hexdigest()[:16]
+
+
+class _Content(pickle.Pickler):
+    """Writes a value without the code and the parts of the engine that it refers to. The bytes are never loaded."""
+
+    def persistent_id(self, obj: Any) -> str | None:
+        if isinstance(obj, set | frozenset):
+            return " ".join(sorted(map(_digest, obj)))
+        if isinstance(obj, type) or inspect.isroutine(obj) or inspect.ismodule(obj):
+            return "code"
+        if not isinstance(obj, str) and any(cls.__module__.partition(".")[0] in _OURS for cls in type(obj).__mro__):
+            return str(getattr(obj, "key", ""))
+        return None

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from gangsched.builder.board import Board, Item
+from gangsched.engine.inspection import Inspector
 from gangsched.engine.model.settings import SECOND
 from gangsched.engine.scheduler import Scheduler
 from gangsched.why.documents import amounts_of
@@ -36,11 +37,11 @@ def show_objects(board: Board, objects: Iterable[ClusterObject]) -> None:
 
 def show_between_cycles(board: Board, core: Scheduler) -> None:
     """Replace the marks of the last cycle with what the cluster holds now."""
-    for pod in core.world.pods.values():
+    for pod in Inspector(core).pods.values():
         nominated = pod.status.nominated_node_name
         state = "bound" if pod.node_name else "nominated" if nominated else "pending"
         board.update(pod.entity_key, state=state, node=pod.node_name or nominated)
-    for group in core.world.forest.groups():
+    for group in Inspector(core).forest.groups():
         board.update(group.key, state="", note="", placement="")
     show_queue(board, core.queue_state())
 

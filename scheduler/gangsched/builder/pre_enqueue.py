@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 from gangsched.builder.board import Board, names
 from gangsched.builder.cluster_view import show_queue
+from gangsched.engine.inspection import Inspector
 from gangsched.engine.scheduler import Scheduler
 from gangsched.why.wording import counted
 from gangsched_framework.objects import ClusterObject, CompositePodGroup, EntityKey, Group, Pod, PodGroup
@@ -14,7 +15,7 @@ from gangsched_framework.state.hierarchy import Forest, HierarchyError
 
 def show_pre_enqueue(board: Board, core: Scheduler, added: Sequence[ClusterObject]) -> None:
     """Show the trees that have new pods or groups."""
-    forest, queue = core.world.forest, core.queue_state()
+    forest, queue = Inspector(core).forest, core.queue_state()
     changed = [obj.group_key for obj in added if isinstance(obj, Pod) and obj.group_key]
     changed += [obj.key for obj in added if isinstance(obj, PodGroup | CompositePodGroup)]
     roots = list(dict.fromkeys(filter(None, map(forest.root, changed))))

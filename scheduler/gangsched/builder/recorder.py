@@ -12,6 +12,7 @@ from gangsched.builder.pre_enqueue import show_pre_enqueue
 from gangsched.builder.scenario import Entry
 from gangsched.builder.simulation import Observer, Simulation
 from gangsched.builder.walk import Walk
+from gangsched.engine.inspection import Inspector
 from gangsched.engine.model.decisions import Evict
 from gangsched.engine.model.report import SESSION, CycleReport, Refused
 from gangsched.engine.model.settings import SECOND
@@ -104,7 +105,7 @@ class Recorder(Observer):
 
     def finish(self) -> list[str]:
         """Add the last step. Returns the keys of the groups and single pods that still wait."""
-        board, world = self.board, self._core.world
+        board, world = self.board, Inspector(self._core)
         show_between_cycles(board, self._core)
         for group in world.forest.groups():
             bound, left = len(board.pods(group.key, "bound")), len(board.pods(group.key, "pending", "nominated"))

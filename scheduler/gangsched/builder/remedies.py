@@ -10,6 +10,7 @@ from gangsched.builder.rows import FIELDS, NAME, Row
 from gangsched.builder.scenario import Entry, expand, fold, last_stage
 from gangsched.builder.simulation import Simulation
 from gangsched.documents.patch import apply_merge_patch
+from gangsched.engine.inspection import Inspector
 from gangsched.why.model import Answer, Remedy
 from gangsched_framework.errors import GangschedError
 
@@ -33,7 +34,7 @@ def _offer(entries: Sequence[Entry], answer: Answer, remedy: Remedy) -> dict[str
 
 def _bound(engine: Simulation, key: str) -> int:
     """How many pods at or below ``key`` have a node."""
-    world, count = engine.core.world, 0
+    world, count = Inspector(engine.core), 0
     for pod in world.pods.values():
         above = world.forest.climb(pod.group_key, len(engine.objects)) if pod.group_key else []
         count += bool(pod.node_name) and key in (pod.entity_key, *(group.key for group in above))

@@ -13,6 +13,7 @@ from gangsched.builder.scenario import Entry, decode, last_stage
 from gangsched.engine.model.report import SESSION, CycleReport
 from gangsched_framework.infos import PoppedEntity
 from gangsched_framework.objects import ClusterObject
+from gangsched_framework.saved_state import State
 
 SECONDS_BETWEEN_STAGES = 10
 
@@ -41,10 +42,9 @@ class Simulation(Engine):
         self.objects = decode(entries, decoder)
         self.input_warnings = warnings_of(decoder)
 
-    def fork(self) -> Self:
-        fork = super().fork()
-        fork._started = self._started
-        return fork
+    def _added_attributes(self) -> State:
+        """A fork shares the time limit, and has no scenario or observer."""
+        return {"_started": self._started}
 
     def play(self, stages: int | None = None) -> Self:
         """Play all stages, or only the first few."""
@@ -74,7 +74,7 @@ class Simulation(Engine):
 
     def nodes_of_pods(self) -> dict[str, str]:
         """``pod/namespace/name`` of every pod that exists -> its node, or ''."""
-        return {pod.entity_key: pod.node_name for pod in self.core.world.pods.values()}
+        return {pod.entity_key: pod.node_name for pod in self.cluster.pods.values()}
 
     def _cycle(self) -> CycleReport | None:
         cycle = self.core.pop()

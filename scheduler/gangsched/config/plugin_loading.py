@@ -13,11 +13,11 @@ from types import ModuleType
 from typing import Any
 
 from gangsched_framework.errors import ConfigurationError, did_you_mean, on_one_line, unreadable
-from gangsched_framework.registry import Registry
+from gangsched_framework.registry import Registry, class_of_instance
 from gangsched_plugins.default_registry import default_registry
 
-PluginSource = type[Any] | str
-"""A plugin class, the name of an in-tree plugin, ``path/to/file.py:Class`` or ``package.module:Class``."""
+PluginSource = object
+"""A plugin class or instance, the name of an in-tree plugin, ``path/to/file.py:Class`` or ``package.module:Class``."""
 
 
 def plugin_registry(plugins: Iterable[PluginSource] = ()) -> Registry:
@@ -25,7 +25,8 @@ def plugin_registry(plugins: Iterable[PluginSource] = ()) -> Registry:
     registry = default_registry()
     registry.load_entry_points()
     for source in plugin_sources(plugins):
-        registry.supply(_load_class(source) if isinstance(source, str) else source)
+        plugin = _load_class(source) if isinstance(source, str) else source
+        registry.supply(plugin if isinstance(plugin, type) else class_of_instance(plugin))
     return registry
 
 
@@ -34,16 +35,22 @@ def plugin_sources(plugins: object) -> tuple[PluginSource, ...]:
     if plugins is None:
         return ()
     given = plugins if isinstance(plugins, Iterable) and not isinstance(plugins, str) else [plugins]
-    return tuple(dict.fromkeys(map(_checked, given)))
+    return tuple({each if isinstance(each, str) else id(each): each for each in map(_checked, given)}.values())
+
+
+def is_instance(source: PluginSource) -> bool:
+    return not isinstance(source, type | str)
 
 
 def _checked(source: object) -> PluginSource:
     if isinstance(source, type):
         return source
     if not isinstance(source, str | os.PathLike):
-        raise ConfigurationError(
-            f"plugins: found a {type(source).__name__} object, allowed a class (not an instance) or 'file.py:Class'"
-        )
+        if type(source).__module__ in ("builtins", "functools"):
+            raise ConfigurationError(
+                f"plugins: a {type(source).__name__} is not a plugin; pass a class, an instance or 'file.py:Class'"
+            )
+        return source
     if isinstance(source, str) and source.isidentifier() and source in (registry := default_registry()):
         cls = registry.class_of(source)
         return f"{cls.__module__}:{cls.__name__}"

@@ -48,6 +48,7 @@ class ConfigFileError(ConfigurationError):
     def __init__(self, source: Source, stage: Stage, problems: Sequence[Problem], line: int | None = None) -> None:
         texts = list(dict.fromkeys(problem.text for problem in problems))
         self.stage: Stage = stage
+        self.source = source.name
         self.line = line or source.line(problems[0].path)
         self.message = texts[0] if len(texts) == 1 else ", ".join(texts)
         if len(texts) > 1 and stage != "decode":

@@ -11,7 +11,7 @@ from attrs import evolve
 from gangsched.config.model import SchedulerConfig
 from gangsched_framework.errors import ConfigurationError, did_you_mean
 from gangsched_framework.profile import POINTS, PluginRef, Profile
-from gangsched_framework.registry import Registry
+from gangsched_framework.registry import INSTANCE, Registry
 from gangsched_framework.runtime.guards import CONTRACT
 from gangsched_framework.volcano.tiers import DEFAULT_VOLCANO, PluginOption
 from gangsched_plugins import names
@@ -149,4 +149,5 @@ def _unused_methods(cls: type[Any]) -> Iterator[str]:
 
 
 def _methods(cls: type[Any]) -> list[str]:
+    cls = type(getattr(cls, INSTANCE)[0]) if hasattr(cls, INSTANCE) else cls  # an instance's properties must not run
     return [name for name, _ in inspect.getmembers(cls, inspect.isroutine) if not name.startswith("_")]

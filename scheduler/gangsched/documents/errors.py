@@ -7,7 +7,6 @@ import math
 from collections.abc import Iterable
 
 from gangsched_framework import errors
-from gangsched_framework.errors import path_text
 
 Step = str | int
 """One step of a field path: a field name or the index in a list."""
@@ -29,14 +28,6 @@ class InputError(errors.InputError):
         self.path: tuple[Step, ...] = path
         self.where = where
         self.label = label
-
-    def under(self, *steps: Step) -> InputError:
-        """This error, its path seen from ``steps`` further out."""
-        self.path = (*steps, *self.path)
-        return self
-
-    def __str__(self) -> str:
-        return ": ".join(part for part in (self.where, self.label, path_text(self.path), self.message) if part)
 
 
 def found(what: str, allowed: str, *path: Step, hint: str = "", where: str = "") -> InputError:

@@ -4,10 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from types import MappingProxyType
+from typing import Protocol
 
 from attrs import evolve, frozen
 
+from gangsched.engine.cluster.world import World
 from gangsched.engine.scheduler import Scheduler
+from gangsched.host.api_server import ApiServer
 from gangsched.host.workloads import Workloads, workload_key
 from gangsched.manifests.expansion import Expansion
 from gangsched_framework.objects import DEFAULT_QUEUE, QUEUE_NAME, Group, Node, Pod, Queue
@@ -61,12 +64,29 @@ class JobView:
         return "waiting" if not self.bound else "running" if self.bound == len(self.pods) else "partly running"
 
 
+class _Engine(Protocol):
+    core: Scheduler
+    api_server: ApiServer
+
+
 class ClusterView:
     """What an engine holds between cycles. Each attribute is a snapshot, so a loop over it may change the engine."""
 
-    def __init__(self, core: Scheduler, workloads: Workloads) -> None:
-        self._world, self._workloads = core.world, workloads
+    def __init__(self, engine: _Engine) -> None:
+        self._engine = engine
         self._nodes: tuple[int, Mapping[str, NodeView]] = (-1, {})
+
+    def __reduce__(self) -> tuple[object, ...]:
+        """The copy of an agent that holds this view must see the copy of the engine."""
+        return ClusterView, (self._engine,)
+
+    @property
+    def _world(self) -> World:
+        return self._engine.core.world
+
+    @property
+    def _workloads(self) -> Workloads:
+        return self._engine.api_server.workloads
 
     @property
     def nodes(self) -> Mapping[str, NodeView]:

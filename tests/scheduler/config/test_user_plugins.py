@@ -99,7 +99,7 @@ def test_a_bind_plugin_is_asked_before_the_default_binder():
         ([plugin("Less")], 'did you mean "sort_key"'),
         ([plugin("filtre")], 'did you mean "filter"'),
         ([plugin("reserve")], "reserve is never called without unreserve"),
-        ([Prefers()], "not an instance"),
+        ([print], "is not a plugin"),
         ([plugin("filter", name="NodeName")], '"NodeName" is taken'),
         ([plugin("sort_key"), plugin("sort_key", name="Other")], "Mine, Other cannot be combined"),
         (["refusing.py"], "allowed file.py:Class"),

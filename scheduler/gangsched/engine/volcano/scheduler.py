@@ -264,9 +264,8 @@ class VolcanoScheduler:
 
     def export_state(self) -> State:
         # What a session plugin does not export is a cache, so losing it deserves no warning.
-        stateful = {name: each for name, each in self.plugins.by_name.items() if hasattr(each, "export_state")}
         return {
-            "plugins": export_plugins(stateful, self._registry),
+            "plugins": export_plugins(self.plugins.by_name, self._registry),
             "finished": {key: dict(pods) for key, pods in self.records.finished.items()},
             "phases": dict(self.records.phases),
             "binding": dict(self.binding),

@@ -1,0 +1,58 @@
+"""Copies the user's own objects for a fork: plugin instances, and the attributes of a subclass of ``Engine``."""
+
+from __future__ import annotations
+
+import io
+import pickle
+from collections.abc import Mapping
+from copy import deepcopy
+from typing import Any
+from warnings import warn
+
+from gangsched_framework.errors import GangschedError, GangschedWarning
+
+
+def copied_plugin(plugin: object, memo: dict[int, Any]) -> object:
+    """A class or a name is its own copy. An instance is never shared unasked: the fork's cycles would change it."""
+    try:
+        return deepcopy(plugin, memo)
+    except Exception as problem:
+        raise GangschedError(
+            f'plugin "{type(plugin).__name__}" cannot be copied ({problem}); define __deepcopy__ on it'
+        ) from problem
+
+
+def copied_attributes(attributes: Mapping[str, Any], memo: dict[int, Any]) -> dict[str, Any]:
+    """Deep copies. An attribute that cannot be copied is left out, with a warning."""
+    copies = {}
+    for name, value in attributes.items():
+        trial = memo.copy()  # a failure leaves half-built objects in the memo
+        try:
+            copies[name] = deepcopy(value, trial)
+        except Exception as problem:
+            _warn_of_loss(name, problem)
+        else:
+            memo.update(trial)
+    return copies
+
+
+def picklable_attributes(attributes: Mapping[str, Any], engine: object) -> dict[str, Any]:
+    """Those that pickle takes. The others are left out, with a warning."""
+
+    class Trial(pickle.Pickler):
+        def persistent_id(self, obj: object) -> str | None:
+            return "engine" if obj is engine else None
+
+    kept = {}
+    for name, value in attributes.items():
+        try:
+            Trial(io.BytesIO()).dump(value)
+        except Exception as problem:
+            _warn_of_loss(name, problem)
+        else:
+            kept[name] = value
+    return kept
+
+
+def _warn_of_loss(name: str, problem: Exception) -> None:
+    warn(f"the copy of the engine starts without its attribute {name}: {problem}", GangschedWarning, stacklevel=5)
