@@ -36,6 +36,7 @@ from gangsched_framework.errors import ConfigurationError
 from gangsched_framework.framework import Framework
 from gangsched_framework.profile import Profile
 from gangsched_framework.registry import Registry
+from gangsched_framework.runtime.key_watch import WatchedClock
 from gangsched_framework.state import node_order
 from gangsched_framework.state.hierarchy import Forest
 from gangsched_framework.state.snapshot import Snapshot
@@ -51,7 +52,7 @@ if TYPE_CHECKING:
 class Parts:
     """What a ``Scheduler`` is made of. ``tools`` holds the parts that a cycle uses."""
 
-    clock: EngineClock
+    clock: EngineClock | WatchedClock
     handle: EngineHandle
     events: EventHandlers
     tools: Tools
@@ -71,7 +72,9 @@ def wire(
 ) -> Parts:
     """Build an empty scheduler. Raises ConfigurationError if a profile cannot be built."""
     gates = {**BASE_GATES, **feature_gates}
-    clock, outbox = EngineClock(), Outbox()
+    sorts = (ref.name for profile in profiles for ref in profile.points.get("queueSort", ()))
+    clock = WatchedClock() if any(map(registry.is_third_party, sorts)) else EngineClock()
+    outbox = Outbox()
     names = {profile.scheduler_name for profile in profiles}
     has_sessions = serves_volcano and VOLCANO not in names and bool(registry.session_plugins)
     world = _world(names | {VOLCANO} if has_sessions else names, settings, gates)
