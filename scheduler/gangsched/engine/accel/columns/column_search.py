@@ -74,7 +74,9 @@ class ColumnSearch:
             pods = pods[:1]
         column = self._column_of(framework, pod)
         rows, status = snapshot.placement.rows, pod.status
-        if column is None or not (snapshot.table.names if rows is None else rows):
+        if column is None:
+            return self._find_restricted(pod)
+        if not (snapshot.table.names if rows is None else rows):
             return None
         order_matters = self.algorithm.upstream_order or (self.rotates and self._moves_start(framework))
         nominated = status.nominated_node_name or pod.priority <= self.nominations.highest
@@ -96,6 +98,18 @@ class ColumnSearch:
         row = column.best()
         run.expect(1, pod, row)
         return self._answer(framework, state, pod, column, row)
+
+    def _find_restricted(self, pod: Pod) -> str | None:
+        """The best node that a Backfill plugin allows. The plain algorithm words a failure."""
+        order_matters = self.algorithm.upstream_order or self.rotates
+        nominated = pod.status.nominated_node_name or self.nominations.any()
+        if not self.plans or order_matters or nominated or self.snapshot.placement.rows is not None:
+            return None
+        found = self.cache.restricted(pod)
+        if found is None or found[0].per_node or not found[0].local or not found[1].any():
+            return None
+        row = found[0].best_of(found[1].nonzero()[0])
+        return self.snapshot.table.names[row] if row >= 0 else None
 
     def _moves_start(self, framework: Framework) -> bool:
         """True if the plain search would change ``next_start``, which it takes modulo the nodes of the placement."""

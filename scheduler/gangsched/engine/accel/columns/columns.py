@@ -16,7 +16,8 @@ from gangsched.engine.accel.columns.column_slots import Ground, Slot
 from gangsched.engine.accel.columns.promised_room import PromisedRoom
 from gangsched.engine.accel.columns.row_facts import FactsOfTable
 from gangsched.engine.accel.columns.signature_column import SignatureColumn
-from gangsched_framework.columns import ParticularColumns
+from gangsched_framework.backfill import AllowedNodes
+from gangsched_framework.columns import Mask, ParticularColumns
 from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.framework import Framework
 from gangsched_framework.handle import Nominations
@@ -101,6 +102,17 @@ class ColumnCache:
             self._known.clear()
         self._known[pod.spec] = _Known(pod, framework, column, versions, keys)
         return column if column.usable() else None
+
+    def restricted(self, pod: Pod) -> tuple[SignatureColumn, Mask] | None:
+        """After ``of`` gave None: the column and the allowed rows, if a Backfill plugin's restriction was the cause."""
+        if pod.node_name:
+            return None
+        column = self._known[pod.spec].column
+        guards = column.failed_guards()
+        if len(guards) != 1 or not isinstance(guards[0], AllowedNodes) or guards[0].mask is None:
+            return None
+        mask = guards[0].mask(pod)
+        return None if mask is None else (column, mask)
 
     def beside(
         self, framework: Framework, pod: Pod, column: SignatureColumn, nominations: Nominations

@@ -104,6 +104,9 @@ class SignatureColumn:
                 return False
         return True
 
+    def failed_guards(self) -> list[Callable[[], bool]]:
+        return [guard for guard in self._ground.guards if not guard()]
+
     def with_filter(self, extra: Columns) -> SignatureColumn:
         """The column of the same kind of pod under one more filter, which is asked first."""
         slot = Slot.of(extra, 0)
