@@ -86,7 +86,7 @@ class GangScheduling:
         if progress.remaining:
             return _TASKS_UNCOUNTED
         assumed = (pod for pod, _ in self._handle.snapshot.steps_since(0) if pod.group_key == group.key)
-        missing = missing_by_task(group.group, (*self._forest.scheduled_pods(group.key).values(), *assumed))
+        missing = missing_by_task(group.group, (*self._forest.counted_pods(group.key), *assumed))
         if not missing:
             return None
         task = min(missing)

@@ -290,15 +290,28 @@ class SchedulingQueue:
                     entity.attempts += 1
                     return entity
                 continue
-            key, position = entity.key, in_flight.position
-            waiting.popped(key)
-            tree = self.forest.tree(key)
-            leaves = in_flight.begin(entity.ordered(tree))
-            if leaves:
-                self.last_popped, self.popped_alike, self.popped_at = key, entity.alike, position
-                entity.attempts += 1
-                return PoppedPodGroupInfo(key, tree, leaves, entity.attempts, entity)
+            waiting.popped(entity.key)
+            if (popped := self._begin(entity)) is not None:
+                return popped
         return None
+
+    def pop_tree(self, root: EntityKey) -> PoppedPodGroupInfo | None:
+        """Pop a tree out of turn, wherever it waits. None if it does not wait, or is gated."""
+        found = self.waiting.find_tree(root)
+        if found is None or found[0].gating_plugin:
+            return None
+        self.waiting.take(root)
+        return self._begin(found[0])
+
+    def _begin(self, entity: QueuedPodGroupInfo) -> PoppedPodGroupInfo | None:
+        key, position = entity.key, self.in_flight.position
+        tree = self.forest.tree(key)
+        leaves = self.in_flight.begin(entity.ordered(tree))
+        if not leaves:
+            return None
+        self.last_popped, self.popped_alike, self.popped_at = key, entity.alike, position
+        entity.attempts += 1
+        return PoppedPodGroupInfo(key, tree, leaves, entity.attempts, entity)
 
     def add_unschedulable(self, info: QueuedPodInfo) -> None:
         """Give back a pod whose attempt or binding failed, its rejector sets filled anew. Ends its attempt.

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import cast
 
 from gangsched_framework.infos import PodGroupInfo
-from gangsched_framework.objects import EntityKey, Group, Pod, PodGroup
+from gangsched_framework.objects import KUBE_GROUP_API, EntityKey, Group, Pod, PodGroup
 from gangsched_framework.saved_state import State
 from gangsched_framework.state import readiness
 from gangsched_framework.state.readiness import Record, tree_of
@@ -36,6 +36,8 @@ class Forest:
         self._records: dict[EntityKey, Record] = {}
         self.roots: dict[EntityKey, EntityKey] = {}
         """Root of every leaf whose chain of parents is observed and not cyclic: what ``root`` says of it."""
+        self.succeeded: dict[str, Pod] = {}
+        """The succeeded members that may count towards a minimum, by ``namespace/name``."""
         self.priorities = Tally()
         """Priorities of the observed groups."""
         self._latest: PodGroupInfo | None = None
@@ -77,6 +79,7 @@ class Forest:
         if (
             old is None
             or old.parent_name != group.parent_name
+            or old.api_group != group.api_group
             or old.minimum != group.minimum
             or old.priority != group.priority
             or (self._child_order == "creation" and old.creation_timestamp != group.creation_timestamp)
@@ -129,7 +132,7 @@ class Forest:
         self._prune(parent)
 
     def _prune(self, record: Record) -> None:
-        if record.group is None and not record.pods and not record.children:
+        if record.group is None and not (record.pods or record.children or record.succeeded):
             self._records.pop(record.key, None)
 
     def group(self, key: EntityKey) -> Group | None:
@@ -153,7 +156,9 @@ class Forest:
         pods[pod.uid] = pod
         if pod.node_name:
             record.scheduled[pod.uid] = pod.node_name
-        if record.ready is not (len(pods) >= record.required):
+        if pod.deletion_timestamp is not None:
+            record.terminating |= {pod.uid}
+        if record.ready is not (len(pods) >= record.required) or record.terminating or record.succeeded:
             readiness.refresh(record)
 
     def update_pod(self, old: Pod, new: Pod) -> None:
@@ -165,6 +170,9 @@ class Forest:
             self.add_pod(new)
             return
         record.pods[uid] = new
+        if (new.deletion_timestamp is None) is (uid in record.terminating):
+            record.terminating ^= {uid}
+            readiness.refresh(record)
         if new.node_name:
             record.scheduled[uid] = new.node_name
         elif old.node_name:
@@ -183,6 +191,26 @@ class Forest:
             return
         record.pods.pop(pod.uid, None)
         record.scheduled.pop(pod.uid, None)
+        if record.terminating:
+            record.terminating -= {pod.uid}
+        readiness.refresh(record)
+        self._prune(record)
+
+    def add_succeeded(self, pod: Pod) -> bool:
+        """Keep a member that has succeeded, unless its group is known not to count it. True if it is kept."""
+        assert pod.group_key is not None
+        record = self._record(pod.group_key)
+        if record.group is not None and not record.counts_as_volcano:
+            return False
+        record.succeeded = record.succeeded or {}
+        record.succeeded[pod.key] = self.succeeded[pod.key] = pod
+        readiness.refresh(record)
+        return True
+
+    def delete_succeeded(self, key: str) -> None:
+        record = self._records[cast("EntityKey", self.succeeded.pop(key).group_key)]
+        assert record.succeeded is not None
+        del record.succeeded[key]
         readiness.refresh(record)
         self._prune(record)
 
@@ -222,8 +250,27 @@ class Forest:
         return record.scheduled if record is not None else {}
 
     def scheduled_count(self, leaf: EntityKey) -> int:
+        """How many placed members count towards the leaf's minimum, by the rules of its API."""
         record = self._records.get(leaf)
-        return len(record.scheduled) if record is not None else 0
+        if record is None:
+            return 0
+        if (record.terminating or record.succeeded) and record.counts_as_volcano:
+            return len(record.scheduled.keys() - record.terminating) + len(record.succeeded or ())
+        return len(record.scheduled)
+
+    def counted_pods(self, leaf: EntityKey) -> list[Pod]:
+        """The members that ``scheduled_count`` counts."""
+        record, pods = self._records.get(leaf), self.scheduled_pods(leaf).values()
+        if record is None or not record.counts_as_volcano:
+            return list(pods)
+        return [*(pod for pod in pods if not pod.deleting), *(record.succeeded or {}).values()]
+
+    def nomination_priority(self, pod: Pod) -> int:
+        """A group preempts with its own priority, so the room is held at that. A native group has its pods'."""
+        group = None if pod.group_key is None else self.group(pod.group_key)
+        if group is None or group.api_group == KUBE_GROUP_API:
+            return pod.priority
+        return max(pod.priority, group.effective_priority)
 
     # --- chains ---------------------------------------------------------------------------------------------------
 
@@ -345,7 +392,8 @@ class Forest:
         """Links and readiness are derived again. The records come first, to keep their order."""
         for name, (_, pods, scheduled) in state.items():
             key = cast("EntityKey", name)
-            self._records[key] = Record(key, pods=pods, scheduled=scheduled, ready=bool(pods))
+            terminating = frozenset(uid for uid, pod in pods.items() if pod.deleting)
+            self._records[key] = Record(key, pods=pods, scheduled=scheduled, terminating=terminating, ready=bool(pods))
         for group, _, _ in state.values():
             if group is not None:
                 self.add_group(group)
@@ -356,7 +404,9 @@ class Forest:
         assert self.roots == {path[0].key: path[-1].key for path in chains if path}
         for key, record in self._records.items():
             assert record.key == key
-            assert record.group is not None or record.pods or record.children, f"{key}: empty placeholder"
+            assert record.group is not None or record.pods or record.children or record.succeeded, (
+                f"{key}: empty placeholder"
+            )
             assert record.group is None or isinstance(record.group, PodGroup) == record.is_leaf
             assert record.children == sorted(record.children, key=lambda child: child.order)
             assert all(child.parent is record and child.group is not None for child in record.children), key

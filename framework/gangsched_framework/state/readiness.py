@@ -15,6 +15,8 @@ from attrs import Factory, define, field
 from gangsched_framework.infos import PodGroupInfo
 from gangsched_framework.objects import POD_GROUP, EntityKey, Group, Pod
 
+VOLCANO_GROUP_API = "scheduling.volcano.sh"
+
 _CHILDLESS: list[Record] = []
 _by_order = attrgetter("order")
 
@@ -30,6 +32,10 @@ class Record:
     pods: dict[str, Pod] = field(factory=dict)
     scheduled: dict[str, str] = field(factory=dict)
     """UID -> node of the assigned and assumed pods."""
+    terminating: frozenset[str] = frozenset()
+    """UIDs of the pods that are being deleted."""
+    succeeded: dict[str, Pod] | None = None
+    """By ``namespace/name``. They are not among ``pods``."""
     ready_children: int = 0
     ready: bool = False
     is_leaf: bool = field(init=False, default=Factory(lambda record: record.key.startswith(POD_GROUP), takes_self=True))
@@ -57,8 +63,15 @@ class Record:
         assert self.children[at] is child
         del self.children[at]
 
+    @property
+    def counts_as_volcano(self) -> bool:
+        """Volcano counts succeeded members and leaves out terminating ones (JobInfo.ReadyTaskNum)."""
+        return self.group is not None and self.group.api_group == VOLCANO_GROUP_API
+
     def count(self) -> int:
         """What is compared with M: known pods of a leaf, ready children of a composite group."""
+        if (self.terminating or self.succeeded) and self.counts_as_volcano:
+            return len(self.pods) - len(self.terminating) + len(self.succeeded or ())
         return len(self.pods) if self.is_leaf else self.ready_children
 
 

@@ -77,7 +77,7 @@ STATE = _keys(
         "time cycles skipped_retries next_start outbox",
         queue=_keys("arrivals", entities=[(_ENTITY, None, None)], incomplete=[(None, _QUEUED_POD)]),
         world=_keys(
-            "assumed forest nominations",
+            "assumed forest succeeded nominations",
             objects=_keys("Node Pod Queue Namespace PriorityClass PodDisruptionBudget SelectorOwner"),
             store=_keys("objects assumed"),
             table=_keys(

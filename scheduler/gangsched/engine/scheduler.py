@@ -316,7 +316,7 @@ class Scheduler:
         if self._open is not None and self._open.open:
             raise GangschedError(f"{call}: {self._open}; submit that cycle first")
 
-    def _next(self) -> AnyCycle | None:
+    def _next(self, root: EntityKey | None = None) -> AnyCycle | None:
         if self._open is not None:
             self.require_closed("pop")
         entity = self._retries.pop()
@@ -330,11 +330,14 @@ class Scheduler:
             self._tools.log.stage("popped", number, entity.key, attempt=entity.attempts)
         return CYCLES[entity.__class__](self._tools, entity, number, self.clock.time)
 
-    def step(self) -> CycleReport | None:
-        """One whole cycle. Whatever is raised inside breaks it off half-way: nothing goes on then (``GivenUp``)."""
-        if self.volcano is not None and self.volcano.is_due():
+    def step(self, root: EntityKey | None = None) -> CycleReport | None:
+        """One whole cycle. Whatever is raised inside breaks it off half-way: nothing goes on then (``GivenUp``).
+
+        ``root`` names a waiting group to try out of turn, such as a gang that is bound in part.
+        """
+        if root is None and self.volcano is not None and self.volcano.is_due():
             return self._session(self.volcano)
-        cycle = self._next()
+        cycle = self._next(root)
         if cycle is None:
             return None
         try:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
+from gangsched.manifests.groups import VOLCANO_API
 from gangsched.replay.ledger import Ledger, PodRecord, amounts, requested
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.objects import EntityKey, Group
@@ -22,7 +23,8 @@ def check_bindings(ledger: Ledger, bound: Iterable[PodRecord], *, sessions: bool
     """Raise CheckFailed unless both promises hold for the pods that one cycle bound."""
     for record in bound:
         _check_node(ledger, record)
-        if sessions and record.pod.scheduler_name == VOLCANO:
+        own = ledger.groups.get(record.pod.group_key) if record.pod.group_key else None
+        if (sessions and record.pod.scheduler_name == VOLCANO) or (own is not None and own.api_group == VOLCANO_API):
             _check_volcano_gang(ledger, record)
             continue
         for group in _chain(ledger, record.pod.group_key):

@@ -11,6 +11,7 @@ from gangsched.documents.errors import InputError
 from gangsched.engine.model.decisions import Bind, Evict
 from gangsched.engine.model.report import CycleReport, GroupVerdict, PodVerdict, SkippedRetries
 from gangsched.host.updates import merged, updated_group, updated_node, updated_pod
+from gangsched.manifests.groups import VOLCANO_API
 from gangsched.replay.check import check_bindings
 from gangsched.replay.decision_log import DecisionHash, OutcomeLog
 from gangsched.replay.departures import Departures
@@ -186,7 +187,8 @@ class Player:
             gang = self.ledger.pod_finished(key)
             if gang is not None and tidied(gang.group):
                 self._clear_away(gang)
-            elif self.engine.core.volcano is not None:  # it counts succeeded pods towards a gang's minimum
+            elif self.engine.core.volcano is not None or (gang is not None and gang.group.api_group == VOLCANO_API):
+                # Volcano counts succeeded pods towards a gang's minimum.
                 self.engine.core.add(record.pod.bound_to(record.node, _SUCCEEDED))
 
     def _vanish(self, key: str) -> None:

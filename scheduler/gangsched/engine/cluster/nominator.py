@@ -1,9 +1,12 @@
-"""Which waiting pods hold a nomination: room promised to them on a node (spec §2.10)."""
+"""Which waiting pods hold a nomination: room promised to them on a node."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
+from operator import attrgetter
 from typing import TypeVar
+
+from attrs import evolve
 
 from gangsched_framework.handle import NO_PRIORITY
 from gangsched_framework.objects import EntityKey, Pod
@@ -19,11 +22,17 @@ def _unheard(_node_name: str) -> None:
 class Nominator:
     """Pod -> nominated node. ``known`` is the engine's lister: ``namespace/name`` -> newest pod, or None.
 
-    ``changed`` is told the name of every node whose nominations change. Implements
-    ``gangsched_framework.handle.Nominations``.
+    ``changed`` is told the name of every node whose nominations change. ``priority`` gives the priority at which a pod
+    holds its nomination. Implements ``gangsched_framework.handle.Nominations``.
     """
 
-    def __init__(self, known: Callable[[str], Pod | None], changed: Callable[[str], None] = _unheard) -> None:
+    def __init__(
+        self,
+        known: Callable[[str], Pod | None],
+        changed: Callable[[str], None] = _unheard,
+        priority: Callable[[Pod], int] = attrgetter("priority"),
+    ) -> None:
+        self._priority = priority
         self._known = known
         self._changed = changed
         self.node_of: dict[str, str] = {}
@@ -37,7 +46,7 @@ class Nominator:
     def add(self, pod: Pod, node_name: str | None = None) -> None:
         """Nominate a pod: to ``node_name`` ('' clears), or to what its status says when None.
 
-        Ignored for a pod that is gone or assigned (spec §2.10.1).
+        Ignored for a pod that is gone or assigned.
         """
         node = pod.status.nominated_node_name if node_name is None else node_name
         if self.node_of:
@@ -47,7 +56,15 @@ class Nominator:
         newest = self._known(pod.key)
         if newest is None or newest.node_name:
             return
-        self._put(pod, node)
+        priority = self._priority(pod)
+        self._put(pod if priority == pod.priority else evolve(pod, priority=priority), node)
+
+    def regroup(self, leaf: EntityKey) -> None:
+        """The group came, went or changed, and with it the priority at which its nominations hold."""
+        for held in list(self.members(leaf)):
+            pod = self._known(held.key)
+            if pod is not None and not pod.deleting and self._priority(pod) != held.priority:
+                self.add(pod, self.node_of[held.uid])
 
     def _put(self, pod: Pod, node: str) -> None:
         self.node_of[pod.uid] = node
@@ -59,7 +76,7 @@ class Nominator:
         self._changed(node)
 
     def update(self, old: Pod, new: Pod) -> None:
-        """A pod changed: a nomination known in memory only is kept, else the new status counts (spec §2.10.2)."""
+        """A pod changed: a nomination known in memory only is kept, else the new status counts."""
         if not self.node_of and not new.status.nominated_node_name:
             return
         kept = None

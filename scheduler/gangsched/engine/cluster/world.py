@@ -68,7 +68,7 @@ class World:
     """Called with (old, new) after a change in ``store``, and when a pod with claims comes or goes."""
 
     def __attrs_post_init__(self) -> None:
-        self.nominator = Nominator(self.pods.get, self.touch)
+        self.nominator = Nominator(self.pods.get, self.touch, self.forest.nomination_priority)
 
     # --- the snapshot's hold ----------------------------------------------------------------------------------------
 
@@ -126,7 +126,9 @@ class World:
     def regroup(self, key: EntityKey) -> None:
         """A group came, went, or changed: its pods may count for others now, running ones be of another priority."""
         for leaf in self.forest.leaves_below(key):
-            if self.forest.scheduled_count(leaf):
+            if self.nominator.node_of:
+                self.nominator.regroup(leaf)
+            if self.forest.scheduled_nodes(leaf):
                 self.version += 1
             if self.accounts is not None:
                 for pod in self.forest.pods(leaf).values():
@@ -325,6 +327,7 @@ class World:
             "assumed": self._assumed.copy(),
             "table": self.table.export_state(),
             "forest": self.forest.export_state(),
+            "succeeded": tuple(self.forest.succeeded.values()),
             "nominations": self.nominator.export_state(),
             "accounts": None if self.accounts is None else self.accounts.export_state(),
         }
@@ -339,6 +342,8 @@ class World:
         self._assumed.update(state["assumed"])
         self.table.restore_state(state["table"])
         self.forest.restore_state(state["forest"])
+        for pod in state.get("succeeded", ()):
+            self.forest.add_succeeded(pod)
         self.nominator.restore_state(state["nominations"])
         if self.accounts is not None:
             self._count_all(self.accounts)

@@ -81,6 +81,8 @@ class EventHandlers:
         """A known object vanishes; unknown ones are ignored."""
         known = self.known(obj)
         if known is None:
+            if isinstance(obj, Pod):
+                self._forget_succeeded(obj.key)
             return
         if isinstance(known, Pod):
             self._delete_pod(known)
@@ -168,7 +170,11 @@ class EventHandlers:
 
     def add_pod(self, pod: Pod) -> None:
         """A pod appears."""
+        if self.world.forest.succeeded:
+            self._forget_succeeded(pod.key)
         if pod.terminal:
+            if pod.status.phase == "Succeeded" and pod.group_key is not None and self._responsible(pod):
+                self._add_succeeded(pod)
             return
         if pod.spec.has_claims:
             self._claims_changed(None, pod)
@@ -177,6 +183,19 @@ class EventHandlers:
             self.queue.move_all(_POD_ADD, None, pod)
         elif takes_part and pod.scheduler_name in self.profiles:
             self.queue.add(pod)
+
+    def _add_succeeded(self, pod: Pod) -> None:
+        """In a PodGroup of Volcano's API it still counts, so it may complete a quorum."""
+        if self.world.forest.add_succeeded(pod):
+            self._resume(pod.group_key)
+            self.world.version += 1
+            self.queue.move_all(_POD_ADD, None, pod, lambda other: other.group_key == pod.group_key)
+
+    def _forget_succeeded(self, key: str) -> None:
+        if (pod := self.world.forest.succeeded.get(key)) is not None:
+            self._resume(pod.group_key)
+            self.world.version += 1
+            self.world.forest.delete_succeeded(key)
 
     def update_pod(self, old: Pod, new: Pod) -> None:
         """A known pod changes."""
@@ -221,7 +240,7 @@ class EventHandlers:
         self.queue.update(old, new, status_only)
         nominated = old.status.nominated_node_name
         if nominated and nominated != new.status.nominated_node_name:
-            self.queue.move_all(_POD_DELETE, old, None, _at_most(old.priority))
+            self.queue.move_all(_POD_DELETE, old, None, _at_most(self.world.forest.nomination_priority(old)))
 
     def _delete_pod(self, pod: Pod) -> None:
         self._remove_pod(pod)
@@ -240,7 +259,7 @@ class EventHandlers:
         self.world.delete_pod(pod)
         self._shares_moved()
         if self._responsible(pod) and pod.status.nominated_node_name:
-            self.queue.move_all(_POD_DELETE, pod, None, _at_most(pod.priority))
+            self.queue.move_all(_POD_DELETE, pod, None, _at_most(self.world.forest.nomination_priority(pod)))
 
     def _shares_moved(self) -> None:
         """A tenant asks for less or gives way: others may deserve more (an event of its own, as no other tells it)."""
