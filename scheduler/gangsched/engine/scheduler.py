@@ -319,7 +319,7 @@ class Scheduler:
     def _next(self, root: EntityKey | None = None) -> AnyCycle | None:
         if self._open is not None:
             self.require_closed("pop")
-        entity = self._retries.pop()
+        entity = self._retries.pop() if root is None else self._retries.pop_tree(root)
         if entity is None:
             return None
         self._popped += 1

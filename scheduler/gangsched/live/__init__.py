@@ -2,7 +2,7 @@
 
 from importlib.util import find_spec
 
-from gangsched_framework.errors import GangschedError
+from gangsched.extras import missing_extra
 
 if find_spec("urllib3") is None:
-    raise GangschedError("reading a cluster needs an extra; run: pip install 'gangsched[cluster]'")
+    raise missing_extra("Reading a cluster", "cluster")

@@ -26,6 +26,10 @@ class Retries:
         """The entity of the next attempt that has to run now."""
         return self._queue.pop()
 
+    def pop_tree(self, root: EntityKey) -> PoppedPodGroupInfo | None:
+        """A waiting tree, out of turn."""
+        return self._queue.pop_tree(root)
+
     def next_due(self) -> int | None:
         """The time of the next timer whose retry has to run."""
         return self._queue.next_due()

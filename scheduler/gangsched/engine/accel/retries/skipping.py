@@ -52,6 +52,13 @@ class SkippingRetries(Retries):
             self._start = self._algorithm.next_start
         return entity
 
+    def pop_tree(self, root: EntityKey) -> PoppedPodGroupInfo | None:
+        self.changed()
+        entity = self._queue.pop_tree(root)
+        self._skipper.settle(root)
+        self._start = self._algorithm.next_start
+        return entity
+
     def next_due(self) -> int | None:
         return _earlier((self._repeats or self._queue).next_due(), self._skipper.next_due())
 
