@@ -274,7 +274,7 @@ SOUND = {
     "plugins/gangsched_plugins/fairshare/shares.py": "from gangsched_plugins.common import maths\n",
     "plugins/gangsched_plugins/fit.py": "from gangsched_framework import status\nfrom gangsched_plugins import names\n"
     "from gangsched_plugins.common.maths import add\n",
-    "plugins/gangsched_plugins/drf/__init__.py": DOC + "from gangsched_plugins.queue_sort.drf.plugin import Drf\n",
+    "plugins/gangsched_plugins/drf/__init__.py": DOC + "from gangsched_plugins.drf.plugin import Drf\n",
     "plugins/gangsched_plugins/drf/plugin.py": "from gangsched_plugins.fairshare import shares\n",
     "plugins/gangsched_plugins/default_registry.py": "from gangsched_plugins import drf, fit\n",
     "scheduler/gangsched/__init__.py": DOC + "from gangsched import api\n",
@@ -334,8 +334,8 @@ BROKEN = [
         "a plugin imports another",
         plugins_never_import_each_other,
         f"{PLUGINS}/fit.py",
-        "from gangsched_plugins.queue_sort.drf import Drf\n",
-        "fit.py:1: imports gangsched_plugins.queue_sort.drf",
+        "from gangsched_plugins.drf import Drf\n",
+        "fit.py:1: imports gangsched_plugins.drf",
     ),
     Broken(
         "a plugin imports another by name of the package",
@@ -456,7 +456,7 @@ BROKEN_CONTRACTS = [
             "a plugin's contract: another is imported",
             f"{PLUGINS}/drf/plugin.py",
             "import gangsched_plugins.fit",
-            "gangsched_plugins.queue_sort.drf is not allowed to import gangsched_plugins.fit",
+            "gangsched_plugins.drf is not allowed to import gangsched_plugins.fit",
         ),
         (
             "a plugin's contract: the shared maths know one",

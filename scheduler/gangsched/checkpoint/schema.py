@@ -1,6 +1,8 @@
 """The checkpoint format: its version, its types (``types.ini``), the keys of the state, and the migrations.
 
 Saving and loading both check against it. So a name that changes in the source fails at once, and loses no state.
+To store more, add a key to its owner's ``export_state`` and to ``STATE``, and read it with ``state.get``. To remove or
+reshape something, raise ``VERSION`` and add a migration.
 """
 
 from __future__ import annotations

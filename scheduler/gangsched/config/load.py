@@ -21,6 +21,7 @@ from gangsched.config.halves import halved
 from gangsched.config.model import NodeOrder, SchedulerConfig
 from gangsched.config.plugin_loading import plugin_registry
 from gangsched.config.problems import ConfigFileError, Problem, Source, dotted
+from gangsched.config.scheduler_plugins import without_scheduler_plugins
 from gangsched.config.user_plugins import never_called
 from gangsched.config.validate import problems
 from gangsched.config.volcano import VolcanoReader, is_volcano
@@ -80,7 +81,9 @@ def load_config(
             warnings.append(f"{earlier[0].name} is not used: {place.name} configures the same scheduler")
         found[is_volcano(content)] = place, content
     if (kube := found.get(False)) is not None:
-        config = _Builder(read_document(kube[1], kube[0]), FeatureGates(gates), registry).config(node_order)
+        document, left_out = without_scheduler_plugins(read_document(kube[1], kube[0]), registry)
+        warnings += left_out
+        config = _Builder(document, FeatureGates(gates), registry).config(node_order)
     else:
         config = default_config(gates, registry, node_order=node_order)
     if (volcano := found.get(True)) is not None:

@@ -66,7 +66,8 @@ def describe(value: object) -> str:
     if isinstance(value, float):
         return f"number {value!r}" if math.isfinite(value) else f"{value!r}, which is no finite number"
     if isinstance(value, str):
-        return f'text "{printable(value)}"' if value else "empty text"
+        note = " (it has a no-break space)" if "\u00a0" in value else ""
+        return f'text "{printable(value)}"{note}' if value else "empty text"
     if isinstance(value, list | tuple):
         return "a list"
     return "an object" if isinstance(value, dict) else f"a {type(value).__name__}"

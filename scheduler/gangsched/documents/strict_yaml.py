@@ -20,6 +20,7 @@ from typing import Any
 
 import yaml
 
+from gangsched.documents.pasted_text import NO_BREAK, NO_BREAK_SPACES, pasting_fault
 from gangsched_framework.errors import InputError, path_text, unreadable
 
 MAX_DEPTH = 100
@@ -265,6 +266,8 @@ class _Builder:
                 elif self._repeated is None:
                     raise self._error(event, 'key "<<" already set in map')
                 return _Merge(event.start_mark.line + 1)
+            if not key.isascii() and key.lstrip("-").startswith(NO_BREAK_SPACES):
+                raise self._error(event, NO_BREAK)
             if _WORDS.get(key, True) is None:
                 raise self._error_in_field(event, "a key must be text, found nothing")
         if key in self._container:
@@ -377,7 +380,7 @@ def _syntax_error(error: yaml.YAMLError, text: str, source: str) -> InputError:
     if isinstance(error, yaml.MarkedYAMLError) and error.problem:
         if "nesting depth" in error.problem:  # the parser's own limit lies above ours
             return InputError(source, _line(error, text), f"nested deeper than {MAX_DEPTH} levels")
-        return InputError(source, _line(error, text), error.problem)
+        return pasting_fault(text, source, line := _line(error, text)) or InputError(source, line, error.problem)
     if isinstance(error, yaml.reader.ReaderError):
         line = text.encode("utf-8", "replace").count(b"\n", 0, error.position) + 1
         return InputError(source, line, f"{error.reason}, found a character with code {error.character}")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from functools import partial
 from typing import Any
 
 from gangsched.documents.errors import InputError, describe, found, printable
@@ -13,12 +14,12 @@ from gangsched.manifests.kinds import CLASS_KINDS, Kind, kind_of
 from gangsched.manifests.lists import flattened, is_list
 from gangsched.manifests.marks import warn_of_marks
 from gangsched.manifests.metadata import Metadata, read_metadata
+from gangsched.manifests.odd_objects import read_odd
 from gangsched.manifests.own_annotations import warn_of_unread
 from gangsched.manifests.pods import PodReader
 from gangsched.manifests.server import is_from_server, trimmed_pod, wants_pods
 from gangsched.manifests.templates import Templates
 from gangsched.manifests.workloads.workload import Workload
-from gangsched_framework.errors import path_text
 from gangsched_framework.objects import ClusterObject, CompositePodGroup, Pod, PodGroup, SelectorOwner
 
 
@@ -120,7 +121,13 @@ class Decoder:
             meta = manifest.get("metadata")
             if context.strict and not context.from_server:
                 context.may_be_newer = (isinstance(meta, dict) and "uid" in meta) or not kind.built_in
-            return self._object(kind, manifest, now, current)
+            try:
+                return self._object(kind, manifest, now, current)
+            except InputError as error:
+                if not context.from_server:
+                    raise
+                context.label = label_of(manifest)
+                return read_odd(context, kind, manifest, error, partial(self._object, kind, now=now, current=current))
         except InputError as error:
             error.label = error.label or label_of(manifest)
             raise
@@ -133,21 +140,7 @@ class Decoder:
         context.label = f"Pod/{meta.name}"
         if meta.annotations:
             warn_of_unread(context, "Pod", meta.annotations)
-        try:
-            pod = self._pods.read(manifest, meta, now, current)
-        except InputError as error:
-            if not (context.from_server and context.strict):
-                raise
-            # Validation differs between versions, and one odd pod must not make a whole dump unreadable.
-            context.strict = False
-            try:
-                pod = self._pods.read(manifest, meta, now, current)
-            finally:
-                context.strict = True
-            field = path_text(error.path)
-            context.warn_once(
-                f"invalid {field}", f"{field}: {error.message} (read as it is, since a server accepted it)"
-            )
+        pod = self._pods.read(manifest, meta, now, current)
         if not pod.node_name:
             warn_of_marks(context, "Pod", meta.labels, meta.annotations)
         return pod

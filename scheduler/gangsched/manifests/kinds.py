@@ -35,6 +35,7 @@ from gangsched.manifests.workloads.kubeflow import JOBS, expand_kubeflow_job
 from gangsched.manifests.workloads.leader_worker_set import expand_leader_worker_set
 from gangsched.manifests.workloads.ray import CLUSTER_FIELDS, expand_ray
 from gangsched.manifests.workloads.replica_set import expand_replica_set
+from gangsched.manifests.workloads.spark import expand_spark
 from gangsched.manifests.workloads.stateful_set import expand_stateful_set
 from gangsched.manifests.workloads.train_job import expand_train_job, read_training_runtime
 from gangsched.manifests.workloads.volcano_job import expand_volcano_job
@@ -132,6 +133,7 @@ KINDS = (
         namespaced=False,
         shape="TrainingRuntime",
     ),
+    _kind("SparkApplication", "sparkoperator.k8s.io/v1beta2", None, expand_spark),
     *(_kind(name, "ray.io/v1|v1alpha1", None, expand_ray) for name in CLUSTER_FIELDS),
 )
 
@@ -178,7 +180,11 @@ def kind_of(context: Context, manifest: Raw) -> Kind | None:
     group, _, _ = api.rpartition("/")
     versions = [version for (version, other), kind in _BY_API.items() if (kind.group, other) == (group, name)]
     # Workloads and devices of unknown versions are skipped by name, as are kinds that only a newer server has.
-    if versions and group not in ("kubeflow.org", "trainer.kubeflow.org", "ray.io", "resource.k8s.io"):
+    if (
+        versions
+        and (not context.from_server or not group)
+        and group not in ("sparkoperator.k8s.io", "kubeflow.org", "trainer.kubeflow.org", "ray.io", "resource.k8s.io")
+    ):
         raise found(describe(api), " or ".join(versions), "apiVersion")
     if group in _OTHERS and name not in _OTHERS[group] and not context.from_server:
         raise _unknown_kind(group, name)

@@ -13,7 +13,7 @@ _CONTAINER = (
 _STATUS = ("ephemeralContainerStatuses", "hostIPs", "podIPs")
 _CONTAINER_STATUS = ("name", "allocatedResources", "resources")
 _STARTUP_CONDITIONS = ("ContainersReady", "Initialized", "PodReadyToStartContainers")
-_FINISHED = ("Aborted", "Complete", "Completed", "Failed", "Succeeded", "Terminated")
+_FINISHED = ("Aborted", "Complete", "Completed", "Failed", "Succeeded", "Terminated", "COMPLETED", "FAILED")
 _LOCAL_VOLUMES = frozenset({"configMap", "downwardAPI", "emptyDir", "hostPath", "projected", "secret"})
 
 
@@ -32,6 +32,8 @@ def wants_pods(manifest: Raw) -> bool:
         return True
     state, conditions = status.get("state"), status.get("conditions")
     words = [status.get("jobDeploymentStatus"), state.get("phase") if isinstance(state, dict) else state]
+    if isinstance(of_spark := status.get("applicationState"), dict):
+        words.append(of_spark.get("state"))
     if isinstance(conditions, list):
         words += [each.get("type") for each in conditions if isinstance(each, dict) and each.get("status") == "True"]
     return not status.get("completionTime") and not any(word in _FINISHED for word in words)

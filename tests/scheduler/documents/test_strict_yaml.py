@@ -89,7 +89,7 @@ REFUSED = {
     "a number too big for a float": ("a: 1e999", "1: a: 1e999 is not a finite number"),
     "a number too big for a float in JSON": ('{"a": 1e999}', "1: a: 1e999 is not a finite number"),
     "a number of five thousand digits": ("a: " + "9" * 5000, "1: a: 9999999999999999999999999999999999999999 is not a"),
-    "a tab as indentation": ("a:\n\tb: 1", "2: found character that cannot start any token"),
+    "a tab as indentation": ("a:\n\tb: 1", "2: this line is indented with a tab"),
     "a list that does not end": ("a: [1,\n\n", "1: did not find expected node content"),
     "JSON that does not end": ('{"a": 1,\n"b"', "2: did not find expected ',' or '}'"),
     "a control character": ("a: 1\nb: \x01", "2: control characters are not allowed, found a character with code 1"),

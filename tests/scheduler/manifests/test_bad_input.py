@@ -119,7 +119,7 @@ TEXTS = [
     Case("cut UTF-16", "a: b".encode("utf-16")[:-1], "in.yaml:1: found byte 0x62, allowed UTF-16-LE text"),
     Case("Latin-1", b"a: 1\nb: caf\xe9\n", "in.yaml:2: found byte 0xe9, allowed UTF-8 text"),
     Case("a null character", b"a: \x00\n", "in.yaml:1: "),
-    Case("a tab as indentation", "a:\n\tb: 1\n", "in.yaml:2: found character that cannot start any token"),
+    Case("a tab as indentation", "a:\n\tb: 1\n", "in.yaml:2: this line is indented with a tab"),
     Case(
         "a Python tag",
         "a: !!python/object/apply:os.system [ls]\n",

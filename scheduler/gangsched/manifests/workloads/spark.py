@@ -1,0 +1,170 @@
+"""The Spark operator's SparkApplication: a driver ``NAME-driver`` and the first executors ``NAME-exec-N``."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from contextlib import suppress
+
+from gangsched.documents.errors import InputError, Step, describe, found
+from gangsched.manifests.amounts import amount_of, amounts_of
+from gangsched.manifests.fields import Raw, texts
+from gangsched.manifests.workloads.gangs import VOLCANO, Gang, as_gang
+from gangsched.manifests.workloads.workload import Member, Workload
+from gangsched_framework.objects import ClusterObject, Pod
+from gangsched_framework.policies import TASK_NAME
+
+_SIZE = re.compile(r"([0-9]{1,18})(?:([kmgtp])(?:i?b|i)?|(b))?")
+_NUMBER = re.compile(r"[0-9]{1,9}(\.[0-9]*)?|\.[0-9]+")
+_LEAST_OVERHEAD = 384  # MiB
+_COPIED = ("affinity", "priorityClassName", "schedulerName")
+_READ_BY_SPARK = ("podTemplateFile", "node.selector", "scheduler.", ".resource.", "volumes.persistentVolumeClaim")
+"""Parts of the ``sparkConf`` keys that change placement and are not read here."""
+
+
+def expand_spark(workload: Workload) -> list[ClusterObject]:
+    """Under Volcano the group needs one pod, and its minResources are those of all (syncPodGroupInClusterMode)."""
+    spec = workload.spec
+    if workload.suspended(spec, "spec"):
+        return []
+    counts = {"driver": int(spec.get("mode") != "client"), "executor": _executors(workload)}
+    workload.reserve(sum(counts.values()), "spec", "executor", "instances")
+    pods = [pod for role, count in counts.items() for pod in _pods(workload, role, count)]
+    _name_unmodelled(workload)
+    if spec.get("batchScheduler") != VOLCANO or workload.context.operator_gangs == "never":
+        return [*pods]
+    options, path = spec.get("batchSchedulerOptions") or {}, ("spec", "batchSchedulerOptions")
+    try:
+        written = amounts_of(options.get("resources"), round_up=True)
+    except InputError as error:
+        raise error.under(*path, "resources") from None
+    gang = Gang(
+        f"spark-{workload.meta.name}-pg",
+        1,
+        queue=options.get("queue") or "",
+        priority_class=options.get("priorityClassName") or "",
+        priority_path=(*path, "priorityClassName"),
+        min_resources=written or _min_resources(spec, counts),
+        # The driver creates the executors, so none of them may count in its place.
+        min_task_member={"driver": 1} if counts["driver"] else {},
+    )
+    return as_gang(workload, pods, gang)
+
+
+def _setting(spec: Raw, part: str, field: str, key: str = "") -> tuple[str, tuple[Step, ...]]:
+    """The text of ``spec.PART.FIELD``, or else of its key in ``sparkConf``, and where it stands."""
+    if (value := ((spec.get(part) or {}) if part else spec).get(field)) is not None:
+        return str(value), ("spec", part, field) if part else ("spec", field)
+    key = key or f"spark.{part}.{field}"
+    return texts(spec, "sparkConf").get(key, "").strip(), ("spec", "sparkConf", key)
+
+
+def _number(text: str, path: tuple[Step, ...], default: float) -> float:
+    if text and not _NUMBER.fullmatch(text):
+        raise found(describe(text), "a number that is not negative", *path)
+    return float(text or default)
+
+
+def _mebibytes(text: str, path: tuple[Step, ...], default: int, unit: str = "m") -> int:
+    if not text:
+        return default
+    if not (size := _SIZE.fullmatch(text.lower())):
+        raise found(describe(text), "a size as Spark writes it, such as 512m or 4g", *path)
+    return int(size[1]) << 10 * "bkmgtp".index(size[2] or size[3] or unit) >> 20
+
+
+def _executors(workload: Workload) -> int:
+    spec = workload.spec
+    instances = _setting(spec, "executor", "instances")
+    if _setting(spec, "dynamicAllocation", "enabled")[0].lower() != "true":
+        return int(_number(*instances, 1))
+    workload.unmodelled("spec.dynamicAllocation.maxExecutors")
+    bounds = (_setting(spec, "dynamicAllocation", name) for name in ("initialExecutors", "minExecutors"))
+    return max(int(_number(*each, 0)) for each in (instances, *bounds))
+
+
+def _memory(spec: Raw, role: str) -> int:
+    """MiB that Spark requests: the heap and its overhead, and for an executor its Python and off-heap memory."""
+    heap = _mebibytes(*_setting(spec, role, "memory"), 1024)
+    factor = 0.4 if spec.get("type") in ("Python", "R") else 0.1
+    factor = _number(*_setting(spec, "", "memoryOverheadFactor", "spark.kubernetes.memoryOverheadFactor"), factor)
+    factor = _number(*_setting(spec, role, "memoryOverheadFactor"), factor)
+    total = heap + _mebibytes(*_setting(spec, role, "memoryOverhead"), max(int(heap * factor), _LEAST_OVERHEAD))
+    if role == "executor" and spec.get("type") == "Python":
+        total += _mebibytes(*_setting(spec, role, "pyspark.memory"), 0)
+    if role == "executor" and texts(spec, "sparkConf").get("spark.memory.offHeap.enabled") == "true":
+        total += _mebibytes(*_setting(spec, role, "offHeap", "spark.memory.offHeap.size"), 0, "b")
+    return total
+
+
+def _container(spec: Raw, role: str, base: Raw) -> Raw:
+    own, resources = spec.get(role) or {}, base.get("resources") or {}
+    cpu = _setting(spec, role, "coreRequest", f"spark.kubernetes.{role}.request.cores")[0]
+    cpu = cpu or _setting(spec, role, "cores")[0] or "1"
+    memory, gpu = f"{_memory(spec, role)}Mi", own.get("gpu") or {}
+    limits = {**(resources.get("limits") or {}), "memory": memory}
+    if own.get("coreLimit"):
+        limits["cpu"] = own["coreLimit"]
+    if gpu.get("name") and gpu.get("quantity"):
+        limits[gpu["name"]] = gpu["quantity"]
+    requests = {**(resources.get("requests") or {}), "cpu": cpu, "memory": memory}
+    image = own.get("image") or spec.get("image") or "spark"
+    return {
+        "name": f"spark-kubernetes-{role}",
+        **base,
+        "image": image,
+        "resources": {"requests": requests, "limits": limits},
+    }
+
+
+def _pods(workload: Workload, role: str, count: int) -> list[Pod]:
+    spec, name = workload.spec, workload.meta.name
+    own = spec.get(role) or {}
+    template = own.get("template") or {}
+    pod = {**(template.get("spec") or {}), **{field: own[field] for field in _COPIED if own.get(field)}}
+    pod.pop("securityContext", None)  # the CRD does not check a template, and the operator's own example errs here
+    try:
+        workload.context.check("PodSpec", pod)
+    except InputError as error:
+        raise error.under("spec", role, "template", "spec") from None
+    containers: list[Raw] = pod.get("containers") or [{}]
+    main = next((each for each in containers if each.get("name") == f"spark-kubernetes-{role}"), containers[0])
+    others = (each for each in containers if each is not main)
+    pod["containers"] = [_container(spec, role, main), *others, *(own.get("sidecars") or ())]
+    for field in ("initContainers", "tolerations"):
+        pod[field] = [*(pod.get(field) or ()), *(own.get(field) or ())]
+    pod["nodeSelector"] = {**texts(pod, "nodeSelector"), **texts(spec, "nodeSelector"), **texts(own, "nodeSelector")}
+    if spec.get("batchScheduler") not in (None, "", "kube-scheduler"):
+        pod["schedulerName"] = spec["batchScheduler"]
+    labels = {**texts(own, "labels"), "spark-role": role, "sparkoperator.k8s.io/app-name": name}
+    driver = own.get("podName") or f"{name}-driver"
+    names = (driver if role == "driver" else f"{name}-exec-{index + 1}" for index in range(count))
+    members = (Member(each, "", labels, {**texts(own, "annotations"), TASK_NAME: role}) for each in names)
+    return workload.pods({**template, "spec": pod}, ("spec", role), members, workload.owner)
+
+
+def _min_resources(spec: Raw, counts: dict[str, int]) -> dict[str, int]:
+    """As GetExecutorRequestResource. It reads Spark's sizes as Kubernetes quantities, so ``4g`` adds nothing."""
+    total: Counter[str] = Counter()
+    for role, count in counts.items():
+        own = spec.get(role) or {}
+        cpu = own.get("coreRequest") or own.get("cores") or int(not _setting(spec, role, "cores")[0])
+        for resource, text in (("cpu", cpu), ("memory", own.get("memory")), ("memory", own.get("memoryOverhead"))):
+            with suppress(InputError):
+                total[resource] += count * amount_of(text)
+    return dict(+total)
+
+
+def _name_unmodelled(workload: Workload) -> None:
+    spec = workload.spec
+    if spec.get("batchScheduler") != VOLCANO:
+        workload.unmodelled("that executors are created only once the driver runs")
+        if spec.get("batchScheduler"):
+            workload.unmodelled("spec.batchScheduler's gang")
+    if any(volume.get("persistentVolumeClaim") for volume in spec.get("volumes") or ()):
+        workload.unmodelled("spec.volumes")
+    for key in texts(spec, "sparkConf"):
+        if key.startswith(("spark.kubernetes.", "spark.executor.", "spark.driver.")) and any(
+            part in key for part in _READ_BY_SPARK
+        ):
+            workload.unmodelled(f"spec.sparkConf.{key}")
