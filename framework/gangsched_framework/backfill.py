@@ -10,10 +10,12 @@ from attrs import define, evolve, field, frozen
 
 from gangsched_framework.columns import Mask
 from gangsched_framework.fair_order import Job
+from gangsched_framework.infos import PodGroupInfo
 from gangsched_framework.interface import Plugin, Sortable
 from gangsched_framework.objects import Pod
 from gangsched_framework.pod_spec import PodSpec
 from gangsched_framework.resources import PODS, REQUESTED, Resources
+from gangsched_framework.state.hierarchy import Forest
 
 Request = tuple[tuple[str, int], ...]
 """(resource, amount) for each amount above zero."""
@@ -127,6 +129,13 @@ def request_of(resources: Resources) -> Request:
     """A pod's request, with the one pod slot that it takes at the end."""
     amounts = ((name, resources.get(name)) for name in (*REQUESTED, *sorted(resources.scalars)))
     return (*(each for each in amounts if each[1] > 0), (PODS, 1))
+
+
+def missing_pods(tree: PodGroupInfo, forest: Forest) -> int:
+    """The fewest further pods with which a group reaches its minimum."""
+    if tree.is_leaf:
+        return max(0, tree.group.required - forest.scheduled_count(tree.key))
+    return sum(sorted(missing_pods(child, forest) for child in tree.children)[: tree.group.required])
 
 
 def need_of(spec: PodSpec) -> Need:

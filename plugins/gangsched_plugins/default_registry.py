@@ -64,6 +64,7 @@ _FAIR_SHARE = {
     "Proportion": "queue_sort.proportion",
     "Capacity": "queue_sort.capacity",
     "QueueDRF": "queue_sort.queue_drf",
+    "DecayedUsage": "queue_sort.decayed_usage",
 }
 
 # Not in the default profile: what the policy presets enable.
@@ -72,6 +73,8 @@ _BATCH = {
     "DurationSort": "queue_sort.job_order",
     "NoBackfill": "backfill",
     "EasyBackfill": "backfill",
+    "ConservativeBackfill": "backfill.conservative",
+    "RemainingTimePreemption": "backfill.remaining_time",
 }
 
 # Not in the default profile: for pods that request part of a GPU.

@@ -1,4 +1,4 @@
-"""Plugins that decide which jobs may start ahead of the first waiting job."""
+"""Plugins that decide which jobs may start ahead of others."""
 
 from gangsched_plugins.backfill.easy import EasyBackfill
 from gangsched_plugins.backfill.no_backfill import NoBackfill

@@ -15,7 +15,7 @@ from gangsched_framework.objects import EntityKey
 from gangsched_framework.state.hierarchy import Forest
 from gangsched_queue.entities import Entity, rejectors
 from gangsched_queue.on_release.lane_tree import Family, LaneTree, Position
-from gangsched_queue.on_release.lanes import Entry, Lane, Traits, missing_pods
+from gangsched_queue.on_release.lanes import Entry, Lane, Traits, missing_of
 from gangsched_queue.wakeup.registrations import Frameworks
 
 Choice = tuple[Position, JobShape | None]
@@ -283,7 +283,7 @@ class Backlog:
         return None
 
     def _describe(self, entity: Entity) -> WaitingJob:
-        traits, minimum = self._places[entity.key][0].traits, max(1, missing_pods(entity, self._forest))
+        traits, minimum = self._places[entity.key][0].traits, max(1, missing_of(entity, self._forest))
         nominated = any(pod.status.nominated_node_name for pod in entity.pods)
         job = WaitingJob(entity, traits.shape, minimum, entity.duration, entity.time_limit, traits.must_try, nominated)
         self._for_planners[entity.key] = job

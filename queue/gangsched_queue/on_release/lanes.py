@@ -11,9 +11,9 @@ from typing import NamedTuple
 import numpy as np
 
 from gangsched_framework.accounting.vectors import Vector, plus
-from gangsched_framework.backfill import JobShape
+from gangsched_framework.backfill import JobShape, missing_pods
 from gangsched_framework.fair_order import FairOrder, Key
-from gangsched_framework.infos import PodGroupInfo, QueuedPodInfo
+from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.state.hierarchy import Forest
 from gangsched_queue.entities import Entity
 
@@ -37,7 +37,7 @@ class Traits(NamedTuple):
 
     @staticmethod
     def of(entity: Entity, forest: Forest, fair: FairOrder | None) -> Traits:
-        pods, missing = entity.pods, missing_pods(entity, forest)
+        pods, missing = entity.pods, missing_of(entity, forest)
         minimum, started = max(1, missing), not missing
         request: Vector = ()
         if fair is not None:
@@ -56,16 +56,9 @@ class Traits(NamedTuple):
         )
 
 
-def missing_pods(entity: Entity, forest: Forest) -> int:
+def missing_of(entity: Entity, forest: Forest) -> int:
     """The fewest further pods with which a job reaches its minimum."""
-    return 1 if isinstance(entity, QueuedPodInfo) else _missing(forest.tree(entity.key), forest)
-
-
-def _missing(tree: PodGroupInfo, forest: Forest) -> int:
-    """The fewest further pods with which a group reaches its minimum."""
-    if tree.is_leaf:
-        return max(0, tree.group.required - forest.scheduled_count(tree.key))
-    return sum(sorted(_missing(child, forest) for child in tree.children)[: tree.group.required])
+    return 1 if isinstance(entity, QueuedPodInfo) else missing_pods(forest.tree(entity.key), forest)
 
 
 class Lane:

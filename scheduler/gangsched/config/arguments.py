@@ -13,6 +13,7 @@ from gangsched.config.durations import canonical, nanoseconds
 from gangsched.config.problems import Problem, duplicate, forbidden, invalid, required, unsupported
 from gangsched.config.schema import Bool, Fields, Int, ListOf, Text, TextMap
 from gangsched.documents.yaml_lines import ValuePath
+from gangsched_framework.durations import parse_duration
 from gangsched_plugins import names
 from gangsched_plugins.common.labels import label_key_errors
 
@@ -259,6 +260,14 @@ def _capacity(args: Args) -> dict[str, Any]:
     return {"hierarchical": False, **args}
 
 
+def _half_life_problems(args: Args) -> Iterator[Problem]:
+    try:
+        if "halfLife" in args and not parse_duration(args["halfLife"]):
+            yield invalid(("halfLife",), args["halfLife"], "must be longer than zero")
+    except ValueError:
+        yield invalid(("halfLife",), args["halfLife"], "not a duration such as 30m or 168h")
+
+
 def _sound(_args: Args) -> Iterator[Problem]:
     """Whatever has the right shape is right."""
     return iter(())
@@ -268,6 +277,9 @@ _NO_ARGUMENTS = Arguments(Fields({}), dict, _sound)
 
 ARGUMENTS: Mapping[str, Arguments] = {
     **dict.fromkeys((names.PRIORITY, names.GANG, names.DRF, names.PROPORTION), _NO_ARGUMENTS),
+    **dict.fromkeys((names.CONSERVATIVE_BACKFILL, names.REMAINING_TIME_PREEMPTION), _NO_ARGUMENTS),
+    names.EASY_BACKFILL: Arguments(Fields({"shortestFirst": Bool()}), dict, _sound),
+    names.DECAYED_USAGE: Arguments(Fields({"halfLife": Text()}), dict, _half_life_problems),
     names.HDRF: Arguments(Fields({"mode": Text()}), _hdrf, _hdrf_problems),
     names.CAPACITY: Arguments(Fields({"hierarchical": Bool()}), _capacity, _sound),
     names.DEFAULT_PREEMPTION: Arguments(

@@ -20,6 +20,7 @@ from gangsched.config.group_scheduling import SECTION, chosen, fields_of
 from gangsched.config.halves import halved
 from gangsched.config.model import NodeOrder, SchedulerConfig
 from gangsched.config.plugin_loading import plugin_registry
+from gangsched.config.policies import PRESET_PLUGINS
 from gangsched.config.problems import ConfigFileError, Problem, Source, dotted
 from gangsched.config.scheduler_plugins import without_scheduler_plugins
 from gangsched.config.user_plugins import never_called
@@ -178,6 +179,8 @@ class _Builder:
         multi_point = merge(available, written.plugins.get("multiPoint", PluginSet()))
         needed = {entry.name for entry in multi_point}
         needed.update(entry.name for plugins in written.plugins.values() for entry in plugins.enabled)
+        # A preset enables its plugins later, and they must find the arguments written here.
+        needed.update(item.name for item in written.plugin_config if item.name in PRESET_PLUGINS)
         args = self._arguments(written, name, needed | set(self._registry.supplied))
         points = with_fair_share(expand(multi_point, written.plugins, self._registry), written.plugins, self._registry)
         for point, limit, text in (

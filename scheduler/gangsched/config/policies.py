@@ -32,11 +32,21 @@ POLICIES: Mapping[str, Policy] = {
     ),
     "sjf": Policy("shortest duration first, skipping jobs that do not fit", (names.DURATION_SORT,)),
     "easy": Policy("arrival order with EASY backfill", (names.ARRIVAL_SORT, names.EASY_BACKFILL)),
+    "conservative": Policy(
+        "arrival order; a job may pass if it delays no other", (names.ARRIVAL_SORT, names.CONSERVATIVE_BACKFILL)
+    ),
+    "srtf": Policy(
+        "shortest remaining time first, evicting longer jobs", (names.DURATION_SORT, names.REMAINING_TIME_PREEMPTION)
+    ),
     "drf": Policy("the queue with the smallest dominant share first", (names.QUEUE_DRF, names.DRF)),
+    "fairshare": Policy(
+        "the queue that has used least of late first", (names.DECAYED_USAGE, names.QUEUE_DRF, names.DRF)
+    ),
     "hdrf": Policy("dominant shares along the hierarchy of queues", (names.HDRF,)),
     "proportion": Policy("each queue is limited to its weighted share", (names.DRF, names.PROPORTION)),
     VOLCANO: Policy("Volcano sessions, by default with Volcano's own configuration"),
 }
+PRESET_PLUGINS = frozenset(name for policy in POLICIES.values() for name in policy.plugins)
 RETRIES: tuple[str, ...] = get_args(Retry)
 
 # CPU decides only for pods without GPUs: the score leaves out an extended resource that a pod does not request.

@@ -32,14 +32,16 @@ def backfill(job, first, running, empty, now):
     return place(job, free, lambda placed: now + job["time_limit"] <= shadow or place(first, without(then, placed)))
 
 
-def start_times(jobs, nodes, policy):
-    """The start of each row; None for a job that never starts."""
+def start_times(jobs, nodes, policy, key=None, shortest_first=False):
+    """The start of each row; None for a job that never starts. ``key(job, now)`` replaces the order."""
     empty, starts, running, now = [NODE] * nodes, [None] * len(jobs), [], -1
     order = sorted(range(len(jobs)), key=lambda row: (jobs[row]["duration"] * (policy == "sjf"), jobs[row]["submit"]))
     while times := [j["submit"] for j in jobs if j["submit"] > now] + [s + j["duration"] for s, j, _ in running]:
         now, first = min(times), None
         running = [(start, job, pods) for start, job, pods in running if start + job["duration"] > now]
-        for row in order:
+        queue = sorted(order, key=lambda row: key(jobs[row], now)) if key else order.copy()
+        while queue:
+            row = queue.pop(0)
             job = jobs[row]
             if starts[row] is not None or job["submit"] > now or not place(job, empty):
                 continue
@@ -52,6 +54,8 @@ def start_times(jobs, nodes, policy):
             if placed:
                 starts[row] = now
                 running.append((now, job, placed))
-            else:
-                first = first or job
+            elif not first:
+                first = job
+                if shortest_first:
+                    queue.sort(key=lambda row: jobs[row]["time_limit"])
     return starts

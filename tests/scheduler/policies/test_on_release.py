@@ -6,8 +6,6 @@ import pytest
 
 from gangsched import Engine, replay_trace
 from gangsched.engine.model.settings import Settings
-from gangsched.engine.scheduler import Scheduler
-from gangsched.host.default import Host
 from gangsched_framework.testing import make_node, make_pod, make_pod_group, make_pods
 from tests.properties.test_idle_retries import Story
 from tests.scheduler.replay.traces import write
@@ -91,12 +89,12 @@ def test_strict_fifo_sets_aside_a_job_that_no_node_will_take(stuck):
 
 
 def use_the_oracle(engine):
-    settings = Settings(oracle=True, retry="on-release")
-    engine.core = Scheduler(engine.config.profiles, engine.registry, settings=settings, feature_gates=engine.gates)
-    engine.host = Host(engine.core)
+    engine._build(engine.config, Settings(oracle=True, retry="on-release"), engine.registry)
 
 
-@pytest.mark.parametrize("policy", ["kube", "sjf", "strict-fifo", "easy", "proportion"])
+@pytest.mark.parametrize(
+    "policy", ["kube", "sjf", "strict-fifo", "easy", "proportion", "conservative", "srtf", "fairshare"]
+)
 @pytest.mark.parametrize("seeds", [(0, 2, 19), pytest.param(range(3, 60), marks=pytest.mark.slow)], ids=["few", "many"])
 def test_decisions_equal_the_oracles(tmp_path, policy, seeds):
     for seed in seeds:

@@ -1,0 +1,193 @@
+"""ConservativeBackfill: every waiting job gets a reservation, and no later job may delay it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from typing import Any
+
+import numpy as np
+
+from gangsched_framework.backfill import JobShape, WaitingJob, request_of
+from gangsched_framework.columns import Mask
+from gangsched_framework.durations import SECOND
+from gangsched_framework.fair_order import Job
+from gangsched_framework.handle import Handle
+from gangsched_framework.interface import Sortable
+from gangsched_framework.objects import Pod
+from gangsched_framework.saved_state import State
+from gangsched_framework.status import unresolvable
+from gangsched_plugins import names
+from gangsched_plugins.backfill.plan import Plan, PlannedJob, Promise
+from gangsched_plugins.backfill.reserving import ReservingBackfill
+
+# These refuse no planned node to a pod without affinity terms, spread constraints or claims.
+_KNOWN_FILTERS = {
+    *(names.NODE_NAME, names.NODE_UNSCHEDULABLE, names.TAINT_TOLERATION, names.NODE_AFFINITY, names.NODE_PORTS),
+    *(names.NODE_RESOURCES_FIT, names.POD_TOPOLOGY_SPREAD, names.INTER_POD_AFFINITY, names.DYNAMIC_RESOURCES),
+    *(names.VOLUME_RESTRICTIONS, names.NODE_VOLUME_LIMITS, names.VOLUME_BINDING, names.VOLUME_ZONE),
+    names.CONSERVATIVE_BACKFILL,
+}
+
+
+class ConservativeBackfill(ReservingBackfill):
+    """Backfill and PreFilter. Takes no arguments.
+
+    A job that cannot start on arrival reserves the earliest nodes that are free for its whole estimate. After each
+    release the jobs move up, once each and in queue order. No timer is needed: a reservation begins where another job
+    is expected to end, and that end is a release.
+    """
+
+    name = names.CONSERVATIVE_BACKFILL
+    refusal = unresolvable("the free nodes are reserved for other waiting jobs")
+
+    def __init__(self, args: Mapping[str, Any], handle: Handle) -> None:
+        super().__init__(args, handle)
+        self._plan: Plan | None = None
+        self._jobs: dict[str, PlannedJob] = {}
+        self._unbooked: dict[str, Promise] = {}
+        """Reservations from a checkpoint or an earlier plan, until ``_follow_jobs`` books them."""
+        self._released = False
+        self._starting: list[str] = []
+        """The keys of the pods whose reservation the last cycle was to use."""
+
+    def export_state(self) -> State:
+        return {"promises": self._promises(), "released": self._released, "starting": self._starting}
+
+    def restore_state(self, state: State) -> None:
+        self._unbooked, self._released, self._starting = state["promises"], state["released"], state["starting"]
+
+    def _promises(self) -> dict[str, Promise]:
+        if self._plan is None:
+            return self._unbooked
+        return self._unbooked | {key: self._plan.promise(job) for key, job in self._jobs.items() if job.rows}
+
+    def reserved_start(self, key: str) -> int | None:
+        """The engine time for which a waiting job has a reservation."""
+        if key in self._unbooked:
+            return self._unbooked[key][0]
+        return self._jobs[key].start if key in self._jobs and self._jobs[key].rows else None
+
+    def why_held(self, job: Job) -> str:
+        wait = (self.reserved_start(job.key) or 0) - self._handle.clock.time
+        return f"{self.name} has reserved nodes for it in {-(-wait // SECOND):,} s" if wait > 0 else ""
+
+    # --- planning -----------------------------------------------------------------------------------------------------
+
+    def released(self) -> None:
+        self._released = True
+
+    def plan_jobs(self, waiting: Sequence[WaitingJob]) -> Iterator[WaitingJob]:
+        """The jobs that are due, then the new ones that can start at once or can get no reservation."""
+        if self._handle.snapshot.mark():  # an open cycle's assumed pods may yet be reverted
+            return
+        if not waiting:
+            if self._jobs or self._unbooked:
+                self._plan, self._jobs, self._unbooked = None, {}, {}
+            return
+        plan, now = self._update(waiting), self._handle.clock.time
+        yield from (job.waiting for job in self._jobs.values() if job.start == now)
+        for job in [job for job in self._jobs.values() if not job.rows]:
+            if job.searched_at != plan.gains and plan.timeline.place(job.demands, now, job.length) is None:
+                plan.move_up(job)
+            if not job.rows:
+                yield job.waiting
+
+    def _update(self, waiting: Sequence[WaitingJob]) -> Plan:
+        """Take in what has changed, and move the reservations accordingly."""
+        now = self._handle.clock.time
+        plan, promised = self._follow_jobs(waiting)
+        unplanned_use = plan.follow_pods(now)
+        reserved = [job for key, job in self._jobs.items() if job.rows or key in promised]
+        missed = any(job.start < now or not job.rows for job in reserved)
+        if missed or ((unplanned_use or promised) and plan.conflicts(reserved)):
+            # A pod has overrun, or a node has gone. Whoever was due first chooses first.
+            reserved.sort(key=lambda job: promised.get(job.waiting.job.key, job.start))
+            for job in reserved:
+                plan.cancel(job)
+            self._released = True
+        if self._released or not all(map(plan.is_running, self._starting)):
+            for job in reserved:
+                plan.move_up(job)
+        self._released, self._starting = False, []
+        return plan
+
+    def _follow_jobs(self, waiting: Sequence[WaitingJob]) -> tuple[Plan, dict[str, int]]:
+        """Make ``_jobs`` equal ``waiting``. Returns the plan, and the start of each promise it had to book again."""
+        space, plan, old = self._space(waiting[0].shape), self._plan, self._jobs
+        changed = [each for each in waiting if each.job.key not in old or old[each.job.key].waiting is not each]
+        specs = {pod.spec for each in changed for pod in each.job.pods}
+        resources = {name for spec in specs for name, _ in request_of(spec.requests.requested)}
+        resources.update(() if plan is None else plan.timeline.resources)
+        if plan is None or plan.classes is not space.table.classes or len(resources) > len(plan.timeline.resources):
+            self._unbooked, old, changed = self._promises(), {}, list(waiting)
+            plan = self._plan = Plan(space, sorted(resources), self._handle.clock.time)
+        new = {each: PlannedJob(each, space) for each in changed}
+        self._jobs = {each.job.key: new.get(each) or old.pop(each.job.key) for each in waiting}
+        for key, job in old.items():  # changed or gone
+            if job.rows:
+                self._unbooked[key] = plan.promise(job)
+                plan.cancel(job)
+        promised = {}
+        for key, promise in self._unbooked.items():
+            if key in self._jobs:
+                plan.keep(self._jobs[key], promise)
+                promised[key] = promise[0]
+            else:
+                self._released = True
+        self._unbooked = {}
+        return plan, promised
+
+    # --- the cycle ----------------------------------------------------------------------------------------------------
+
+    def popped(self, job: Sortable, ahead_of: JobShape | None) -> None:
+        """A job that has waited takes its reserved nodes. Any other may take those that nobody else needs in time."""
+        planned, plan, now = self._jobs.pop(job.key, None), self._plan, self._handle.clock.time
+        self._restrict(job, None)
+        if planned is None or plan is None:
+            return
+        rows: list[int] | None = planned.rows
+        self._starting = [pod.key for pod in planned.pods] if rows else []
+        if not rows and len(planned.demands) > 1:  # by score, one pod might take the only node of another
+            rows = plan.timeline.place(planned.demands, now, planned.length)
+        if rows and self._plan_suffices(planned):
+            if planned.rows:
+                plan.start(planned)
+            row_of = {pod.uid: row for pod, row in zip(planned.pods, rows, strict=True)}
+            all_rows = np.arange(len(self._handle.snapshot.table.names))
+            self._restrict(job, lambda pod: all_rows == row_of[pod.uid])
+        else:
+            plan.cancel(planned)
+            fits = self._space(planned.waiting.shape).fits_now(planned.waiting.shape)  # else the filters say why not
+            if fits and any(other.rows for other in self._jobs.values()):
+                self._restrict(job, self._unreserved_rows(plan, planned))
+
+    def _plan_suffices(self, job: PlannedJob) -> bool:
+        """False if a rule that the plan does not know may refuse the nodes that it chose."""
+        waiting, forest = job.waiting, self._handle.forest
+        framework = self._handle.framework_for(waiting.shape.scheduler_name)
+        assert framework is not None
+        if not waiting.untried or len(job.pods) < len(waiting.job.pods) or self._handle.snapshot.table.affinity_pods:
+            return False
+        if forest.group(waiting.job.key) and any(
+            each.group.topology_key for each in forest.tree(waiting.job.key).walk()
+        ):
+            return False
+        if any(plugin.name not in _KNOWN_FILTERS for plugin in framework.filter_plugins):
+            return False
+        specs = {pod.spec for pod in job.pods}
+        return not any(spec.has_affinity or spec.has_claims or spec.topology_spread_constraints for spec in specs)
+
+    def _unreserved_rows(self, plan: Plan, job: PlannedJob) -> Callable[[Pod], Mask]:
+        space, now = self._space(job.waiting.shape), self._handle.clock.time
+        free = plan.timeline.free_between(now, now + job.length)
+        reserved = {name: space.free(name) - free[at] for name, at in plan.timeline.resources.items()}
+
+        def rows(pod: Pod) -> Mask:
+            space.refresh()  # counts the job's pods that the cycle has assumed so far
+            request = request_of(pod.spec.requests.requested)
+            mask: Mask = np.logical_and.reduce(
+                [space.free(name) - reserved[name] >= amount for name, amount in request]
+            )
+            return mask
+
+        return rows

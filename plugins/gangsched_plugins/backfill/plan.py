@@ -1,0 +1,137 @@
+"""The plan of conservative backfilling: the running pods and one reservation for each waiting job, on a timeline."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterable, Sequence
+
+from attrs import evolve
+
+from gangsched_framework.backfill import Need, Request, WaitingJob, need_of, request_of
+from gangsched_framework.durations import FOREVER, estimate_of
+from gangsched_framework.objects import Pod
+from gangsched_plugins.backfill.running import PodChanges, end_of
+from gangsched_plugins.backfill.timeline import Demand, Timeline
+from gangsched_plugins.common.free_space import FreeSpace
+
+Promise = tuple[int, dict[str, str]]
+"""A reservation that outlasts a plan: its start, and the node of each pod by UID."""
+
+
+class PlannedJob:
+    """The pods that a job needs to start, largest first. If it has a reservation, ``rows`` holds their nodes."""
+
+    def __init__(self, waiting: WaitingJob, space: FreeSpace) -> None:
+        self.waiting = waiting
+        self.length = max(1, waiting.time_limit)
+        kinds: dict[tuple[Need, Hashable], list[Pod]] = {}
+        for pod in sorted(waiting.job.pods, key=_size, reverse=True)[-waiting.minimum :]:
+            kinds.setdefault((need_of(pod.spec), pod.spec.host_ports), []).append(pod)
+        self.pods = [pod for pods in kinds.values() for pod in pods]
+        self.requests = [need.request for (need, _), pods in kinds.items() for _ in pods]
+        self.demands = [
+            Demand(evolve(need, count=len(pods)), space.slots(need, space.allocatable))
+            for (need, _), pods in kinds.items()
+        ]
+        self.start = FOREVER
+        self.rows: list[int] = []
+        self.searched_at = -1
+        """The plan's ``gains`` when it last looked for an earlier start."""
+
+    @property
+    def end(self) -> int:
+        return min(FOREVER, self.start + self.length)
+
+
+def _size(pod: Pod) -> tuple[int, int, int, str]:
+    requested = pod.spec.requests.requested
+    return sum(requested.scalars.values()), requested.milli_cpu, requested.memory, pod.key
+
+
+class Plan:
+    """Valid for one set of nodes and of requested resources. ``gains`` counts how often booked time was given back."""
+
+    def __init__(self, space: FreeSpace, resources: Iterable[str], now: int) -> None:
+        self.timeline = Timeline(space, resources, now)
+        self.classes = space.table.classes
+        self.gains = 0
+        self._now = now
+        self._names = list(space.table.names)
+        self._table = space.table
+        self._changes = PodChanges(space.table)
+        self._running: dict[str, tuple[int, int, Request]] = {}
+        """By pod key: its expected end, its row and its request."""
+
+    def follow_pods(self, now: int) -> bool:
+        """Bring the running pods up to date. True if one of them takes time that was not booked for it."""
+        if now != self._now:
+            self._now = now
+            self.timeline.advance(now)
+            self._changes.again |= {key: row for key, (end, row, _) in self._running.items() if end <= now}
+        by_end: dict[tuple[int, int], list[tuple[int, Request]]] = {}
+        for key, row, pod in self._changes.read(self._running):
+            old, new = self._running.pop(key, None), None
+            if pod is not None:  # one that has overrun its estimate is expected to end at any moment
+                end = max(now + 1, end_of(pod, estimate_of(pod), now))
+                new = self._running[key] = end, row, request_of(pod.usage.requested)
+            for booking, sign in ((old, -1), (new, 1)):
+                if old != new and booking is not None and booking[0] > now:
+                    by_end.setdefault((booking[0], sign), []).append(booking[1:])
+        for (end, sign), pods in by_end.items():
+            self.timeline.book(now, end, pods, sign)
+            self.gains += sign < 0
+        return any(sign > 0 for _, sign in by_end)
+
+    def is_running(self, pod_key: str) -> bool:
+        return pod_key in self._running
+
+    def move_up(self, job: PlannedJob) -> None:
+        """Give a job the earliest reservation that delays no other. It keeps its own unless the new one is earlier."""
+        if job.searched_at == self.gains or job.start <= self._now:
+            return
+        if starts := self.timeline.possible_starts(job.demands, job.length, job.start):
+            self._book(job, -1)
+            for start in starts:
+                if (rows := self.timeline.place(job.demands, start, job.length)) is not None:
+                    self.gains += bool(job.rows)
+                    job.start, job.rows = start, rows
+                    break
+            self._book(job, 1)
+        job.searched_at = self.gains
+
+    def cancel(self, job: PlannedJob) -> None:
+        self._book(job, -1)
+        self.gains += bool(job.rows)
+        job.start, job.rows = FOREVER, []
+
+    def start(self, job: PlannedJob) -> None:
+        """Count a job that is due as running where it was planned. ``follow_pods`` corrects that after its cycle."""
+        for pod, row, request in zip(job.pods, job.rows, job.requests, strict=True):
+            self._running[pod.key] = job.end, row, request
+            self._changes.again[pod.key] = row
+
+    def _book(self, job: PlannedJob, sign: int) -> None:
+        if job.rows:
+            self.timeline.book(job.start, job.end, zip(job.rows, job.requests, strict=True), sign)
+
+    def conflicts(self, jobs: Sequence[PlannedJob]) -> bool:
+        """Whether a node lacks what is reserved on it."""
+        if not self.timeline.is_overbooked():
+            return False
+        for job in jobs:
+            free, index = self.timeline.free_between(job.start, job.end), self.timeline.resources
+            pods = zip(job.rows, job.requests, strict=True)
+            if any(free[index[name], row] < 0 for row, request in pods for name, _ in request):
+                return True
+        return False
+
+    def promise(self, job: PlannedJob) -> Promise:
+        return job.start, {pod.uid: self._names[row] for pod, row in zip(job.pods, job.rows, strict=True)}
+
+    def keep(self, job: PlannedJob, promise: Promise) -> None:
+        """Book a promise again, unless the job has other pods now, or a node no longer accepts its pod."""
+        start, nodes = promise
+        rows = [self._table.row_of.get(nodes.get(pod.uid, ""), -1) for pod in job.pods]
+        ceilings = (demand.ceiling for demand in job.demands for _ in range(demand.need.count))
+        if all(row >= 0 and ceiling[row] for row, ceiling in zip(rows, ceilings, strict=True)):
+            job.start, job.rows = start, rows
+            self._book(job, 1)

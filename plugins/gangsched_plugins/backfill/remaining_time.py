@@ -1,0 +1,162 @@
+"""RemainingTimePreemption: a job that does not fit evicts running jobs that have more time left than it needs."""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from typing import Any
+
+from gangsched_framework.backfill import JobShape, WaitingJob, missing_pods
+from gangsched_framework.cycle_state import CycleState, PodGroupCycleState
+from gangsched_framework.durations import FOREVER, duration_of
+from gangsched_framework.fair_order import Job
+from gangsched_framework.framework import Framework
+from gangsched_framework.handle import Handle
+from gangsched_framework.infos import PoppedPodGroupInfo
+from gangsched_framework.interface import PodGroupPostFilterResult, PostFilterResult, SchedulingFunction
+from gangsched_framework.objects import EntityKey, Pod
+from gangsched_framework.status import Code, Status, unschedulable
+from gangsched_plugins import names
+from gangsched_plugins.backfill.no_backfill import NoBackfill
+from gangsched_plugins.backfill.running_jobs import RunningJob, RunningJobs
+
+Nominations = dict[str, str]
+"""Pod key -> node."""
+
+_NO_VICTIMS = unschedulable("preemption: evicting the jobs with more time left would not help.")
+_PREEMPTING = Status(Code.SUCCESS, ("preemption: waiting for jobs with more time left to stop.",))
+
+
+class RemainingTimePreemption(NoBackfill):
+    """PostFilter and PodGroupPostFilter; as Backfill it leaves out the retries that no eviction can help.
+
+    With DurationSort this is shortest remaining time first. Jobs are evicted whole, whatever their priority. One
+    without a duration neither evicts nor is evicted. Takes no arguments.
+    """
+
+    name = names.REMAINING_TIME_PREEMPTION
+    prepares_state = True
+
+    def __init__(self, args: Mapping[str, Any], handle: Handle) -> None:
+        super().__init__(args, handle)
+        self._running_jobs: RunningJobs | None = None
+        self._hopeless: dict[JobShape, int] = {}
+        """Since the last release: the duration from which a job of this shape finds too few victims."""
+
+    def _running(self, shape: JobShape) -> RunningJobs:
+        self._handle.snapshot.table.settle()
+        if self._running_jobs is None:
+            self._running_jobs = RunningJobs(self._handle, shape.scheduler_name)
+        self._running_jobs.refresh()
+        return self._running_jobs
+
+    def _fits_without(self, shape: JobShape, victims: Sequence[RunningJob]) -> bool:
+        space = self._space(shape)
+        if not victims:
+            return space.fits_now(shape)
+        free = {name: space.free(name).copy() for need in shape.needs for name, _ in need.request}
+        for job in victims:
+            for _, row, request in job.pods.values():
+                for name, amount in request:
+                    if name in free:
+                        free[name][row] += amount
+        return space.fits(shape, free.__getitem__)
+
+    # --- Backfill -----------------------------------------------------------------------------------------------------
+
+    def plan_jobs(self, waiting: Sequence[WaitingJob]) -> Iterator[WaitingJob]:
+        """A job that has evicted others goes first, so that they cannot take their nodes back."""
+        yield from (each for each in waiting if each.nominated)
+        if self._handle.oracle or self._handle.snapshot.mark():  # an open cycle's assumed pods may yet be reverted
+            yield from waiting
+            return
+        for each in waiting:
+            if each.untried:
+                yield each
+            elif each.duration < self._hopeless.get(each.shape, FOREVER + 1):
+                running = self._running(each.shape)
+                if self._fits_without(each.shape, running.longer_than(each.job.key, each.duration)):
+                    yield each
+                elif each.job.key not in running:
+                    self._hopeless[each.shape] = each.duration
+
+    def released(self) -> None:
+        self._hopeless.clear()
+
+    def why_held(self, job: Job) -> str:
+        return ""
+
+    # --- post-filters -------------------------------------------------------------------------------------------------
+
+    def post_filter(
+        self, state: CycleState, pod: Pod, statuses: Mapping[str, Status]
+    ) -> tuple[PostFilterResult | None, Status | None]:
+        found = self._preempt(pod.entity_key, [pod], 1, lambda: self._first_node(pod))
+        if found is None:
+            return PostFilterResult(""), _NO_VICTIMS
+        return PostFilterResult(found.nominations[pod.key], found.victims), _PREEMPTING
+
+    def _first_node(self, pod: Pod) -> Nominations:
+        framework = self._handle.framework_for(pod.scheduler_name)
+        assert isinstance(framework, Framework)
+        state, nodes = CycleState(), self._handle.snapshot.all_nodes
+        outcome = framework.run_pre_filter(state, pod, nodes)
+        for node in nodes if outcome.status is None else ():
+            allowed = outcome.names is None or node.name in outcome.names
+            if allowed and framework.run_filter_with_nominated_pods(state, pod, node) is None:
+                return {pod.key: node.name}
+        return {}
+
+    def pod_group_post_filter(
+        self, state: PodGroupCycleState, root: PoppedPodGroupInfo, schedule: SchedulingFunction
+    ) -> tuple[PodGroupPostFilterResult | None, Status | None]:
+        def place() -> Nominations:
+            attempt = schedule()
+            return {each.pod.key: each.node_name for each in attempt.assignments} if attempt.status.ok else {}
+
+        minimum = max(1, missing_pods(root.tree, self._handle.forest))
+        pods = [info.pod for info in root.members()]
+        found = None if root.tree.group.preemption_policy == "Never" else self._preempt(root.key, pods, minimum, place)
+        return found, _NO_VICTIMS if found is None else _PREEMPTING
+
+    def _preempt(
+        self, key: EntityKey, pods: Sequence[Pod], minimum: int, place: Callable[[], Nominations]
+    ) -> PodGroupPostFilterResult | None:
+        """Take off the longest jobs until the pods fit, then reprieve those that can stay, shortest first."""
+        if any(pod.preemption_policy == "Never" for pod in pods):
+            return None
+        if nominations := self._being_emptied(pods):
+            return PodGroupPostFilterResult(nominations)
+        shape = JobShape.of(pods, minimum, 0)
+        longer = self._running(shape).longer_than(key, max(map(duration_of, pods)))
+        if not longer or not self._fits_without(shape, longer):
+            return None
+        count = bisect_left(range(len(longer)), True, 1, key=lambda count: self._fits_without(shape, longer[:count]))
+        while not (nominations := self._place_without(longer[:count], place)):  # a rule other than resources objects
+            if count == len(longer):
+                return None
+            count = min(2 * count, len(longer))
+        victims = longer[:count]
+        for job in victims[::-1]:
+            others = [other for other in victims if other is not job]
+            if others and self._fits_without(shape, others) and (found := self._place_without(others, place)):
+                victims, nominations = others, found
+        return PodGroupPostFilterResult(nominations, tuple(job.pods[k][0] for job in victims for k in sorted(job.pods)))
+
+    def _being_emptied(self, pods: Sequence[Pod]) -> Nominations:
+        """The pods' nominations, while a victim on one of those nodes is in its grace period."""
+        nominations = {pod.key: pod.status.nominated_node_name for pod in pods if pod.status.nominated_node_name}
+        nodes = map(self._handle.snapshot.node, set(nominations.values()))
+        leaving = any(pod.deleting for node in nodes if node is not None for pod in node.pods.values())
+        return nominations if leaving else {}
+
+    def _place_without(self, victims: Sequence[RunningJob], place: Callable[[], Nominations]) -> Nominations:
+        snapshot = self._handle.snapshot
+        mark = snapshot.mark()
+        try:
+            for job in victims:
+                for pod, row, _ in job.pods.values():
+                    snapshot.remove(pod, snapshot.table.names[row])
+            return place()
+        finally:
+            snapshot.rollback(mark)
