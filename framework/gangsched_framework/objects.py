@@ -14,6 +14,7 @@ from attrs import Factory, evolve, field, frozen
 from gangsched_framework.claims.devices import DeviceObject
 from gangsched_framework.claims.volumes import VolumeObject
 from gangsched_framework.entity_key import COMPOSITE_POD_GROUP, POD, POD_GROUP, EntityKey, key_of_pod
+from gangsched_framework.hypernodes import HyperNode, NetworkTopology, SubGroupPolicy
 from gangsched_framework.pod_requests import requests_of_assigned
 from gangsched_framework.pod_spec import Container, PodSpec
 from gangsched_framework.policies import (
@@ -26,6 +27,7 @@ from gangsched_framework.policies import (
     Queue,
     SelectorOwner,
 )
+from gangsched_framework.resource_quota import ResourceQuota
 from gangsched_framework.resources import NOTHING, PodRequests, Resources, StatusAmounts
 from gangsched_framework.values import UNSET, value
 
@@ -249,6 +251,9 @@ class _Group:
     """Volcano's ``status.phase``."""
     workload: tuple[str, str] | None = None
     """As ``Pod.workload``."""
+    network_topology: NetworkTopology | None = None
+    sub_groups: tuple[SubGroupPolicy, ...] = ()
+    """Volcano's ``subGroupPolicy``."""
     key: EntityKey = field(
         init=False,
         repr=False,
@@ -297,6 +302,8 @@ class _Group:
         copy.min_resources = self.min_resources
         copy.min_task_member = self.min_task_member
         copy.phase = self.phase
+        copy.network_topology = self.network_topology
+        copy.sub_groups = self.sub_groups
         copy.workload = self.workload
         copy.key = self.key
         copy.required = self.required
@@ -331,6 +338,8 @@ ClusterObject = (
     | Namespace
     | SelectorOwner
     | Queue
+    | HyperNode
+    | ResourceQuota
     | VolumeObject
     | DeviceObject
 )
@@ -351,6 +360,7 @@ __all__ = [
     "ContainerImage",
     "EntityKey",
     "Group",
+    "HyperNode",
     "Namespace",
     "Node",
     "Pod",
@@ -360,6 +370,7 @@ __all__ = [
     "PodStatus",
     "PriorityClass",
     "Queue",
+    "ResourceQuota",
     "SelectorOwner",
     "Taint",
     "replace_condition",

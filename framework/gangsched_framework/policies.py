@@ -56,6 +56,16 @@ class SelectorOwner:
     selector: LabelSelector | None
 
 
+@frozen
+class NodeGroupAffinity:
+    """A Queue's ``affinity``: names of node groups. ``forbidden`` and ``avoided`` are its two anti-affinities."""
+
+    required: tuple[str, ...] = ()
+    preferred: tuple[str, ...] = ()
+    forbidden: tuple[str, ...] = ()
+    avoided: tuple[str, ...] = ()
+
+
 @frozen(eq=False)
 class Queue:
     """A tenant (scheduling.volcano.sh/v1beta1): who shares the cluster with whom, and by which right.
@@ -76,3 +86,4 @@ class Queue:
     state: str = "Open"
     annotations: Mapping[str, str] = {}
     creation_timestamp: int = UNSET
+    affinity: NodeGroupAffinity | None = None

@@ -30,6 +30,8 @@ class VolcanoConfig:
 
     ``no_error_cache`` lists the actions with ``predicateErrorCacheEnable: false``. With ``builtin_queues`` the queues
     ``default`` and ``root`` exist even if nobody wrote them, as Volcano creates both when it starts.
+    ``action_arguments`` holds the other arguments of each action. ``not_modelled`` names what the file lists and
+    sessions leave out, such as ``plugin deviceshare`` or ``action shuffle``.
     """
 
     actions: tuple[str, ...]
@@ -37,6 +39,8 @@ class VolcanoConfig:
     no_error_cache: tuple[str, ...] = ()
     source: str = "default"
     builtin_queues: bool = True
+    action_arguments: Mapping[str, Mapping[str, Any]] = {}
+    not_modelled: tuple[str, ...] = ()
 
     @property
     def plugins(self) -> dict[str, PluginOption]:

@@ -80,7 +80,9 @@ STATE = _keys(
         queue=_keys("arrivals", entities=[(_ENTITY, None, None)], incomplete=[(None, _QUEUED_POD)]),
         world=_keys(
             "assumed forest succeeded nominations",
-            objects=_keys("Node Pod Queue Namespace PriorityClass PodDisruptionBudget SelectorOwner"),
+            objects=_keys(
+                "Node Pod Queue Namespace PriorityClass PodDisruptionBudget SelectorOwner HyperNode ResourceQuota"
+            ),
             store=_keys("objects assumed"),
             table=_keys(
                 "known nodes stale priorities", rows=_keys("pods ports images sums"), without_row=_keys("pods ports")
@@ -88,7 +90,7 @@ STATE = _keys(
             accounts=_keys("resources tenants"),
         ),
         binding=[(_QUEUED_POD, None, None)],
-        volcano=_keys("finished phases binding changed queues_changed times", plugins=_PLUGINS),
+        volcano=_keys("finished phases binding changed queues_changed times warnings", plugins=_PLUGINS),
         plugins=[_PLUGINS],
     ),
     workloads=_keys("applied succeeded"),

@@ -15,12 +15,14 @@ from gangsched.manifests.claims.together import with_claims_first
 from gangsched.manifests.decoder import Decoder, label_of
 from gangsched.manifests.doubts import Doubts
 from gangsched.manifests.fields import Raw
+from gangsched.manifests.hypernodes import check_tree
 from gangsched.manifests.kinds import CLASS_KINDS
 from gangsched.manifests.links import Links
 from gangsched.manifests.lists import flattened, is_list, list_item
+from gangsched.manifests.resource_quota import relate_quotas
 from gangsched.manifests.server import is_from_server
 from gangsched.manifests.sources import Source, open_sources, shown, unread_folders
-from gangsched_framework.objects import ClusterObject, Pod
+from gangsched_framework.objects import ClusterObject, HyperNode, Pod
 
 Progress = Callable[[str, int, float], None]
 """Is told a source's name, the objects read so far, and the part of the source's text that is parsed."""
@@ -188,6 +190,7 @@ class _Reading:
         }
         objects: list[ClusterObject] = []
         doubts, links = Doubts(), Links(self._context)
+        hypernodes: dict[str, tuple[HyperNode, Callable[[], str], bool]] = {}
         for obj in beside:
             doubts.add(obj, "", str)
         for index, entry in enumerate(entries):
@@ -200,10 +203,13 @@ class _Reading:
             else:
                 decoded = classes[index] if index in classes else self._decode(place, content)
                 links.add(content, decoded, place.source.name)
+                if decoded and isinstance(decoded[0], HyperNode):
+                    hypernodes[decoded[0].name] = decoded[0], place.line, not is_from_server(content)
             for obj in decoded:
                 doubts.add(obj, place.source.name, place.line)
             objects += decoded
-        for warning in doubts.warnings():
+        relate_quotas(objects)
+        for warning in (*doubts.warnings(), *check_tree(hypernodes)):
             self._decoder.tell(warning)
         return with_claims_first(self._context, links.resolved(objects))
 

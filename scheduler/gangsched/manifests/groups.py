@@ -1,4 +1,4 @@
-"""PodGroup and CompositePodGroup (spec podgroup-scheduling.md §1.2-1.3)."""
+"""PodGroup and CompositePodGroup."""
 
 from __future__ import annotations
 

@@ -23,10 +23,12 @@ from gangsched.manifests.groups import (
     read_pod_group,
     read_pod_group_v1alpha2,
 )
+from gangsched.manifests.hypernodes import read_hypernode
 from gangsched.manifests.metadata import Metadata, Scope
 from gangsched.manifests.names import DNS_LABEL
 from gangsched.manifests.nodes import read_node
 from gangsched.manifests.queues import read_queue, read_volcano_pod_group
+from gangsched.manifests.resource_quota import read_resource_quota
 from gangsched.manifests.skipped import skip
 from gangsched.manifests.workloads.deployment import expand_deployment
 from gangsched.manifests.workloads.job import expand_job
@@ -96,6 +98,7 @@ KINDS = (
     _kind("CompositePodGroup", "scheduling.k8s.io/v1alpha3|v1beta1", read_composite_pod_group),
     _kind("PriorityClass", "scheduling.k8s.io/v1", read_priority_class, namespaced=False),
     _kind("PodDisruptionBudget", "policy/v1", read_disruption_budget),
+    _kind("ResourceQuota", "v1", read_resource_quota),
     _kind("Namespace", "v1", read_namespace, namespaced=False, label=True),
     _kind("RuntimeClass", "node.k8s.io/v1", read_runtime_class, namespaced=False),
     _kind("PersistentVolumeClaim", "v1", volumes.read_volume_claim),
@@ -118,6 +121,7 @@ KINDS = (
     _kind("JobSet", "jobset.x-k8s.io/v1alpha2", None, expand_job_set),
     _kind("LeaderWorkerSet", "leaderworkerset.x-k8s.io/v1", None, expand_leader_worker_set),
     _kind("Job", "batch.volcano.sh/v1alpha1", None, expand_volcano_job, shape="VolcanoJob"),
+    _kind("HyperNode", "topology.volcano.sh/v1alpha1", read_hypernode, namespaced=False),
     _kind("Queue", "scheduling.volcano.sh/v1beta1", read_queue, namespaced=False),
     _kind("PodGroup", "scheduling.volcano.sh/v1beta1", read_volcano_pod_group, shape="VolcanoPodGroup"),
     _kind("PodGroup", "scheduling.x-k8s.io/v1alpha1", read_coscheduling_pod_group, shape="CoschedulingPodGroup"),
@@ -151,7 +155,7 @@ CLASS_KINDS = frozenset({"PriorityClass", "RuntimeClass", "TrainingRuntime", "Cl
 _OTHERS: Mapping[str, tuple[str, ...]] = {
     "": (
         *("Binding", "ComponentStatus", "ConfigMap", "Endpoints", "Event", "LimitRange"),
-        *("PodTemplate", "ResourceQuota", "Secret", "ServiceAccount"),
+        *("PodTemplate", "Secret", "ServiceAccount"),
     ),
     "apps": ("ControllerRevision", "DaemonSet"),
     "batch": ("CronJob",),

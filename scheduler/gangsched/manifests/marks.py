@@ -7,6 +7,7 @@ from functools import lru_cache
 
 from gangsched.documents.errors import printable
 from gangsched.manifests.context import Context
+from gangsched_framework.hypernodes import TOPOLOGY_MODE, TOPOLOGY_TIER
 
 KUEUE_QUEUE = "kueue.x-k8s.io/queue-name"
 _MIN_MEMBER = "scheduling.volcano.sh/group-min-member"
@@ -39,6 +40,8 @@ def warn_of_marks(context: Context, kind: str, *maps: Iterable[str]) -> None:
     """Warn about such keys among the labels and annotations of an object of ``kind``."""
     for keys in maps:
         for key in keys:
+            if kind == "Pod" and key in (TOPOLOGY_MODE, TOPOLOGY_TIER):
+                continue
             if missing := _missing(key):
                 context.warn_not_heeded(missing, printable(key))
             elif key == _MIN_MEMBER and kind not in _READ_MIN_MEMBER:

@@ -1,4 +1,4 @@
-"""Tenants: Volcano's Queue, and how its PodGroup names one (spec fair-share.md §3.4 D13, §4.1, K14)."""
+"""Tenants: Volcano's Queue, and how its PodGroup names one."""
 
 from __future__ import annotations
 
@@ -13,8 +13,11 @@ from gangsched.manifests.amounts import amounts_of
 from gangsched.manifests.context import Context
 from gangsched.manifests.fields import Raw, one_of, part
 from gangsched.manifests.groups import VOLCANO_API, gang_policy, read_pod_group
+from gangsched.manifests.hypernodes import read_network_topology, read_sub_groups
 from gangsched.manifests.metadata import Metadata
+from gangsched.manifests.selectors import PREFERRED, REQUIRED
 from gangsched_framework.objects import DEFAULT_QUEUE, QUEUE_NAME, PodGroup, Queue
+from gangsched_framework.policies import NodeGroupAffinity
 
 HIERARCHY = "volcano.sh/hierarchy"
 HIERARCHY_WEIGHTS = "volcano.sh/hierarchy-weights"
@@ -23,7 +26,7 @@ _ROOT = "root"
 
 
 def read_queue(context: Context, manifest: Raw, meta: Metadata) -> Queue:
-    """A Queue. A weight that is unset or 0 counts as 1 (architecture.md §11)."""
+    """A Queue. A weight that is unset or 0 counts as 1."""
     spec: Raw = manifest.get("spec") or {}
     status: Raw = manifest.get("status") or {}
     if context.strict:
@@ -34,8 +37,6 @@ def read_queue(context: Context, manifest: Raw, meta: Metadata) -> Queue:
         part(manifest, "status", lambda raw: one_of(raw, "state", _STATES))
     if spec.get("weight") == 0:
         context.warn_once("Queue weight", "spec.weight: 0 counts as 1, as Volcano's admission makes it")
-    if spec.get("affinity"):
-        context.warn_once("Queue affinity", "spec.affinity: is not modelled and decides nothing here")
     amounts = {name: _amounts(spec, name) for name in ("capability", "deserved")}
     return Queue(
         name=meta.name,
@@ -50,7 +51,13 @@ def read_queue(context: Context, manifest: Raw, meta: Metadata) -> Queue:
         state=status.get("state") or "Open",
         annotations=_with_hierarchy(meta.annotations),
         creation_timestamp=meta.creation_timestamp,
+        affinity=part(spec, "affinity", _affinity),
     )
+
+
+def _affinity(raw: Raw) -> NodeGroupAffinity:
+    sides = (raw.get("nodeGroupAffinity") or {}, raw.get("nodeGroupAntiAffinity") or {})
+    return NodeGroupAffinity(*(tuple(side.get(name) or ()) for side in sides for name in (REQUIRED, PREFERRED)))
 
 
 def read_volcano_pod_group(context: Context, manifest: Raw, meta: Metadata) -> PodGroup:
@@ -59,9 +66,6 @@ def read_volcano_pod_group(context: Context, manifest: Raw, meta: Metadata) -> P
     minimum = spec.get("minMember") or 0
     if context.strict and minimum < 0:
         raise found(describe(minimum), "at least 0", "spec", "minMember")
-    for name in ("networkTopology", "subGroupPolicy"):
-        if spec.get(name):
-            context.warn_once(f"PodGroup {name}", f"spec.{name}: is not modelled and decides nothing here")
     group = {"schedulingPolicy": gang_policy(minimum), "priorityClassName": spec.get("priorityClassName")}
     return evolve(
         read_pod_group(context, {"apiVersion": manifest["apiVersion"], "spec": group}, meta),
@@ -70,6 +74,8 @@ def read_volcano_pod_group(context: Context, manifest: Raw, meta: Metadata) -> P
         min_resources=_amounts(spec, "minResources"),
         min_task_member={task: count or 0 for task, count in (spec.get("minTaskMember") or {}).items()},
         phase=(manifest.get("status") or {}).get("phase") or "",
+        network_topology=part(manifest, "spec", lambda raw: read_network_topology(context, raw)),
+        sub_groups=part(manifest, "spec", lambda raw: read_sub_groups(context, raw)) or (),
     )
 
 
@@ -78,7 +84,7 @@ def _amounts(spec: Raw, name: str) -> Mapping[str, int] | None:
 
 
 def _validate(spec: Raw) -> None:
-    """What Volcano's webhooks refuse: a negative weight; unless guarantee ≤ deserved ≤ capability (K14)."""
+    """What Volcano's webhooks refuse: a negative weight; unless guarantee ≤ deserved ≤ capability."""
     weight = spec.get("weight") or 0
     if weight < 0:
         raise found(describe(weight), "a whole number of at least 1", "weight")
@@ -94,7 +100,7 @@ def _validate(spec: Raw) -> None:
 
 
 def _with_hierarchy(annotations: Mapping[str, str]) -> Mapping[str, str]:
-    """The annotations with ``root`` and its weight in front of path and weights where they miss (D13)."""
+    """The annotations with ``root`` and its weight in front of path and weights where they miss."""
     path, weights = annotations.get(HIERARCHY), annotations.get(HIERARCHY_WEIGHTS, "")
     if not path:
         if count := weights.count("/"):  # no path counts as one segment

@@ -558,11 +558,11 @@ class TestTheRest:
 
     def test_other_kinds_are_counted_and_those_that_decide_are_named_once(self) -> None:
         decoder = Decoder()
-        for kind, api in [("ConfigMap", "v1"), ("HyperNode", "topology.volcano.sh/v1alpha1")] * 2:
+        for kind, api in [("ConfigMap", "v1"), ("ElasticQuota", "scheduling.x-k8s.io/v1alpha1")] * 2:
             assert decoder.decode({"apiVersion": api, "kind": kind, "metadata": {"name": "x"}, "any": "thing"}) == []
-        assert decoder.skipped == {"ConfigMap": 2, "HyperNode": 2}
+        assert decoder.skipped == {"ConfigMap": 2, "ElasticQuota": 2}
         assert decoder.warnings == [
-            "HyperNode of topology.volcano.sh/v1alpha1 is not read, its objects are skipped (1 more)"
+            "ElasticQuota of scheduling.x-k8s.io/v1alpha1 is not read, its objects are skipped (1 more)"
         ]
 
     def test_deciding_fields_that_are_not_modelled_are_named_once(self) -> None:

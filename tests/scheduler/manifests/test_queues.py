@@ -116,10 +116,10 @@ def test_a_podgroup_of_volcano_is_a_gang_in_its_queue() -> None:
     assert (plain.minimum, plain.annotations[QUEUE_NAME]) == (None, "default")
 
 
-def test_what_a_podgroup_of_volcano_asks_for_in_vain_is_named() -> None:
+def test_the_network_topology_of_a_podgroup_is_read() -> None:
     decoder = Decoder()
-    decode("PodGroup", {"minMember": 1, "networkTopology": {"mode": "hard"}}, decoder=decoder)
-    assert decoder.warnings == ["PodGroup/team-a: spec.networkTopology: is not modelled and decides nothing here"]
+    group = decode("PodGroup", {"minMember": 1, "networkTopology": {"mode": "hard"}}, decoder=decoder)
+    assert (group.network_topology.hard, decoder.warnings) == (True, [])
 
 
 def test_pods_join_a_podgroup_of_volcano_by_annotation() -> None:

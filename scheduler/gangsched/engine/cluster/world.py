@@ -16,12 +16,14 @@ from gangsched_framework.accounting.accounts import Accounts
 from gangsched_framework.claims.stored import Stored
 from gangsched_framework.objects import (
     EntityKey,
+    HyperNode,
     Namespace,
     Node,
     Pod,
     PodDisruptionBudget,
     PriorityClass,
     Queue,
+    ResourceQuota,
     SelectorOwner,
 )
 from gangsched_framework.saved_state import State
@@ -50,6 +52,8 @@ class World:
     disruption_budgets: dict[str, PodDisruptionBudget] = field(factory=dict)
     selector_owners: dict[str, SelectorOwner] = field(factory=dict)
     queues: dict[str, Queue] = field(factory=dict)
+    hypernodes: dict[str, HyperNode] = field(factory=dict)
+    resource_quotas: dict[str, ResourceQuota] = field(factory=dict)
     _assumed: dict[str, str] = field(factory=dict)  # key of a known pod whose binding is under way -> its node
     accounts: Accounts | None = None
     """The books of tenants and jobs, once somebody asked for them."""
@@ -359,6 +363,8 @@ class World:
             "PriorityClass": self.priority_classes,
             "PodDisruptionBudget": self.disruption_budgets,
             "SelectorOwner": self.selector_owners,
+            "HyperNode": self.hypernodes,
+            "ResourceQuota": self.resource_quotas,
         }
 
     def _check(self) -> None:

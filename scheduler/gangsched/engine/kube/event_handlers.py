@@ -18,6 +18,7 @@ from gangsched_framework.objects import (
     Condition,
     EntityKey,
     Group,
+    HyperNode,
     Namespace,
     Node,
     Pod,
@@ -26,6 +27,7 @@ from gangsched_framework.objects import (
     PodStatus,
     PriorityClass,
     Queue,
+    ResourceQuota,
     SelectorOwner,
 )
 from gangsched_queue.scheduling_queue import SchedulingQueue
@@ -300,6 +302,8 @@ class EventHandlers:
             Namespace: world.namespaces,  # type: ignore[dict-item]
             PriorityClass: world.priority_classes,  # type: ignore[dict-item]
             PodDisruptionBudget: world.disruption_budgets,  # type: ignore[dict-item]
+            HyperNode: world.hypernodes,  # type: ignore[dict-item]
+            ResourceQuota: world.resource_quotas,  # type: ignore[dict-item]
             SelectorOwner: world.selector_owners,  # type: ignore[dict-item]
         }
         store = stores.get(type(obj))
@@ -320,7 +324,7 @@ def _what_pods_take_over(group: Group) -> tuple[object, ...]:
 def _store_key(obj: ClusterObject) -> str:
     if isinstance(obj, SelectorOwner):
         return f"{obj.kind}/{obj.namespace}/{obj.name}"
-    if isinstance(obj, PodDisruptionBudget):
+    if isinstance(obj, PodDisruptionBudget | ResourceQuota):
         return f"{obj.namespace}/{obj.name}"
     return obj.name
 

@@ -20,7 +20,7 @@ from gangsched.engine.volcano.cache import Records, SessionCache, job_key
 from gangsched.engine.volcano.outcome import Outcome
 from gangsched.engine.volcano.plugins import SessionPlugins
 from gangsched.engine.volcano.search import Search
-from gangsched_framework.objects import POD, ClusterObject, EntityKey, Pod, PodGroup, PriorityClass, Queue
+from gangsched_framework.objects import POD, ClusterObject, EntityKey, HyperNode, Pod, PodGroup, PriorityClass, Queue
 from gangsched_framework.registry import Registry
 from gangsched_framework.runtime.plugin_state import export_plugins, restore_plugins
 from gangsched_framework.saved_state import State
@@ -65,7 +65,7 @@ class VolcanoScheduler:
             self._touch(obj.key)
             if deleted:
                 self.records.finished.pop(obj.key, None)
-        elif isinstance(obj, Queue | PriorityClass):
+        elif isinstance(obj, Queue | PriorityClass | HyperNode):
             self._cache.drop()
             self._queues_changed = True
 

@@ -11,6 +11,7 @@ from gangsched.documents.errors import InputError, Step, printable
 from gangsched.manifests.context import GROUPS
 from gangsched.manifests.groups import COSCHEDULING_API, VOLCANO_API, gang_policy
 from gangsched.manifests.workloads.workload import Workload
+from gangsched_framework.hypernodes import NetworkTopology
 from gangsched_framework.objects import DEFAULT_QUEUE, DEFAULT_SCHEDULER, QUEUE_NAME, ClusterObject, Pod
 from gangsched_framework.pod_requests import amounts_of_pod
 
@@ -38,6 +39,7 @@ class Gang:
     min_resources: Mapping[str, int] | None = None
     """None = the requests of the first ``minimum`` pods."""
     min_task_member: Mapping[str, int] = {}
+    network_topology: NetworkTopology | None = None
 
 
 def assume_gang(workload: Workload, pods: Sequence[Pod], gang: Gang) -> list[ClusterObject]:
@@ -90,7 +92,7 @@ def as_gang(workload: Workload, pods: Sequence[Pod], gang: Gang) -> list[Cluster
         )
         for pod in pods
     ]
-    return [evolve(group, min_task_member=gang.min_task_member), *members]
+    return [evolve(group, min_task_member=gang.min_task_member, network_topology=gang.network_topology), *members]
 
 
 def with_min_member(
@@ -103,7 +105,8 @@ def with_min_member(
     if owners_queue:
         warning = f"{QUEUE_NAME}: selects no queue here; Volcano reads it on the pod template"
         workload.context.warn_per_object(QUEUE_NAME, warning)
-    text = annotations.get(MIN_MEMBER)
+    topology = NetworkTopology.of_pod(pods[0].annotations) if pods and VOLCANO in pods[0].scheduler_name else None
+    text = annotations.get(MIN_MEMBER, "1" if topology else None)
     if text is None or not pods or pods[0].group_name:
         return [*pods]
     first, warn = pods[0], workload.context.warn_per_object
@@ -119,6 +122,7 @@ def with_min_member(
         queue=first.annotations.get(QUEUE_NAME, DEFAULT_QUEUE if owners_queue else ""),
         priority_class=first.priority_class_name,
         min_resources={resource: amount * int(text) for resource, amount in total_requests([first]).items()},
+        network_topology=topology,
     )
     return as_gang(workload, pods, gang)
 

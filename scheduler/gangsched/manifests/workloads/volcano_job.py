@@ -13,19 +13,23 @@ from gangsched.documents.errors import InputError, describe, found, missing
 from gangsched.manifests.amounts import amount_of
 from gangsched.manifests.containers import containers
 from gangsched.manifests.context import GROUPS
-from gangsched.manifests.fields import Raw, each, unique
+from gangsched.manifests.fields import Raw, each, need, part, unique
 from gangsched.manifests.groups import VOLCANO_API, gang_policy
+from gangsched.manifests.hypernodes import at_least, read_network_topology
 from gangsched.manifests.names import DNS_LABEL
 from gangsched.manifests.workloads.workload import Member, Workload
+from gangsched_framework.hypernodes import SubGroupPolicy
 from gangsched_framework.objects import ClusterObject, PodGroup
 from gangsched_framework.pod_requests import containers_need
-from gangsched_framework.pod_spec import PodSpec
+from gangsched_framework.pod_spec import LabelSelector, PodSpec
+from gangsched_framework.policies import TASK_NAME
 
 DEFAULT_SCHEDULER = "volcano"
 DEFAULT_QUEUE = "default"
 QUEUE_ANNOTATION = "scheduling.volcano.sh/queue-name"
 GROUP_ANNOTATION = "scheduling.k8s.io/group-name"
 _PREEMPTABLE = "volcano.sh/preemptable"
+_PARTITION = "volcano.sh/partition-id"
 
 
 def expand_volcano_job(workload: Workload) -> list[ClusterObject]:
@@ -39,13 +43,13 @@ def expand_volcano_job(workload: Workload) -> list[ClusterObject]:
     if workload.context.strict:
         _validate(spec, tasks, sum(replicas))
     _name_unmodelled(workload, spec, tasks)
-    group = _group(workload, spec, tasks, replicas)
+    group = _group(workload, spec, tasks)
     objects: list[ClusterObject] = [] if group is None else [group]
     defaults = {"schedulerName": spec.get("schedulerName") or DEFAULT_SCHEDULER}
     if spec.get("priorityClassName"):
         defaults["priorityClassName"] = spec["priorityClassName"]
     for index, (task, count) in enumerate(zip(tasks, replicas, strict=True)):
-        members = (_member(workload, spec, task["name"], number) for number in range(count))
+        members = (_member(workload, spec, task, number) for number in range(count))
         path = ("spec", "tasks", index, "template")
         objects += workload.pods(
             task.get("template"), path, members, workload.owner, group=group.name if group else "", defaults=defaults
@@ -53,8 +57,8 @@ def expand_volcano_job(workload: Workload) -> list[ClusterObject]:
     return objects
 
 
-def _member(workload: Workload, spec: Raw, task: str, number: int) -> Member:
-    job, queue = workload.meta.name, spec.get("queue") or DEFAULT_QUEUE
+def _member(workload: Workload, spec: Raw, raw: Raw, number: int) -> Member:
+    job, task, queue = workload.meta.name, raw["name"], spec.get("queue") or DEFAULT_QUEUE
     labels = {
         "volcano.sh/job-name": job,
         "volcano.sh/job-namespace": workload.meta.namespace,
@@ -71,20 +75,25 @@ def _member(workload: Workload, spec: Raw, task: str, number: int) -> Member:
         "volcano.sh/task-spec": task,
         "volcano.sh/template-uid": f"{job}-{task}",
     }
+    if raw.get("partitionPolicy") is not None:
+        size = raw["partitionPolicy"].get("partitionSize") or 0
+        labels[_PARTITION] = str(number // size if size > 0 else 0)
     for own, inherited in ((labels, workload.meta.labels), (annotations, workload.meta.annotations)):
         if _PREEMPTABLE in inherited:
             own[_PREEMPTABLE] = inherited[_PREEMPTABLE]
     return Member(f"{job}-{task}-{number}", labels=labels, annotations=annotations)
 
 
-def _group(workload: Workload, spec: Raw, tasks: list[Raw], replicas: list[int]) -> PodGroup | None:
+def _group(workload: Workload, spec: Raw, tasks: list[Raw]) -> PodGroup | None:
     if not workload.context.groups:
         workload.context.warn_off(GROUPS, "spec.minAvailable")
         return None
-    minimum = spec.get("minAvailable") or sum(
-        count if task.get("minAvailable") is None else task["minAvailable"]
-        for task, count in zip(tasks, replicas, strict=True)
-    )
+    minimum = spec.get("minAvailable") or sum(map(_task_minimum, tasks))
+    try:
+        topology = read_network_topology(workload.context, spec)
+        partitions = each({"tasks": tasks}, "tasks", lambda task: _partitions(workload, task))
+    except InputError as error:
+        raise error.under("spec") from None
     group = {"schedulingPolicy": gang_policy(minimum), "priorityClassName": spec.get("priorityClassName")}
     return evolve(
         workload.group(workload.meta.name, group, "spec"),
@@ -92,7 +101,20 @@ def _group(workload: Workload, spec: Raw, tasks: list[Raw], replicas: list[int])
         annotations={**workload.meta.annotations, QUEUE_ANNOTATION: spec.get("queue") or DEFAULT_QUEUE},
         min_task_member={task["name"]: _task_minimum(task) for task in tasks},
         min_resources=_min_resources(workload, tasks, minimum),
+        network_topology=topology,
+        sub_groups=tuple(filter(None, partitions)),
     )
+
+
+def _partitions(workload: Workload, task: Raw) -> SubGroupPolicy | None:
+    """A task's ``partitionPolicy`` as the controller writes it into the PodGroup (getSubGroupPolicy)."""
+
+    def read(raw: Raw) -> SubGroupPolicy:
+        size, minimum = raw.get("partitionSize") or 1, raw.get("minPartitions") or 0
+        selector, topology = LabelSelector(((TASK_NAME, task["name"]),)), read_network_topology(workload.context, raw)
+        return SubGroupPolicy(task["name"], (_PARTITION,), size, minimum, selector, topology)
+
+    return part(task, "partitionPolicy", read)
 
 
 def _task_minimum(task: Raw) -> int:
@@ -133,10 +155,15 @@ def _min_resources(workload: Workload, tasks: list[Raw], minimum: int) -> dict[s
 
 
 def _name_unmodelled(workload: Workload, spec: Raw, tasks: list[Raw]) -> None:
-    for name in ("networkTopology", "volumes"):
-        if spec.get(name):
-            workload.unmodelled(f"spec.{name}")
-    for name in ("dependsOn", "partitionPolicy", "topologyPolicy"):
+    if spec.get("volumes"):
+        workload.unmodelled("spec.volumes")
+    for task in tasks:
+        policy = task.get("partitionPolicy") or {}
+        pods = (policy.get("minPartitions") or 0) * (policy.get("partitionSize") or 0)
+        if pods and pods != _task_minimum(task):
+            text = f"Volcano's webhook refuses this Job unless task {task['name']} has minAvailable: {pods}"
+            workload.context.warn_per_object("minPartitions", f"{text}, which is minPartitions times partitionSize")
+    for name in ("dependsOn", "topologyPolicy"):
         if any(task.get(name) for task in tasks):
             workload.unmodelled(f"spec.tasks[].{name}")
 
@@ -163,6 +190,18 @@ def _validate_task(task: Raw) -> None:
     if minimum is not None and not 0 <= minimum <= replicas:
         raise found(describe(minimum), f"0 to {replicas}, the replicas", "minAvailable")
     _validate_policies(task)
+    part(task, "partitionPolicy", lambda policy: _validate_partitions(policy, replicas))
+
+
+def _validate_partitions(policy: Raw, replicas: int) -> None:
+    for name in ("totalPartitions", "partitionSize"):
+        need(policy, name, "a whole number of at least 1")
+        at_least(policy, name, 1)
+    total, size, minimum = policy["totalPartitions"], policy["partitionSize"], policy.get("minPartitions") or 0
+    if total * size != replicas:
+        raise found(f"{total} partitions of {size} pods", f"{replicas} pods in all, the replicas")
+    if not 0 <= minimum <= total:
+        raise found(describe(minimum), f"0 to {total}, the totalPartitions", "minPartitions")
 
 
 def _validate_policies(raw: Raw) -> None:

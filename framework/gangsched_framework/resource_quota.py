@@ -1,0 +1,76 @@
+"""ResourceQuota, and what a pod uses of one."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Mapping
+from typing import TYPE_CHECKING
+
+from attrs import evolve, frozen
+
+from gangsched_framework.pod_requests import amounts_of_pod, containers_need
+from gangsched_framework.pod_spec import LabelSelector, PodSpec, Requirement
+from gangsched_framework.quantity import UNIT
+from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, MEMORY, PODS
+
+if TYPE_CHECKING:
+    from gangsched_framework.objects import Group, Pod
+
+
+@frozen
+class ResourceQuota:
+    """Amounts are nano-units by the quota's own names, such as ``requests.cpu``. ``used`` is None without a status.
+
+    ``scopes`` holds ``spec.scopes`` and the scope selector. ``used_elsewhere`` is the part of ``used`` that the pods
+    read with the quota do not explain; None if the quota was read alone.
+    """
+
+    namespace: str
+    name: str
+    hard: Mapping[str, int] = {}
+    used: Mapping[str, int] | None = None
+    scopes: tuple[Requirement, ...] = ()
+    used_elsewhere: Mapping[str, int] | None = None
+
+    def covers(self, pod: Pod) -> bool:
+        """Whether the pod counts. It is taken to have no deadline and no affinity across namespaces."""
+        if pod.namespace != self.namespace or pod.terminal:
+            return False
+        if not self.scopes:
+            return True
+        requested = pod.incoming.requested
+        facts = {"NotTerminating": "", "NotBestEffort" if requested.milli_cpu or requested.memory else "BestEffort": ""}
+        if pod.priority_class_name:
+            facts["PriorityClass"] = pod.priority_class_name
+        return LabelSelector((), self.scopes).matches(facts)
+
+    def used_with(self, pods: Iterable[Pod]) -> Counter[str]:
+        """What the quota controller would report while ``pods`` exist."""
+        counted = quota_usage(filter(self.covers, pods))
+        if self.used_elsewhere is None:
+            return counted | Counter(self.used)
+        return counted + Counter(self.used_elsewhere)
+
+
+def quota_usage(pods: Iterable[Pod]) -> Counter[str]:
+    """What the pods count for in a quota (PodUsageFunc)."""
+    by_spec: dict[PodSpec, list[Pod]] = {}
+    for pod in pods:
+        by_spec.setdefault(pod.spec, []).append(pod)
+    total: Counter[str] = Counter()
+    for spec, alike in by_spec.items():
+        usage = {PODS: UNIT, "count/pods": UNIT}
+        for name, amount in amounts_of_pod(alike[0]).items():
+            usage[f"requests.{name}"] = amount
+            if "/" not in name:
+                usage[name] = amount
+        both = (tuple(evolve(c, requests=c.limits) for c in each) for each in (spec.containers, spec.init_containers))
+        limits = containers_need(PodSpec(next(both), next(both)))
+        usage |= {f"limits.{name}": limits[name] for name in (CPU, MEMORY, EPHEMERAL_STORAGE) if name in limits}
+        total.update({name: amount * len(alike) for name, amount in usage.items()})
+    return total
+
+
+def created_on_admission(group: Group) -> bool:
+    """Whether the group is that of a job, whose operator creates no pod until Volcano has admitted it."""
+    return group.min_resources is not None and group.workload is not None and group.workload[0].endswith("Job")

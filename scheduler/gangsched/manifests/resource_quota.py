@@ -1,0 +1,47 @@
+"""Reads a ResourceQuota, and relates its status to the pods that were read with it."""
+
+from __future__ import annotations
+
+from collections import Counter
+
+from attrs import evolve
+
+from gangsched.manifests.amounts import amounts_of
+from gangsched.manifests.context import Context
+from gangsched.manifests.fields import Raw, part
+from gangsched.manifests.metadata import Metadata
+from gangsched_framework.objects import ClusterObject, Pod, PodGroup
+from gangsched_framework.pod_spec import Requirement
+from gangsched_framework.resource_quota import ResourceQuota, created_on_admission, quota_usage
+
+
+def read_resource_quota(_context: Context, manifest: Raw, meta: Metadata) -> ResourceQuota:
+    """``spec.hard`` counts, since the quota controller copies it to the status."""
+
+    def amounts(section: str, name: str) -> dict[str, int] | None:
+        return part(manifest, section, lambda raw: part(raw, name, lambda each: amounts_of(each, round_up=True)))
+
+    spec: Raw = manifest.get("spec") or {}
+    scopes = [Requirement(scope, "Exists") for scope in spec.get("scopes") or ()]
+    scopes += [
+        Requirement(line.get("scopeName") or "", line.get("operator") or "", tuple(line.get("values") or ()))
+        for line in (spec.get("scopeSelector") or {}).get("matchExpressions") or ()
+    ]
+    hard = amounts("spec", "hard") or amounts("status", "hard") or {}
+    return ResourceQuota(meta.namespace, meta.name, hard, amounts("status", "used"), tuple(scopes))
+
+
+def relate_quotas(objects: list[ClusterObject]) -> None:
+    """Fill in each quota's ``used_elsewhere``, so that its usage can follow the pods that come and go."""
+    quotas = {at: obj for at, obj in enumerate(objects) if isinstance(obj, ResourceQuota) and obj.used}
+    if not quotas:
+        return
+    groups = (obj for obj in objects if isinstance(obj, PodGroup) and obj.phase in ("", "Pending"))
+    held_back = {group.key for group in groups if created_on_admission(group)}
+    pods: dict[str, list[Pod]] = {}
+    for obj in objects:
+        if isinstance(obj, Pod) and (obj.node_name or obj.group_key not in held_back):
+            pods.setdefault(obj.namespace, []).append(obj)
+    for at, quota in quotas.items():
+        explained = quota_usage(filter(quota.covers, pods.get(quota.namespace, ())))
+        objects[at] = evolve(quota, used_elsewhere=dict(Counter(quota.used) - explained))
