@@ -80,7 +80,7 @@ _BATCH = {
 # Not in the default profile: for pods that request part of a GPU.
 _DEVICES = {"GPUSharing": "gpu_sharing"}
 
-# Session plugins, in the package volcano. Each has the name of its module.
+# Session plugins, in the package volcano. Each has the name of its module, with hyphens.
 _VOLCANO = {
     "Priority": "priority",
     "Gang": "gang",
@@ -93,6 +93,11 @@ _VOLCANO = {
     "NodeOrder": "nodeorder",
     "Binpack": "binpack",
     "Sla": "sla",
+    "NetworkTopologyAware": "network_topology_aware",
+    "NodeGroup": "nodegroup",
+    "Quotas": "resourcequota",
+    "Pdb": "pdb",
+    "ResourceStrategyFit": "resource_strategy_fit",
 }
 
 
@@ -102,5 +107,5 @@ def default_registry() -> Registry:
     for name, module in (_FAIR_SHARE | _BATCH | _DEVICES).items():
         registry.defer(name, f"gangsched_plugins.{module}:{name}")
     for name, module in _VOLCANO.items():
-        registry.session_plugins[module] = f"gangsched_plugins.volcano.{module}:{name}"
+        registry.session_plugins[module.replace("_", "-")] = f"gangsched_plugins.volcano.{module}:{name}"
     return registry

@@ -7,14 +7,18 @@ that the user can be told why. Orders are sort keys, smallest first; ``functools
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Hashable, Iterable, Sequence
 from typing import Any, Final, Literal
 
-from gangsched_framework.status import Status
+import numpy as np
+from numpy.typing import ArrayLike, NDArray
+
+from gangsched_framework.status import Rows, Status
 from gangsched_framework.volcano.heap import Heap
-from gangsched_framework.volcano.infos import JobInfo, NodeInfo, QueueInfo, TaskInfo
+from gangsched_framework.volcano.infos import JobInfo, NodeInfo, QueueInfo, SubJobInfo, TaskInfo
 from gangsched_framework.volcano.reasons import Refusal
 from gangsched_framework.volcano.tiers import PluginOption
+from gangsched_framework.volcano.topology import Gradients, HyperNodeInfo
 
 PERMIT: Final = "Permit"
 ABSTAIN: Final = "Abstain"
@@ -37,6 +41,7 @@ class Callbacks:
         self.callbacks: defaultdict[str, list[Callback]] = defaultdict(list)
         self.filter_plugins: list[Any] = []
         self.score_plugins: list[tuple[Any, int]] = []
+        self.task_kinds: list[Callable[[TaskInfo], Hashable]] = []
         self._tier = 0
         self._wrap: Wrapper | None = None
 
@@ -150,7 +155,9 @@ class Callbacks:
         """Should the job evict others to get more?"""
         self._add("job_starving", "enableJobStarving", check)
 
-    def rejection(self, family: Literal["job_enqueueable", "job_pipelined"], job: JobInfo) -> Refusal | None:
+    def rejection(
+        self, family: Literal["job_enqueueable", "job_pipelined", "sub_job_pipelined"], job: JobInfo | SubJobInfo
+    ) -> Refusal | None:
         """Hold a vote. A refusal wins inside its tier; after a tier that permits, lower tiers are not asked."""
         permitted_by = None
         for plugin, tier, cast in self.callbacks[family]:
@@ -178,10 +185,14 @@ class Callbacks:
         """As ``add_preemptable``, for candidates of other queues."""
         self._add("reclaimable", "enableReclaimable", choose)
 
+    def add_gang_evictable(self, choose: Callable[[JobInfo, Sequence[TaskInfo]], Sequence[TaskInfo] | None]) -> None:
+        """``choose(job, candidates of one HyperNode)``, for gangpreempt and gangreclaim (UnifiedEvictable)."""
+        self._add("gang_evictable", "", choose)
+
     def victims(
         self,
-        family: Literal["preemptable", "reclaimable"],
-        task: TaskInfo,
+        family: Literal["preemptable", "reclaimable", "gang_evictable"],
+        task: TaskInfo | JobInfo,
         candidates: Sequence[TaskInfo],
         answers: dict[str, Sequence[TaskInfo]] | None = None,
     ) -> Sequence[TaskInfo]:
@@ -203,7 +214,7 @@ class Callbacks:
                 answers[plugin] = allowed
             if not allowed:
                 vetoed = tier
-            victims = [victim for victim in victims if victim in allowed] if victims else allowed
+            victims = list(filter(set(allowed).__contains__, victims)) if victims else allowed
         return victims
 
     # --- nodes: the first refusal counts; scores of all tiers add up ------------------------------------------------
@@ -230,6 +241,17 @@ class Callbacks:
         if self._add("batch_node_order", "enableNodeOrder", scores):
             self.score_plugins += wraps
 
+    def add_row_order(self, scores: Callable[[TaskInfo, Rows], NDArray[np.float64]]) -> None:
+        """As ``add_batch_node_order``, on arrays: the nodes are given by their positions in ``Session.nodes``."""
+        self._add("row_order", "enableNodeOrder", scores)
+
+    def add_task_kind(self, kind: Callable[[TaskInfo], Hashable]) -> None:
+        """For in-tree plugins: what their predicate and node order read besides the node and the pod's spec.
+
+        Tasks of one kind share their verdicts. None means that a node's verdict depends on other nodes.
+        """
+        self.task_kinds.append(kind)
+
     def add_best_node(self, choose: Callable[[TaskInfo, dict[NodeInfo, float]], NodeInfo | None]) -> None:
         """Chooses among the scored nodes; None leaves the choice to the next plugin, then to the highest score."""
         self._add("best_node", "enableBestNode", choose)
@@ -251,6 +273,8 @@ class Callbacks:
         """Each plugin's scores of ``nodes``."""
         found = [(plugin, [score(task, node) for node in nodes]) for plugin, _, score in self.callbacks["node_order"]]
         found += [(plugin, scores(task, nodes)) for plugin, _, scores in self.callbacks["batch_node_order"]]
+        for plugin, _, scores in self.callbacks["row_order"]:
+            found.append((plugin, list(map(float, scores(task, np.array([node.row for node in nodes], np.intp))))))
         table = {plugin: [0.0] * len(nodes) for plugin, _ in found}
         for plugin, values in found:
             table[plugin] = [a + b for a, b in zip(table[plugin], values, strict=True)]
@@ -261,6 +285,49 @@ class Callbacks:
         for values in self.node_scores(task, nodes).values():
             for node, score in zip(nodes, values, strict=True):
                 totals[node] += score
+        return totals
+
+    # --- subgroups and HyperNodes -----------------------------------------------------------------------------------
+
+    def add_sub_job_order(self, key: Callable[[SubJobInfo], Any]) -> None:
+        self._add("sub_job_order", "enabledSubJobOrder", key)
+
+    def add_sub_job_ready(self, check: Callable[[SubJobInfo], bool]) -> None:
+        self._add("sub_job_ready", "enabledSubJobReady", check)
+
+    def add_sub_job_pipelined(self, vote: Callable[[SubJobInfo], Vote]) -> None:
+        self._add("sub_job_pipelined", "enabledSubJobPipelined", vote)
+
+    def add_hypernode_gradients(self, find: Callable[[JobInfo | SubJobInfo, HyperNodeInfo], Gradients]) -> None:
+        """Where inside the given HyperNode the running action may put a job or subgroup. The first plugin decides."""
+        self._add("hypernode_gradients", "enabledHyperNodeGradient", find)
+
+    def add_hypernode_order(self, scores: Callable[[SubJobInfo, Sequence[HyperNodeInfo]], ArrayLike]) -> None:
+        """Scores the HyperNodes that a subgroup fits into, in their order."""
+        self._add("hypernode_order", "enabledHyperNodeOrder", scores)
+
+    def sub_job_key(self, sub_job: SubJobInfo) -> Key:
+        return (*[key(sub_job) for _, _, key in self.callbacks["sub_job_order"]], sub_job.index, sub_job.name)
+
+    def sub_job_ready(self, sub_job: SubJobInfo) -> bool:
+        """Without a subgroup policy, the one subgroup stands for its job."""
+        if not sub_job.job.group.sub_groups:
+            return self.job_ready(sub_job.job)
+        return all(check(sub_job) for _, _, check in self.callbacks["sub_job_ready"])
+
+    def sub_job_pipelined(self, sub_job: SubJobInfo) -> bool:
+        if not sub_job.job.group.sub_groups:
+            return self.rejection("job_pipelined", sub_job.job) is None
+        return self.rejection("sub_job_pipelined", sub_job) is None
+
+    def gradients(self, of: JobInfo | SubJobInfo, within: HyperNodeInfo) -> Gradients:
+        finders = self.callbacks["hypernode_gradients"]
+        return finders[0][2](of, within) if finders else [[within]]
+
+    def hypernode_scores(self, sub_job: SubJobInfo, hypernodes: Sequence[HyperNodeInfo]) -> NDArray[np.float64]:
+        totals = np.zeros(len(hypernodes))
+        for _, _, scores in self.callbacks["hypernode_order"]:
+            totals += scores(sub_job, hypernodes)
         return totals
 
     # --- notifications ----------------------------------------------------------------------------------------------

@@ -12,7 +12,9 @@ from typing import Final
 from attrs import define, field
 
 from gangsched_framework.accounting.vectors import Vector
+from gangsched_framework.hypernodes import NetworkTopology
 from gangsched_framework.objects import EntityKey, Node, Pod, PodGroup, Queue
+from gangsched_framework.volcano.topology import HyperNodeInfo
 
 # Statuses of a task. PENDING, RUNNING and UNKNOWN are phases of a job as well.
 PENDING: Final = "Pending"
@@ -82,6 +84,7 @@ class TaskInfo:
     preemptable: bool
     role: str
     index: int | None
+    sub_job: SubJobInfo | None = field(default=None, repr=False)
 
     def fits(self, available: Sequence[int]) -> bool:
         """Whether ``available`` covers the request."""
@@ -98,11 +101,42 @@ class TaskInfo:
 
 
 @define(eq=False)
+class SubJobInfo:
+    """A subgroup of a job. The tasks that no policy selects form one too, whose ``policy`` is None.
+
+    ``tier`` is the highest tier of the HyperNode that must hold all tasks; None if nothing limits them. ``hypernode``
+    holds those that have a node. ``near`` is set while allocate places tasks: the HyperNode of those placed so far.
+    """
+
+    job: JobInfo = field(repr=False)
+    name: str
+    policy: str | None
+    min_available: int
+    topology: NetworkTopology | None = None
+    index: int = 0
+    priority: int = 0
+    tier: int | None = None
+    hypernode: HyperNodeInfo | None = None
+    near: HyperNodeInfo | None = None
+    tasks: list[TaskInfo] = field(factory=list)
+    counts: Counts = field(factory=Counts)
+
+    @property
+    def is_ready(self) -> bool:
+        return self.counts.ready + self.counts.best_effort >= self.min_available
+
+    @property
+    def is_pipelined(self) -> bool:
+        return self.counts.ready + self.counts.best_effort + self.counts.pipelined >= self.min_available
+
+
+@define(eq=False)
 class JobInfo:
     """A PodGroup and its tasks. A pod without a group is a job of its own, whose ``key`` is the pod's.
 
     ``allocated`` follows the session and includes pipelined tasks. ``gated`` is what tasks behind scheduling gates
-    request. ``roles`` counts the tasks of each role that has a minimum.
+    request. ``roles`` counts the tasks of each role that has a minimum. Only a job with a network topology or a
+    subgroup policy has ``sub_jobs``; ``tier`` and ``hypernode`` are as in SubJobInfo.
     """
 
     key: EntityKey
@@ -118,12 +152,22 @@ class JobInfo:
     roles: dict[str, Counts]
     tasks: list[TaskInfo] = field(factory=list)
     counts: Counts = field(factory=Counts)
+    sub_jobs: Sequence[SubJobInfo] = ()
+    tier: int | None = None
+    hypernode: HyperNodeInfo | None = None
 
     def count(self, task: TaskInfo, sign: int) -> None:
         """Add the task to the counters under its present status, or with ``sign`` -1 take it out."""
         self.counts.add(task, sign)
         if task.role in self.roles:
             self.roles[task.role].add(task, sign)
+        if task.sub_job is not None:
+            task.sub_job.counts.add(task, sign)
+
+    @property
+    def has_topology(self) -> bool:
+        """Whether the job or one of its subgroups has a ``networkTopology``."""
+        return self.group.network_topology is not None or any(each.topology for each in self.sub_jobs)
 
     @property
     def is_ready(self) -> bool:
@@ -171,3 +215,8 @@ class NodeInfo:
     idle: Vector
     releasing: Vector
     future_idle: Vector
+
+
+def total_request(tasks: Sequence[TaskInfo]) -> Vector:
+    """What the tasks request together; empty if there is none."""
+    return tuple(map(sum, zip(*[task.request for task in tasks], strict=True)))

@@ -84,6 +84,23 @@ class FitErrors:
         return f"0/{self.nodes} nodes are unavailable" + (f": {parts}." if parts else "")
 
 
+@value
+class Shortfall:
+    """Why a network topology keeps a job, or its subgroup ``sub_job`` of ``policy``, from nodes that have room.
+
+    ``hypernode`` is the one of at most ``tier`` that takes the most pods: ``fits`` of the ``pending`` ones, where
+    ``needed`` must start together. It is '' if no HyperNode is allowed.
+    """
+
+    sub_job: str
+    policy: str | None
+    tier: int
+    hypernode: str
+    fits: int
+    needed: int
+    pending: int
+
+
 @define(eq=False)
 class Diagnosis:
     """What one session found out about one job. Pods are named ``namespace/name``.
@@ -91,7 +108,8 @@ class Diagnosis:
     ``refusals`` holds the first refusal of each action, or under ``session`` why no action sees the job. ``discarded``
     maps the pods that had found a node, before the gang fell short, to that node. ``vetoes`` is filled by
     ``VolcanoScheduler.diagnose`` and while tracing. Only ``diagnose`` fills ``kept``: the status, Pipelined or
-    Allocated, of each pod that held a node to the end of the session and was not bound.
+    Allocated, of each pod that held a node to the end of the session and was not bound. ``warnings`` names the
+    surprising rules of Volcano that decide about the job.
     """
 
     refusals: dict[str, Refusal] = field(factory=dict)
@@ -99,6 +117,8 @@ class Diagnosis:
     discarded: dict[str, str] = field(factory=dict)
     vetoes: dict[Veto, None] = field(factory=dict)
     kept: dict[str, str] = field(factory=dict)
+    shortfall: Shortfall | None = None
+    warnings: list[str] = field(factory=list)
 
     @property
     def cause(self) -> Refusal | None:

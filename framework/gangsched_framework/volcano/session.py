@@ -10,11 +10,12 @@ from attrs import define, field
 
 from gangsched_framework.accounting.vectors import Vector
 from gangsched_framework.handle import Handle
-from gangsched_framework.objects import Condition, EntityKey
+from gangsched_framework.objects import Condition, EntityKey, ResourceQuota
 from gangsched_framework.volcano.callbacks import Callbacks
 from gangsched_framework.volcano.infos import JobInfo, NodeInfo, QueueInfo, TaskInfo
 from gangsched_framework.volcano.reasons import Diagnosis, Refusal, natural
 from gangsched_framework.volcano.tiers import VolcanoConfig
+from gangsched_framework.volcano.topology import Topology
 
 _uid = attrgetter("uid")
 
@@ -30,6 +31,8 @@ class ClusterInfo:
     queues: dict[str, QueueInfo] = field(factory=dict)
     jobs: dict[EntityKey, JobInfo] = field(factory=dict)
     tasks: dict[str, TaskInfo] = field(factory=dict)
+    topology: Topology = field(factory=Topology)
+    resource_quotas: Mapping[str, ResourceQuota] = field(factory=dict)
 
 
 class Session(Callbacks):
@@ -60,6 +63,7 @@ class Session(Callbacks):
         self.queues: Mapping[str, QueueInfo] = cluster.queues
         self.jobs: Mapping[EntityKey, JobInfo] = cluster.jobs
         self.tasks: Mapping[str, TaskInfo] = cluster.tasks
+        self._cluster = cluster
         self.snapshot = handle.snapshot
         self.kube_plugin = kube_plugin
         self.tracing = handle.tracing
@@ -72,7 +76,17 @@ class Session(Callbacks):
         self.nominated: dict[TaskInfo, None] = {}
         self.conditions: dict[JobInfo, dict[str, Condition]] = {}
         self.wake_at: int | None = None
+        self.warnings: dict[str, str] = {}
         self._handle = handle
+
+    @property
+    def topology(self) -> Topology:
+        return self._cluster.topology
+
+    @property
+    def resource_quotas(self) -> Mapping[str, ResourceQuota]:
+        """By ``namespace/name``."""
+        return self._cluster.resource_quotas
 
     def amounts(self, vector: Sequence[float]) -> dict[str, float]:
         """An amount by resource name, in CPUs, bytes and pieces. Zeros are left out."""
@@ -116,6 +130,12 @@ class Session(Callbacks):
             self.changed[job].refusals.setdefault(self.action, refusal)
         if self.tracing:
             self.trace(f"job {job.uid} refused: {refusal}")
+
+    def warn(self, job: JobInfo, subject: str, text: str) -> None:
+        """Tell the user that a surprising rule decides about the job. A run reports each ``subject`` once."""
+        if job in self.changed and text not in self.changed[job].warnings:
+            self.changed[job].warnings.append(text)
+            self.warnings.setdefault(subject, f"job {job.uid}: {text}")
 
     def trace(self, text: str) -> None:
         """Add a line to ``--trace``. Check ``tracing`` first if the text is costly."""

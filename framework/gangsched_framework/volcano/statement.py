@@ -41,6 +41,11 @@ class Statement:
         self._session = session
         self._steps: list[_Step] = []
 
+    @property
+    def tasks(self) -> list[TaskInfo]:
+        """The task of each step."""
+        return [step.task for step in self._steps]
+
     def allocate(self, task: TaskInfo, node: NodeInfo) -> None:
         """Give a pending task idle resources of ``node``. A commit binds it."""
         self._step(task, node, ALLOCATED, None)
@@ -79,11 +84,26 @@ class Statement:
 
     def discard(self) -> None:
         """Undo every step, newest first."""
+        steps, changed = self._end("discard"), self._session.changed
+        for step in reversed(steps):
+            if step.status == ALLOCATED and step.task.job in changed:
+                changed[step.task.job].discarded[step.task.pod.key] = step.node.name
+        self._undo(steps)
+
+    def revert(self) -> None:
+        """Undo the steps of a trial. They leave no diagnosis, and the only call that may follow is ``redo``."""
+        self._undo(self._steps)
+
+    def redo(self) -> None:
+        """Take the reverted steps again."""
+        steps, self._steps = self._steps, []
+        for step in steps:
+            self._step(step.task, step.node, step.status, step.preemptor)
+
+    def _undo(self, steps: list[_Step]) -> None:
         session = self._session
-        for step in reversed(self._end("discard")):
+        for step in reversed(steps):
             task = step.task
-            if step.status == ALLOCATED and task.job in session.changed:
-                session.changed[task.job].discarded[task.pod.key] = step.node.name
             if session.snapshot.mark() == step.mark + 1:
                 session.snapshot.rollback(step.mark)
                 session.version = step.version

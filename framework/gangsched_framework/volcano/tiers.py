@@ -10,7 +10,9 @@ from attrs import frozen
 VOLCANO = "volcano"
 """The ``schedulerName`` of the pods that sessions serve."""
 
-ACTIONS = ("enqueue", "allocate", "backfill", "preempt", "reclaim")
+ACTIONS = ("enqueue", "allocate", "backfill", "preempt", "reclaim", "gangpreempt", "gangreclaim")
+GANG_ARGUMENTS = {"maxDomains": 8, "allowWholeBundle": True}
+"""The arguments of gangpreempt and gangreclaim, with their defaults."""
 
 
 @frozen

@@ -11,10 +11,14 @@ from gangsched_plugins.fairshare.amounts import Amounts
 
 
 class InTreePlugin:
-    """``defaults`` lists the plugin's arguments. The configuration reader drops values of another type."""
+    """``defaults`` lists the plugin's arguments. The configuration reader drops values of another type.
+
+    ``layouts`` gives the keys and types of each argument that is a mapping; ``*`` stands for any key.
+    """
 
     name: ClassVar[str]
     defaults: ClassVar[Mapping[str, Any]] = {}
+    layouts: ClassVar[Mapping[str, Any]] = {}
 
     def __init__(self, args: Mapping[str, Any], handle: Handle) -> None:
         self.args = {**self.defaults, **args}
@@ -28,3 +32,8 @@ def amounts_of(resources: tuple[str, ...], vector: tuple[float, ...]) -> Amounts
 
 def vector_of(resources: Sequence[str], amounts: Amounts) -> tuple[float, ...]:
     return tuple(map(amounts.get, resources))
+
+
+def names_in(listed: str) -> list[str]:
+    """The names in an argument that separates them by commas."""
+    return [name for name in map(str.strip, listed.split(",")) if name]

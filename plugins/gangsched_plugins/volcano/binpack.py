@@ -9,7 +9,14 @@ from gangsched_framework.handle import Handle
 from gangsched_framework.interface import MAX_NODE_SCORE
 from gangsched_framework.resources import CPU, MEMORY
 from gangsched_framework.volcano import NodeInfo, Session, TaskInfo
-from gangsched_plugins.volcano.base import InTreePlugin
+from gangsched_plugins.volcano.base import InTreePlugin, names_in
+
+
+def resource_weights(args: Mapping[str, Any], prefix: str) -> dict[str, int]:
+    """The weights of CPU, memory and the resources listed in ``PREFIX.resources``. A negative one counts as 1."""
+    weights = {name: args.get(f"{prefix}.resources.{name}", 1) for name in names_in(args[f"{prefix}.resources"])}
+    weights |= {CPU: args[f"{prefix}.cpu"], MEMORY: args[f"{prefix}.memory"]}
+    return {name: 1 if weight < 0 else weight for name, weight in weights.items()}
 
 
 class Binpack(InTreePlugin):
@@ -24,10 +31,7 @@ class Binpack(InTreePlugin):
 
     def __init__(self, args: Mapping[str, Any], handle: Handle) -> None:
         super().__init__(args, handle)
-        listed = [name.strip() for name in self.args["binpack.resources"].split(",")]
-        weights = {name: self.args.get(f"binpack.resources.{name}", 1) for name in listed}
-        weights |= {CPU: self.args["binpack.cpu"], MEMORY: self.args["binpack.memory"]}
-        self._by_name: dict[str, int] = {name: 1 if weight < 0 else weight for name, weight in weights.items()}
+        self._by_name = resource_weights(self.args, "binpack")
         self._scale: int = MAX_NODE_SCORE * self.args["binpack.weight"]
 
     def on_session_open(self, session: Session) -> None:

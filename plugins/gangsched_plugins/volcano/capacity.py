@@ -56,6 +56,7 @@ class Capacity(InTreePlugin):
         if session.queues is not self._queues or session.total != self._total:
             self._rebuild(session)
         self.problem = self._tree_problem or self._sum_up()
+        session.add_gang_evictable(self._gang_evictable)
         if self.problem:
             self._refuse_all(Refusal("QueueHierarchy", self.problem))
             return
@@ -211,6 +212,32 @@ class Capacity(InTreePlugin):
                 left.update({a: minus(left.get(a, a.allocated), task.request) for a in checked})
                 victims.append(task)
         return victims
+
+    def _gang_evictable(self, job: JobInfo, candidates: Sequence[TaskInfo]) -> Sequence[TaskInfo]:
+        """As ``_reclaimable``, in the given order and without regard to ancestors."""
+        if self._session.action == "gangpreempt":
+            return candidates
+        left: dict[_Account, Vector] = {}
+        victims = []
+        for task in () if self.problem else candidates:
+            own = self._accounts[task.job.queue.name]
+            held = left.get(own, own.allocated)
+            guaranteed = less_equal(own.entitlement.guarantee, self._amounts(minus(held, task.request)), "zero")
+            if guaranteed and _borrows(self._amounts(held), own.deserved, self._amounts(task.request)):
+                left[own] = minus(held, task.request)
+                victims.append(task)
+        return victims
+
+    def on_session_close(self, session: Session) -> None:
+        if not session.evictions or self.problem or "gangreclaim" not in session.config.actions:
+            return
+        tiers = {plugin: tier for plugin, tier, _ in session.callbacks["gang_evictable"]}
+        for victim, by in session.evictions if tiers[self.name] > min(tiers.values()) else ():
+            queue, own = victim.job.queue, self._accounts[victim.job.queue.name]
+            held = self._amounts(plus(own.allocated, victim.request))
+            if queue is not by.job.queue and not _borrows(held, own.deserved, self._amounts(victim.request)):
+                text = f"it takes queue {queue.name} below its deserved share; move capacity into the tier of gang"
+                session.warn(by.job, "below deserved", text)
 
 
 def _quota(info: QueueInfo) -> Quota:

@@ -16,7 +16,8 @@ class Conformance(InTreePlugin):
     def on_session_open(self, session: Session) -> None:
         session.add_preemptable(_not_critical)
         session.add_reclaimable(_not_critical)
+        session.add_gang_evictable(_not_critical)
 
 
-def _not_critical(preemptor: TaskInfo, candidates: Sequence[TaskInfo]) -> list[TaskInfo]:
+def _not_critical(preemptor: object, candidates: Sequence[TaskInfo]) -> list[TaskInfo]:
     return [t for t in candidates if t.pod.priority_class_name not in _CRITICAL and t.pod.namespace != "kube-system"]

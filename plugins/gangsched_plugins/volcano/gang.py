@@ -1,10 +1,10 @@
-"""gang: a job gets its minimum of tasks, and of each role, or nothing."""
+"""gang: a job gets its minimum of tasks, of each role and of subgroups, or nothing."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 
-from gangsched_framework.volcano import PERMIT, JobInfo, Refusal, Session, TaskInfo, Vote
+from gangsched_framework.volcano import PERMIT, JobInfo, Refusal, Session, SubJobInfo, TaskInfo, Vote
 from gangsched_framework.volcano.infos import PENDING, RELEASING
 from gangsched_framework.volcano.job_status import SCHEDULED, UNSCHEDULABLE, fit_message, scheduled_count
 from gangsched_plugins.volcano.base import InTreePlugin
@@ -18,11 +18,15 @@ class Gang(InTreePlugin):
     def on_session_open(self, session: Session) -> None:
         session.add_job_valid(_invalid)
         session.add_job_order(lambda job: job.is_ready)
-        session.add_job_ready(lambda job: job.is_ready and _roles_met(job, pipelined=False))
+        session.add_job_ready(_ready)
         session.add_job_pipelined(_pipelined)
         session.add_job_starving(lambda job: job.counts.ready + job.counts.pipelined < job.min_available)
         session.add_preemptable(_above_minimum)
         session.add_reclaimable(_above_minimum)
+        session.add_gang_evictable(lambda _job, candidates: candidates)
+        session.add_sub_job_order(lambda sub_job: sub_job.is_ready)
+        session.add_sub_job_ready(lambda sub_job: sub_job.is_ready)
+        session.add_sub_job_pipelined(lambda sub_job: PERMIT if sub_job.is_pipelined else _SHORT)
 
     def on_session_close(self, session: Session) -> None:
         for job, diagnosis in session.changed.items():
@@ -40,10 +44,23 @@ class Gang(InTreePlugin):
 def _invalid(job: JobInfo) -> Refusal | None:
     if job.roles and any(job.roles[role].valid < minimum for role, minimum in job.role_minimums.items()):
         return Refusal("NotEnoughPodsOfTask", "Not enough valid pods of each task for gang-scheduling")
+    if job.group.sub_groups and not _policies_met(job, job.sub_jobs):
+        return Refusal("NotEnoughPodsOfTask", "Not enough valid subGroups of each task for gang-scheduling")
     if job.counts.valid < job.min_available:
         text = f"Not enough valid tasks for gang-scheduling, valid: {job.counts.valid}, min: {job.min_available}"
         return Refusal("NotEnoughTasks", text)
     return None
+
+
+def _policies_met(job: JobInfo, counted: Sequence[SubJobInfo]) -> bool:
+    names = [sub_job.policy for sub_job in counted]
+    return all(names.count(policy.name) >= policy.minimum for policy in job.group.sub_groups)
+
+
+def _ready(job: JobInfo) -> bool:
+    if not job.is_ready or not _roles_met(job, pipelined=False):
+        return False
+    return not job.group.sub_groups or _policies_met(job, [each for each in job.sub_jobs if each.is_ready])
 
 
 def _roles_met(job: JobInfo, *, pipelined: bool) -> bool:
@@ -56,6 +73,8 @@ def _roles_met(job: JobInfo, *, pipelined: bool) -> bool:
 
 def _pipelined(job: JobInfo) -> Vote:
     enough = job.counts.ready + job.counts.best_effort + job.counts.pipelined >= job.min_available
+    if enough and job.group.sub_groups:
+        enough = _policies_met(job, [each for each in job.sub_jobs if each.is_pipelined])
     return PERMIT if enough and _roles_met(job, pipelined=True) else _SHORT
 
 

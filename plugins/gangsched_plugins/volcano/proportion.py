@@ -44,6 +44,14 @@ class Proportion(InTreePlugin):
         session.add_job_enqueueable(self._enqueueable)
         session.add_job_enqueued(self._enqueued)
 
+    def on_session_close(self, session: Session) -> None:
+        for victim, by in session.evictions if "gangreclaim" in session.config.actions else ():
+            queue = victim.job.queue
+            held, deserved = plus(queue.allocated, victim.request), self._deserved(queue).allowed
+            if queue is not by.job.queue and not _surplus(session.resources, held, deserved, (victim.request,)):
+                text = f"it takes queue {queue.name} below its deserved share, as gangreclaim does not ask proportion"
+                session.warn(by.job, "below deserved", f"{text}; use capacity, in the tier of gang")
+
     def attributes(self, queue: QueueInfo) -> QueueAttributes:
         deserved = amounts_of(self._session.resources, self._deserved(queue).allowed)
         sums = queue.allocated, queue.request, self._inqueue.get(queue, queue.inqueue), queue.elastic

@@ -112,7 +112,8 @@ def _volcano(config: VolcanoConfig, registry: Registry) -> dict[str, Any]:
         "actions": ", ".join(config.actions),
         "tiers": [{"plugins": [*map(plugin, tier)]} for tier in config.tiers],
         "configurations": [
-            {"name": name, "arguments": {"predicateErrorCacheEnable": False}} for name in config.no_error_cache
+            *({"name": name, "arguments": {"predicateErrorCacheEnable": False}} for name in config.no_error_cache),
+            *({"name": name, "arguments": dict(each)} for name, each in config.action_arguments.items()),
         ],
     }
 

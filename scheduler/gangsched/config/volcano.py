@@ -8,11 +8,12 @@ from fnmatch import fnmatchcase
 from typing import Any
 
 from gangsched.config.problems import ConfigFileError, Problem, Source, dotted, shown
+from gangsched.documents.errors import is_near_miss, printable
 from gangsched.documents.yaml_lines import ValuePath
 from gangsched_framework.durations import parse_duration
 from gangsched_framework.errors import did_you_mean
 from gangsched_framework.registry import Registry
-from gangsched_framework.volcano.tiers import ACTIONS, PluginOption, VolcanoConfig
+from gangsched_framework.volcano.tiers import ACTIONS, GANG_ARGUMENTS, PluginOption, VolcanoConfig
 
 _FIELDS = ("actions", "tiers", "configurations", "metrics")
 _HIERARCHY = "enableHierarchy"
@@ -24,12 +25,9 @@ _SWITCHES = (  # "enable" and "enabled" are mixed as in Volcano
     "enableJobStarving", "enabledOverused", "enabledAllocatable", "enabledHyperNodeOrder", "enabledSubJobReady",
     "enabledSubJobPipelined", "enabledSubJobOrder", "enabledHyperNodeGradient",
 )
-_MISSING_PLUGINS = (
-    "cdp", "deviceshare", "extender", "network-topology-aware", "nodegroup", "numa-aware", "pdb", "rescheduling",
-    "resource-strategy-fit", "resourcequota", "task-topology", "tdm", "usage",
-)
 # fmt: on
-_MISSING_ACTIONS = ("gangpreempt", "gangreclaim", "shuffle")
+_MISSING_PLUGINS = ("cdp", "deviceshare", "extender", "numa-aware", "rescheduling", "task-topology", "tdm", "usage")
+_MISSING_ACTIONS = ("shuffle",)
 _ERROR_CACHE = "predicateErrorCacheEnable"
 _TYPES = {
     bool: "true or false",
@@ -53,6 +51,7 @@ class VolcanoReader:
         self._source, self._registry, self._lenient = source, registry, lenient
         self._plugins = [*registry.session_plugins, *filter(registry.opens_sessions, registry)]
         self._listed: set[str] = set()
+        self._not_modelled: dict[str, None] = {}
         self.warnings: list[str] = []
 
     def read(self, content: object) -> VolcanoConfig:
@@ -60,15 +59,33 @@ class VolcanoReader:
         actions = self._actions(document.get("actions"))
         written = self._typed(document.get("tiers"), ("tiers",), list)
         tiers = tuple(self._tier(tier, ("tiers", at)) for at, tier in enumerate(written))
-        uncached = []
+        uncached, by_action = [], {}
         for at, raw in enumerate(self._typed(document.get("configurations"), ("configurations",), list)):
             path = ("configurations", at)
             entry = self._fields(raw, path, ("name", "arguments"))
             name = self._typed(entry.get("name"), (*path, "name"), str)
-            self._require(name, (*path, "name"), "action", (*ACTIONS, *_MISSING_ACTIONS))
-            if name in actions and not self._arguments(entry, path, {_ERROR_CACHE: True}).get(_ERROR_CACHE, True):
+            if name not in ACTIONS:
+                self._refuse_slip(name, (*path, "name"), "action", (*ACTIONS, *_MISSING_ACTIONS))
+            elif name in actions and name.startswith("gang"):
+                by_action[name] = self._arguments(entry, path, GANG_ARGUMENTS)
+            elif name in actions and not self._arguments(entry, path, {_ERROR_CACHE: True}).get(_ERROR_CACHE, True):
                 uncached.append(name)
-        return VolcanoConfig(actions, tiers, tuple(uncached), self._source.name)
+        left_out = tuple(self._not_modelled)
+        return VolcanoConfig(
+            actions, tiers, tuple(uncached), self._source.name, action_arguments=by_action, not_modelled=left_out
+        )
+
+    def _refuse_slip(self, name: str, path: ValuePath, what: str, known: Collection[str]) -> None:
+        """Vendors add plugins and their settings, so only a name close to a known one is taken for a mistake."""
+        if not name or (did_you_mean(name, known) and any(is_near_miss(name, each) for each in known)):
+            self._require(name, path, what, known)
+
+    def _leave_out(self, what: str, name: str, path: ValuePath, hint: str = "") -> None:
+        self._not_modelled[f"{what} {printable(name)}"] = None
+        if name in (*_MISSING_PLUGINS, *_MISSING_ACTIONS):
+            self._warn(path, f'Volcano\'s {what} "{name}" is not implemented; the run goes on without it')
+        else:
+            self._warn(path, f'{what} "{printable(name)}" is not modelled; the run goes on without it{hint}')
 
     def _actions(self, written: object) -> tuple[str, ...]:
         path = ("actions",)
@@ -77,7 +94,7 @@ class VolcanoReader:
         names = [name.strip() for name in written.split(",")]
         for name in names:
             if name in _MISSING_ACTIONS:
-                self._warn(path, f'Volcano\'s action "{name}" is not implemented; the run goes on without it')
+                self._leave_out("action", name, path)
             else:
                 self._require(name, path, "action", ACTIONS)
         return tuple(name for name in names if name in ACTIONS)
@@ -93,12 +110,15 @@ class VolcanoReader:
         return tuple(options.values())
 
     def _plugin(self, raw: object, path: ValuePath) -> PluginOption | None:
-        entry = self._fields(raw, path, ("name", "arguments", *_SWITCHES))
-        name = self._typed(entry.get("name"), (*path, "name"), str)
-        if name not in self._plugins and (name in _MISSING_PLUGINS or self._lenient):
-            self._warn(path, f'Volcano\'s plugin "{name}" is not implemented; the run goes on without it')
+        name = self._typed(self._typed(raw, path, dict).get("name"), (*path, "name"), str)
+        if name in self._plugins or not name:
+            entry = self._fields(raw, path, ("name", "arguments", *_SWITCHES))
+        if name not in self._plugins:
+            known = (*self._plugins, *_MISSING_PLUGINS)
+            if not self._lenient:
+                self._refuse_slip(name, (*path, "name"), "plugin", known)
+            self._leave_out("plugin", name, path, did_you_mean(name, known))
             return None
-        self._require(name, (*path, "name"), "plugin", self._plugins, _MISSING_PLUGINS)
         if name in self._listed:
             raise self._error((*path, "name"), f'plugin "{name}" is listed twice; remove one entry')
         self._listed.add(name)
@@ -106,21 +126,31 @@ class VolcanoReader:
         if self._registry.opens_sessions(name):
             arguments = self._typed(entry.get("arguments"), (*path, "arguments"), dict)
         else:
-            arguments = self._arguments(entry, path, self._registry.session_plugins[name].defaults)
+            plugin = self._registry.session_plugins[name]
+            arguments = self._arguments(entry, path, {**plugin.defaults, **plugin.layouts})
         hierarchy = switches.pop(_HIERARCHY, False)
         disabled = tuple(key for key, on in switches.items() if not on)
         return PluginOption(name, arguments, disabled, hierarchy, self._place(path))
 
     def _arguments(self, entry: Mapping[str, Any], path: ValuePath, defaults: Mapping[str, Any]) -> dict[str, Any]:
         """The arguments that count. Volcano keeps the default for a value of the wrong type, so that is a warning."""
-        kept = {}
-        for key, written in self._typed(entry.get("arguments"), (*path, "arguments"), dict).items():
-            where = (*path, "arguments", key)
-            kind = next((type(default) for known, default in defaults.items() if fnmatchcase(key, known)), None)
-            if kind is None:
-                self._warn(
-                    where, f'argument "{key}" of {entry["name"]} has no effect here{did_you_mean(key, defaults)}'
-                )
+        return self._mapping(entry["name"], entry.get("arguments"), (*path, "arguments"), defaults)
+
+    def _mapping(self, owner: str, raw: object, path: ValuePath, defaults: Mapping[str, Any]) -> dict[str, Any]:
+        kept: dict[str, Any] = {}
+        for key, written in self._typed(raw, path, dict).items():
+            where = (*path, key)
+            default = next((default for known, default in defaults.items() if fnmatchcase(key, known)), None)
+            kind = type(default)
+            if default is None:
+                self._warn(where, f'argument "{key}" of {owner} has no effect here{did_you_mean(key, defaults)}')
+            elif kind is dict:
+                kept[key] = self._mapping(owner, written, where, default)
+            elif kind is tuple:
+                kept[key] = written if written in default else default[0]
+                if written not in default:
+                    hint = did_you_mean(str(written), default)
+                    self._warn(where, f"{key} {shown(written)} counts as {default[0]}, as in Volcano{hint}")
             elif (value := _converted(key, written, kind)) is None:
                 wanted = "a duration such as 1h30m" if key.endswith("-time") else _TYPES[kind]
                 self._warn(
@@ -141,11 +171,9 @@ class VolcanoReader:
             raise self._error(path, f"found {shown(value)}, allowed {_TYPES[kind]}")
         return kind() if value is None else value
 
-    def _require(
-        self, name: str, path: ValuePath, what: str, known: Collection[str], near: Collection[str] = ()
-    ) -> None:
+    def _require(self, name: str, path: ValuePath, what: str, known: Collection[str]) -> None:
         if name not in known:
-            hint = did_you_mean(name, (*known, *near)) or f"; allowed {', '.join(known)}"
+            hint = did_you_mean(name, known) or f"; allowed {', '.join(known)}"
             raise self._error(path, f"unknown {what} {shown(name)}{hint}")
 
     def _error(self, path: ValuePath, text: str) -> ConfigFileError:

@@ -9,14 +9,17 @@ from attrs import define, field
 
 from gangsched.engine.cluster.world import World
 from gangsched.engine.volcano.search import Search
+from gangsched.engine.volcano.sub_jobs import locate, split
 from gangsched.engine.volcano.tasks import NewResource, TaskReader
 from gangsched_framework.accounting.vectors import Vector, above, minus, plus, stored_amounts, written_amounts
+from gangsched_framework.hypernodes import NetworkTopology
 from gangsched_framework.objects import DEFAULT_QUEUE, POD, QUEUE_NAME, EntityKey, Pod, PodGroup, Queue
 from gangsched_framework.resources import CPU, MEMORY, PODS
 from gangsched_framework.volcano.infos import HOLDING, INQUEUE, PENDING, RUNNING, Counts, JobInfo, NodeInfo, QueueInfo
 from gangsched_framework.volcano.reasons import Refusal
 from gangsched_framework.volcano.session import ClusterInfo
 from gangsched_framework.volcano.tiers import VOLCANO
+from gangsched_framework.volcano.topology import Topology
 
 _name = attrgetter("name")
 
@@ -93,7 +96,7 @@ class SessionCache:
         resources = (CPU, MEMORY, *sorted({PODS, *self._resource_names()} - {CPU, MEMORY}))
         self._reader = TaskReader(resources)
         zero = self._reader.nothing
-        self._cluster = ClusterInfo(resources, zero, zero)
+        self._cluster = ClusterInfo(resources, zero, zero, resource_quotas=world.resource_quotas)
         queues = {**{name: Queue(name) for name in self._builtin}, **world.queues}
         self._cluster.queues = {
             name: QueueInfo(name, queues[name], zero, zero, zero, zero, zero) for name in sorted(queues)
@@ -128,10 +131,12 @@ class SessionCache:
             self._used = [zero] * len(table.nodes)
         elif not rows:
             return
+        regrouped = rows is None
         columns = [(table.column(name)[0], 1 if name in (CPU, MEMORY, PODS) else 1000) for name in cluster.resources]
         for row in range(len(table.nodes)) if rows is None else dict.fromkeys(rows):
             node = cluster.nodes[row]
             if rows is None or node.node is not table.nodes[row]:
+                regrouped = regrouped or node.node.labels != table.nodes[row].labels
                 node.node = table.nodes[row]
                 allocatable = self._reader.vector(stored_amounts(node.node.allocatable))
                 cluster.total, node.allocatable = plus(minus(cluster.total, node.allocatable), allocatable), allocatable
@@ -144,6 +149,11 @@ class SessionCache:
                 if pod.deletion_timestamp is not None:
                     node.releasing = plus(node.releasing, self._reader.request(pod)[0])
                     node.future_idle = plus(node.idle, node.releasing)
+        if regrouped:
+            cluster.topology = Topology(self._world.hypernodes.values(), table.nodes)
+            for job in cluster.jobs.values():
+                if job.sub_jobs:
+                    locate(job, cluster.topology, table.row_of)
 
     # --- jobs -------------------------------------------------------------------------------------------------------
 
@@ -157,7 +167,9 @@ class SessionCache:
             for task in old.tasks:
                 if cluster.tasks.get(task.pod.key) is task:  # a pod of that name may be in another job by now
                     del cluster.tasks[task.pod.key]
-            old.tasks = []  # breaks a reference cycle, so the job is freed at once
+            for sub_job in old.sub_jobs:
+                sub_job.tasks = []
+            old.tasks, old.sub_jobs = [], ()  # breaks the reference cycles, so the job is freed at once
         pods = self.pods_of(key)
         job = self._new_job(key, pods)
         if job is None:
@@ -170,6 +182,9 @@ class SessionCache:
                 job.allocated = plus(job.allocated, task.request)
             if pod.scheduling_gates:
                 job.gated = plus(job.gated, task.request)
+        if job.group.network_topology is not None or job.group.sub_groups:
+            split(job)
+            locate(job, cluster.topology, self._world.table.row_of)
         cluster.jobs[key] = job.queue.jobs[key] = job
         job.queue.allocated = plus(job.queue.allocated, job.allocated)
         self._count(job)
@@ -245,4 +260,5 @@ def _group_for(pod: Pod, phase: str) -> PodGroup:
         annotations=pod.annotations,
         creation_timestamp=pod.creation_timestamp,
         phase=phase,
+        network_topology=NetworkTopology.of_pod(pod.annotations),
     )

@@ -15,7 +15,7 @@ from gangsched_framework.handle import Handle
 from gangsched_framework.registry import Registry
 from gangsched_framework.runtime.guards import Guard
 from gangsched_framework.status import Status
-from gangsched_framework.volcano import ABSTAIN, PERMIT, Refusal, Session
+from gangsched_framework.volcano import ABSTAIN, PERMIT, HyperNodeInfo, Refusal, Session
 from gangsched_framework.volcano.tiers import VolcanoConfig
 
 Answer = tuple[str, Callable[[Any, Any], bool]]
@@ -24,6 +24,13 @@ Answer = tuple[str, Callable[[Any, Any], bool]]
 
 def _is_score(answer: Any, _: Any = None) -> bool:
     return isinstance(answer, Real) and math.isfinite(answer)
+
+
+def _are_gradients(answer: Any, _: Any) -> bool:
+    return isinstance(answer, list | tuple) and all(
+        isinstance(gradient, list | tuple) and all(isinstance(each, HyperNodeInfo) for each in gradient)
+        for gradient in answer
+    )
 
 
 _REFUSAL: Answer = ("None or a Refusal", lambda answer, _: answer is None or isinstance(answer, Refusal))
@@ -35,18 +42,20 @@ _VICTIMS: Answer = (
     "None or a list of distinct candidates",
     lambda a, candidates: a is None or (isinstance(a, list | tuple) and len(set(a) & set(candidates)) == len(a)),
 )
+_SCORES: Answer = (
+    "a list with a finite number for each node",
+    lambda a, nodes: isinstance(a, list | tuple | np.ndarray) and len(a) == len(nodes) and all(map(_is_score, a)),
+)
 _ANSWERS: dict[str, Answer] = {
-    **dict.fromkeys(("queue_order", "job_order", "task_order", "victim_queue_order"), _KEY),
+    **dict.fromkeys(("queue_order", "job_order", "sub_job_order", "task_order", "victim_queue_order"), _KEY),
     **dict.fromkeys(("job_valid", "allocatable", "preemptive", "overused"), _REFUSAL),
-    **dict.fromkeys(("job_ready", "job_starving"), _BOOL),
-    **dict.fromkeys(("job_enqueueable", "job_pipelined"), _VOTE),
-    **dict.fromkeys(("preemptable", "reclaimable"), _VICTIMS),
+    **dict.fromkeys(("job_ready", "sub_job_ready", "job_starving"), _BOOL),
+    **dict.fromkeys(("job_enqueueable", "job_pipelined", "sub_job_pipelined"), _VOTE),
+    **dict.fromkeys(("preemptable", "reclaimable", "gang_evictable"), _VICTIMS),
     **dict.fromkeys(("pre_predicate", "predicate"), _STATUS),
     "node_order": ("a finite number", _is_score),
-    "batch_node_order": (
-        "a list with a finite number for each node",
-        lambda a, nodes: isinstance(a, list | tuple | np.ndarray) and len(a) == len(nodes) and all(map(_is_score, a)),
-    ),
+    **dict.fromkeys(("batch_node_order", "row_order", "hypernode_order"), _SCORES),
+    "hypernode_gradients": ("a list of lists of HyperNodes", _are_gradients),
     "best_node": ("None or one of the scored nodes", lambda answer, scores: answer is None or answer in scores),
 }
 
@@ -73,9 +82,10 @@ class SessionPlugins:
                 session.begin_plugin(option, tier, None if guard is None else partial(_guarded, guard))
                 self._call(option.name, "on_session_open", session)
 
-    def close(self, session: Session) -> None:
+    def close(self, session: Session, *, in_tree_only: bool = False) -> None:
         for name in self._closing:
-            self._call(name, "on_session_close", session)
+            if not in_tree_only or name not in self.guards:
+                self._call(name, "on_session_close", session)
 
     def _call(self, name: str, method: str, session: Session) -> None:
         hook = getattr(self.by_name[name], method)

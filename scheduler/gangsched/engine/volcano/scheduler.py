@@ -14,12 +14,14 @@ from gangsched.engine.model.trace import TraceStep
 from gangsched.engine.volcano.actions.allocate import allocate
 from gangsched.engine.volcano.actions.backfill import backfill
 from gangsched.engine.volcano.actions.enqueue import enqueue
+from gangsched.engine.volcano.actions.gang_eviction import gangpreempt, gangreclaim
 from gangsched.engine.volcano.actions.preempt import preempt
 from gangsched.engine.volcano.actions.reclaim import reclaim
 from gangsched.engine.volcano.cache import Records, SessionCache, job_key
 from gangsched.engine.volcano.outcome import Outcome
 from gangsched.engine.volcano.plugins import SessionPlugins
 from gangsched.engine.volcano.search import Search
+from gangsched.engine.volcano.surprises import warn_of_budgets, warn_of_idle_constraints
 from gangsched_framework.objects import POD, ClusterObject, EntityKey, HyperNode, Pod, PodGroup, PriorityClass, Queue
 from gangsched_framework.registry import Registry
 from gangsched_framework.runtime.plugin_state import export_plugins, restore_plugins
@@ -29,7 +31,9 @@ from gangsched_framework.volcano.infos import ALLOCATED, INQUEUE, PENDING, PIPEL
 from gangsched_framework.volcano.job_status import UNSCHEDULABLE, next_phase
 from gangsched_framework.volcano.tiers import VOLCANO, VolcanoConfig
 
-_ACTIONS = {action.__name__: action for action in (enqueue, allocate, backfill, preempt, reclaim)}
+_ACTIONS = {
+    action.__name__: action for action in (enqueue, allocate, backfill, preempt, reclaim, gangpreempt, gangreclaim)
+}
 
 
 class VolcanoScheduler:
@@ -46,6 +50,8 @@ class VolcanoScheduler:
         self.records = Records()
         self.binding: dict[tuple[str, str], tuple[Pod, str]] = {}
         """Pod and node of each unanswered Bind, by the pod's key and uid."""
+        self.warnings: dict[str, str] = {}
+        """The surprising rules of Volcano that have decided something so far, by subject."""
         self._registry, self.handle, self._world, self._search = registry, handle, handle.world, search
         self._cache = SessionCache(handle.world, self.records, search, builtin_queues=config.builtin_queues)
         self._changed = self._cache.job_keys()  # the jobs whose status the next session writes
@@ -137,6 +143,9 @@ class VolcanoScheduler:
         changed = [cluster.jobs[key] for key in sorted(keys) if key in cluster.jobs]
         session = Session(self.config, cluster, handle, self._kube_plugin, changed, explaining=explaining)
         self.plugins.open(session)
+        for job in changed:
+            if (job.sub_jobs or job.queue.queue.affinity) and (job.counts.pending or explaining):
+                warn_of_idle_constraints(session, job)
         return session
 
     def _kube_plugin(self, name: str, args: Mapping[str, Any]) -> Any:
@@ -146,12 +155,17 @@ class VolcanoScheduler:
         if any(queue.waiting for queue in session.queues.values()):
             for session.action in self.config.actions if actions is None else actions:
                 self._search.begin_action(session)
+                evicted = len(session.evictions)
                 _ACTIONS[session.action](session, self._search)
+                if len(session.evictions) > evicted:
+                    warn_of_budgets(session, self.handle.disruption_budgets, evicted)
         session.action = "session"
 
     def close(self, session: Session, number: int) -> CycleReport:
         """Assume the bound pods and write the statuses. Pipelined tasks are pending again in the next session."""
         self.plugins.close(session)
+        for subject, text in session.warnings.items():
+            self.warnings.setdefault(subject, text)
         now, world = self.handle.clock.time, self._world
         outcome = self._outcome(session, self._changed)
         session.snapshot.rollback(0)
@@ -255,6 +269,7 @@ class VolcanoScheduler:
         """Why each waiting job waits, according to a session held now."""
         with self.dry_run() as session:
             self.run_actions(session)
+            self.plugins.close(session, in_tree_only=True)
             for job, each in session.changed.items():
                 each.kept = {task.pod.key: task.status for task in job.tasks if task.status in (PIPELINED, ALLOCATED)}
             found = {job.key: each for job, each in session.changed.items() if job.key in job.queue.waiting}
@@ -271,6 +286,7 @@ class VolcanoScheduler:
             "binding": dict(self.binding),
             "changed": sorted(self._changed),
             "queues_changed": self._queues_changed,
+            "warnings": dict(self.warnings),
             "times": (self._due, self._deadline, self._earliest),
         }
 
@@ -279,6 +295,7 @@ class VolcanoScheduler:
         self.records.phases, self.binding = dict(state["phases"]), dict(state["binding"])
         self._changed, self._queues_changed = dict.fromkeys(state["changed"]), state["queues_changed"]
         self._due, self._deadline, self._earliest = state["times"]
+        self.warnings = dict(state.get("warnings", {}))
         restore_plugins(self.plugins.by_name, state.get("plugins", {}))
 
 

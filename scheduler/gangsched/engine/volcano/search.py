@@ -5,14 +5,17 @@ This class is the seam of sessions. Wiring may choose a subclass that gives the 
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Sequence
 
+from gangsched_framework.placement import Placement
 from gangsched_framework.status import Code, Status, unschedulable
-from gangsched_framework.volcano import JobInfo, NodeInfo, QueueInfo, Session, TaskInfo
+from gangsched_framework.volcano import HyperNodeInfo, JobInfo, NodeInfo, QueueInfo, Session, SubJobInfo, TaskInfo
 from gangsched_framework.volcano.reasons import FitErrors
 
 Refused = dict[int, Status]
 """Volcano's predicate error cache: the nodes, by row, that refused an earlier task of the same job and role."""
+EVERYWHERE = Placement("")
 
 
 def insufficient(resource: str) -> Status:
@@ -25,6 +28,11 @@ def node_refusal(session: Session, task: TaskInfo, node: NodeInfo) -> Status | N
         if amount > node.future_idle[at]:
             return insufficient(session.resources[at])
     return session.predicate(task, node)
+
+
+def slots_in(available: Sequence[float], needs: Sequence[tuple[int, int]]) -> int:
+    """How many tasks with these needs fit into ``available``."""
+    return max(0, int(min([float(available[at]) / amount for at, amount in needs if amount])))
 
 
 class Search:
@@ -64,18 +72,52 @@ class Search:
         """True only if trying the job now would certainly leave everything as it is."""
         return False
 
+    # --- HyperNodes -------------------------------------------------------------------------------------------------
+
+    def room(self, tasks: Sequence[TaskInfo], hypernodes: Sequence[HyperNodeInfo]) -> list[int]:
+        """For each HyperNode, an upper bound of how many of the tasks its nodes have resources for."""
+        nodes, rows = self.session.nodes, self.session.topology.rows
+        shapes = Counter([task.needs for task in tasks]).items()
+        return [
+            sum(
+                min(count, sum(slots_in(nodes[row].future_idle, needs) for row in rows(each)))
+                for needs, count in shapes
+            )
+            for each in hypernodes
+        ]
+
+    def worth_trying(self, of: JobInfo | SubJobInfo, hypernodes: Sequence[HyperNodeInfo]) -> Sequence[HyperNodeInfo]:
+        """The HyperNodes in their order. A subclass may leave out those in which allocate is certain to fail."""
+        return hypernodes
+
+    def foreseen_scores(self, of: JobInfo | SubJobInfo, hypernodes: Sequence[HyperNodeInfo]) -> list[float] | None:
+        """The score that each HyperNode will have if the trial in it succeeds; None if only trials can tell."""
+        return None
+
     # --- nodes ------------------------------------------------------------------------------------------------------
 
-    def best_node(self, task: TaskInfo, refused: Refused | None) -> NodeInfo | None:
+    def best_node(self, task: TaskInfo, refused: Refused | None, within: Placement = EVERYWHERE) -> NodeInfo | None:
         """The nominated node if it fits; else the best node with idle resources; else the best that releases enough."""
         session = self.session
         if session.pre_predicate(task) is not None:
             return None
         refused = {} if refused is None else refused
-        nominated = session.node(task.pod.status.nominated_node_name)
-        if nominated is not None and not task.best_effort and self._feasible(task, [nominated], refused):
+        nodes, nominated = self._nodes(within), session.node(task.pod.status.nominated_node_name)
+        if nominated and not task.best_effort and nominated in nodes and self._feasible(task, [nominated], refused):
             return nominated
-        nodes = self._feasible(task, session.nodes, refused)
+        return self._highest(task, self._feasible(task, nodes, refused))
+
+    def node_to_nominate(self, task: TaskInfo, within: Placement) -> NodeInfo | None:
+        """The best node for the gang actions, which overlook every refusal that an eviction could cure."""
+        nodes = [node for node in self._nodes(within) if task.fits(node.future_idle)]
+        return self._highest(task, self._curable(task, nodes))
+
+    def _nodes(self, within: Placement) -> Sequence[NodeInfo]:
+        nodes = self.session.nodes
+        return nodes if within.rows is None else [nodes[row] for row in within.rows]
+
+    def _highest(self, task: TaskInfo, nodes: list[NodeInfo]) -> NodeInfo | None:
+        session = self.session
         nodes = [node for node in nodes if task.best_effort or task.fits(node.idle)] or nodes
         if len(nodes) < 2:
             return nodes[0] if nodes else None
@@ -101,16 +143,16 @@ class Search:
 
     def reclaim_nodes(self, task: TaskInfo) -> Iterable[NodeInfo]:
         """The nodes that evictions could open to the task, in name order."""
-        return self._curable(task)
+        return self._curable(task, self.session.nodes)
 
     def preempt_nodes(self, task: TaskInfo, *, inside_job: bool) -> Iterable[NodeInfo]:
         """The same nodes, best first. The victims will be of the task's own job, or else of others in its queue."""
-        nodes = self._curable(task)
+        nodes = self._curable(task, self.session.nodes)
         return sorted(nodes, key=self.session.total_scores(task, nodes).__getitem__, reverse=True) if nodes else ()
 
-    def _curable(self, task: TaskInfo) -> list[NodeInfo]:
+    def _curable(self, task: TaskInfo, nodes: Sequence[NodeInfo]) -> list[NodeInfo]:
         session = self.session
         if session.pre_predicate(task) is not None:
             return []
-        verdicts = ((node, session.predicate(task, node)) for node in session.nodes)
+        verdicts = ((node, session.predicate(task, node)) for node in nodes)
         return [node for node, status in verdicts if status is None or status.code is Code.UNSCHEDULABLE]

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from functools import lru_cache
 
 from gangsched_framework.accounting.vectors import Vector, stored_amounts
-from gangsched_framework.objects import Pod, PodSpec
+from gangsched_framework.objects import Pod, PodGroup, PodSpec
 from gangsched_framework.resources import PODS, Resources
 from gangsched_framework.volcano.infos import BINDING, BOUND, PENDING, RELEASING, RUNNING, JobInfo, TaskInfo
 
@@ -15,7 +15,7 @@ _ROLE = "volcano.sh/task-spec"
 _PREEMPTABLE = "volcano.sh/preemptable"
 _PRIORITY = "volcano.sh/task-priority"
 _TRUE = ("1", "t", "T", "true", "True", "TRUE")  # Go's strconv.ParseBool
-_is_integer = re.compile(r"[-+]?[0-9]{1,10}").fullmatch
+is_integer = re.compile(r"[-+]?[0-9]{1,10}").fullmatch
 
 Request = tuple[Vector, tuple[tuple[int, int], ...], bool]
 """The ``request``, ``needs`` and ``best_effort`` of a task."""
@@ -54,7 +54,7 @@ class TaskReader:
         """Volcano's NewTaskInfo. ``assumed_on`` is the node of a binding that is under way."""
         annotations, labels = pod.annotations, pod.labels
         priority, written = pod.priority, annotations.get(_PRIORITY)
-        if written and _is_integer(written) and -(2**31) <= int(written) < 2**31:
+        if written and is_integer(written) and -(2**31) <= int(written) < 2**31:
             priority = int(written)
         stem, _, number = pod.name.rpartition("-")
         request, needs, best_effort = self.request(pod)
@@ -68,10 +68,14 @@ class TaskReader:
             needs,
             best_effort,
             priority,
-            annotations.get(_PREEMPTABLE, labels.get(_PREEMPTABLE, "true")) in _TRUE,
+            is_preemptable(pod),
             annotations.get(_ROLE) or labels.get(_ROLE, ""),
             int(number) if "-" in stem and number.isdecimal() else None,
         )
+
+
+def is_preemptable(obj: Pod | PodGroup) -> bool:
+    return obj.annotations.get(_PREEMPTABLE, obj.labels.get(_PREEMPTABLE, "true")) in _TRUE
 
 
 def _status(pod: Pod, assumed_on: str) -> str:

@@ -44,6 +44,7 @@ class Backlog:
         gang = config.plugins.get("gang")
         self._by_age = "sla" in config.plugins  # its votes differ between jobs that ask for the same
         self._whole_gangs = gang is not None and not {"enableJobReady", "enableJobPipelined"} & set(gang.disabled)
+        self._by_quota = "resourcequota" in config.plugins  # its votes depend on namespaces and limits
         self._amounts = amounts
         self._groups: dict[QueueInfo, dict[Hashable, _Group]] = {}
         self._equal: dict[Hashable, dict[_Group, None]] = {}  # the groups of all queues, by key
@@ -163,7 +164,8 @@ class Backlog:
             return True
         if action == "enqueue":
             job = next(iter(group.jobs))
-            return not self._by_age and bool(job.min_resources and session.rejection("job_enqueueable", job))
+            alike = not self._by_age and not (self._by_quota and session.resource_quotas)
+            return alike and bool(job.min_resources and session.rejection("job_enqueueable", job))
         if action == "allocate":
             return session.refusal("allocatable", queue, group.least) is not None
         return action == "reclaim" and not group.best_effort and self._cannot_reclaim(queue, group)

@@ -2,23 +2,27 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Hashable, Iterable, Iterator
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
 
 import numpy as np
 
 from gangsched.engine.accel.sessions.backlog import Backlog
+from gangsched.engine.accel.sessions.hypernode_bounds import HyperNodeRoom, label_blind, scores_before_trials
 from gangsched.engine.accel.sessions.node_amounts import NodeAmounts, covers
-from gangsched.engine.accel.sessions.ranking import Ranking
+from gangsched.engine.accel.sessions.ranking import Ranking, only
 from gangsched.engine.accel.sessions.rankings import Rankings
-from gangsched.engine.volcano.search import Refused, Search
+from gangsched.engine.volcano.actions.placing import placeable, still_needed
+from gangsched.engine.volcano.search import EVERYWHERE, Refused, Search
+from gangsched_framework.placement import Placement
 from gangsched_framework.state.node_table import NodeTable
 from gangsched_framework.status import Rows, Status
-from gangsched_framework.volcano import JobInfo, NodeInfo, QueueInfo, Session, TaskInfo
+from gangsched_framework.volcano import HyperNodeInfo, JobInfo, NodeInfo, QueueInfo, Session, SubJobInfo, TaskInfo
 from gangsched_framework.volcano.reasons import FitErrors
 from gangsched_framework.volcano.tiers import VolcanoConfig
 
-_ABOUT_NODES = frozenset(("pre_predicate", "predicate", "node_order", "batch_node_order", "best_node"))
+_ABOUT_NODES = frozenset(("pre_predicate", "predicate", "node_order", "batch_node_order", "row_order", "best_node"))
 _ORDERS = frozenset(("job_order", "task_order"))
+_GANG_SWITCHES = frozenset(("enableJobReady", "enableJobPipelined", "enabledSubJobReady", "enabledSubJobPipelined"))
 
 
 class FastSearch(Search):
@@ -27,9 +31,16 @@ class FastSearch(Search):
     def __init__(self, config: VolcanoConfig, table: NodeTable, third_party: Collection[str]) -> None:
         self._config, self._table, self._third_party = config, table, third_party
         self._hierarchical = any(option.hierarchy for option in config.plugins.values())
+        gang = config.plugins.get("gang")
+        self._whole_gangs = (
+            gang is not None and "sla" not in config.plugins and _GANG_SWITCHES.isdisjoint(gang.disabled)
+        )
+        strategy = config.plugins.get("resource-strategy-fit")
+        self._only_fills = strategy is None or not strategy.arguments.get("proportional")
 
     def reset(self) -> None:
         self._amounts = NodeAmounts(self._table)
+        self._room: HyperNodeRoom | None = None
         self._rankings = Rankings(self._amounts)
         self._backlog = Backlog(self._config, self._amounts)
 
@@ -46,6 +57,7 @@ class FastSearch(Search):
         if self._third_party:
             foreign = {name for name, calls in session.callbacks.items() for c in calls if c[0] in self._third_party}
             self._ranks, self._skips = not foreign & _ABOUT_NODES, self._skips and foreign <= _ORDERS
+        self._foresees = self._whole_gangs and foreign <= _ORDERS
         self._backlog.begin_action(session, stable_order="job_order" not in foreign)
         self._errors: dict[Ranking, tuple[int, FitErrors]] = {}
         self._failures: set[Hashable] = set()
@@ -74,7 +86,12 @@ class FastSearch(Search):
 
     def _attempt(self, job: JobInfo) -> Hashable:
         """Equal for jobs that in-tree plugins cannot tell apart now: nothing placed, one kind of task. Else None."""
-        if not job.tasks or job.counts.pending < len(job.tasks) or "sla" in self._config.plugins:
+        if (
+            not job.tasks
+            or job.group.sub_groups
+            or job.counts.pending < len(job.tasks)
+            or "sla" in self._config.plugins
+        ):
             return None
         first = job.tasks[0]
         spec, policy = first.pod.spec, first.pod.preemption_policy
@@ -84,36 +101,60 @@ class FastSearch(Search):
                 return None
             if pod.status.nominated_node_name or pod.scheduling_gates:
                 return None
-        if not self._label_blind(first):
+        kinds = [{kind(task) for task in job.tasks} for kind in self.session.task_kinds]
+        if not label_blind(self.session, spec) or any(len(each) > 1 for each in kinds):
             return None
         minimums = job.min_available, tuple(job.group.min_task_member.items())
-        return self.session.version, job.queue, job.priority, minimums, len(job.tasks), spec, first.role, policy
+        wishes = job.group.network_topology, job.min_resources if job.sub_jobs else None, *map(frozenset, kinds)
+        return self.session.version, job.queue, job.priority, minimums, len(job.tasks), spec, first.role, policy, wishes
 
-    def _label_blind(self, task: TaskInfo) -> bool:
-        """Whether the task's spec alone decides which nodes take it."""
-        spec = task.pod.spec
-        own = spec.has_affinity or spec.topology_spread_constraints or spec.has_claims
-        return not own and not self._table.affinity_pods
+    # --- HyperNodes -------------------------------------------------------------------------------------------------
+
+    def room(self, tasks: Sequence[TaskInfo], hypernodes: Sequence[HyperNodeInfo]) -> list[int]:
+        if self._room is None or self._room.topology is not self.session.topology:
+            self._room = HyperNodeRoom(self.session, self._amounts)
+        return self._room.of(self.session, tasks, hypernodes)
+
+    def worth_trying(self, of: JobInfo | SubJobInfo, hypernodes: Sequence[HyperNodeInfo]) -> Sequence[HyperNodeInfo]:
+        if not self._foresees or len(hypernodes) < 2:
+            return hypernodes
+        needed, rooms = still_needed(of), self.room(placeable(of), hypernodes)
+        return [each for each, room in zip(hypernodes, rooms, strict=True) if room >= needed]
+
+    def foreseen_scores(self, of: JobInfo | SubJobInfo, hypernodes: Sequence[HyperNodeInfo]) -> list[float] | None:
+        return scores_before_trials(self.session, of, hypernodes) if self._foresees else None
 
     # --- nodes ------------------------------------------------------------------------------------------------------
 
-    def best_node(self, task: TaskInfo, refused: Refused | None) -> NodeInfo | None:
+    def best_node(self, task: TaskInfo, refused: Refused | None, within: Placement = EVERYWHERE) -> NodeInfo | None:
         session = self.session
         ranking = self._rankings.of(session, task) if self._ranks else None
         if ranking is None:
-            return super().best_node(task, refused)
-        if refused is not None and not ranking.domains and self._has_uniform_roles(task.job):
+            return super().best_node(task, refused, within)
+        if refused is not None and not ranking.domains and self._only_fills and self._has_uniform_roles(task.job):
             refused = None  # a node that refused one task of the role would refuse the next anyway
         among = None
         if refused is not None or task.pod.status.nominated_node_name:
-            among = ranking.feasible().copy()
+            among = ranking.feasible().copy() if within.rows is None else only(ranking.feasible(), within.array)
             among[list(refused or ())] = False
             nominated = session.node(task.pod.status.nominated_node_name)
             if nominated is not None and not task.best_effort and among[nominated.row]:
                 return nominated
             if refused is not None:
                 self._remember_refusals(ranking, task, refused)
-        row = ranking.best(among)
+        row = ranking.best(among) if within.rows is None or among is not None else ranking.best_of(within.array)
+        return None if row is None else session.nodes[row]
+
+    def node_to_nominate(self, task: TaskInfo, within: Placement) -> NodeInfo | None:
+        session = self.session
+        ranking = self._rankings.of(session, task) if self._ranks and within.rows is None else None
+        self._amounts.refresh(session)
+        if (
+            ranking is None
+            or (covers(self._amounts.future_idle, task.needs) & ranking.curable() & ~ranking.feasible()).any()
+        ):
+            return super().node_to_nominate(task, within)
+        row = ranking.best()
         return None if row is None else session.nodes[row]
 
     def _has_uniform_roles(self, job: JobInfo) -> bool:

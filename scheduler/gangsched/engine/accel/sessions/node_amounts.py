@@ -7,6 +7,7 @@ from collections.abc import Sequence
 import numpy as np
 from numpy.typing import NDArray
 
+from gangsched.engine.volcano.search import slots_in
 from gangsched_framework.columns import Mask
 from gangsched_framework.state.node_table import NodeTable
 from gangsched_framework.volcano import Session
@@ -42,7 +43,7 @@ class NodeAmounts:
             if self._slots:
                 before, after = self.future_idle[:, row].tolist(), list(map(float, nodes[row].future_idle))
                 for needs in self._slots:
-                    self._slots[needs] += _node_slots(after, needs) - _node_slots(before, needs)
+                    self._slots[needs] += slots_in(after, needs) - slots_in(before, needs)
             self.idle[:, row], self.future_idle[:, row] = nodes[row].idle, nodes[row].future_idle
 
     def free_slots(self, session: Session, needs: Needs) -> int:
@@ -65,7 +66,3 @@ def slots(available: Floats, needs: Needs) -> int:
     """At most this many tasks with these needs fit on all nodes together."""
     per_node = np.minimum.reduce([available[at] / amount for at, amount in needs if amount])
     return int(np.floor(per_node[per_node >= 1]).sum())
-
-
-def _node_slots(available: Sequence[float], needs: Needs) -> int:
-    return max(0, int(min([available[at] / amount for at, amount in needs if amount])))

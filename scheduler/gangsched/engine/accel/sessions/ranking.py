@@ -16,6 +16,13 @@ from gangsched_framework.volcano import Session, TaskInfo
 _NEVER = -np.inf
 
 
+def only(mask: Mask, rows: Rows) -> Mask:
+    """``mask`` with all other rows false."""
+    kept = np.zeros(len(mask), np.bool_)
+    kept[rows] = mask[rows]
+    return kept
+
+
 class Ranking:
     """Valid while no node object changes; rows whose pods changed are repaired before each use.
 
@@ -39,6 +46,8 @@ class Ranking:
             if each.test is None:
                 self._allowed &= each.mask()
         self._fixed = np.zeros(count)
+        self._fenced = any(plugin != "predicates" for plugin, _, _ in session.callbacks["predicate"])
+        self._by_rows = bool(session.callbacks["row_order"])
         self._moving: list[tuple[ScoreColumn, int]] = []
         self._relative: list[tuple[ScoreColumn | DomainScore, int]] = []
         for columns, weight in scores:
@@ -65,6 +74,7 @@ class Ranking:
     # --- following the nodes ----------------------------------------------------------------------------------------
 
     def refresh(self, session: Session, task: TaskInfo) -> None:
+        self._callbacks, self._nodes, self._task = session.callbacks, session.nodes, task
         rows = self._rows.read()
         if rows is not None and len(rows) > 1:
             rows = list(dict.fromkeys(rows))
@@ -81,6 +91,8 @@ class Ranking:
         for each in self._filters:
             if each.test is not None:
                 self._feasible &= each.mask()
+        for row in np.flatnonzero(self._feasible).tolist() if self._fenced else ():
+            self._feasible[row] = self._passes_others(row)
         self._kube, self._order = self._scores(session, task, self._feasible)
         self._best = np.where(self._feasible & covers(self._amounts.idle, needs), self._order + self._kube, _NEVER)
 
@@ -98,6 +110,8 @@ class Ranking:
         feasible = (task.best_effort or task.fits(node.future_idle)) and self._allowed.item(row)
         for test, facts in self._tests:
             feasible = feasible and test(row if facts is None else facts(row))
+        if self._fenced:
+            feasible = feasible and self._passes_others(row)
         self._feasible[row] = feasible
         if not feasible:
             self._best[row] = _NEVER
@@ -111,6 +125,11 @@ class Ranking:
         idle = node.idle == node.future_idle or task.best_effort or task.fits(node.idle)
         self._best[row] = order + kube if idle else _NEVER
 
+    def _passes_others(self, row: int) -> bool:
+        """The predicates of the in-tree plugins that wrap no kube filter."""
+        checks = self._callbacks["predicate"]
+        return all(plugin == "predicates" or check(self._task, self._nodes[row]) is None for plugin, _, check in checks)
+
     # --- answers ----------------------------------------------------------------------------------------------------
 
     def feasible(self) -> Mask:
@@ -123,7 +142,7 @@ class Ranking:
     def best(self, among: Mask | None = None) -> int | None:
         """The row of the best node, among the feasible ones or a part of them."""
         if among is None:
-            if not self.domains and not self._relative:
+            if not self.domains and not self._relative and not self._by_rows:
                 row = int(self._best.argmax())
                 if self._best.item(row) != _NEVER:
                     return row
@@ -132,6 +151,19 @@ class Ranking:
             return None
         idle = among & (self._best != _NEVER)
         return int(self._totals(self._kube, self._order, idle if idle.any() else among).argmax())
+
+    def best_of(self, rows: Rows) -> int | None:
+        """As ``best``, among a few rows, without a pass over all nodes where that is possible."""
+        if not self.domains and not self._relative:
+            idle = rows[self._best[rows] != _NEVER]
+            if len(idle):
+                totals = self._best[idle]
+                for _, _, scores in self._callbacks["row_order"]:
+                    totals += scores(self._task, idle)
+                return int(idle.item(totals.argmax()))
+            if not self._feasible[rows].any():
+                return None
+        return self.best(only(self.feasible(), rows))
 
     def by_score(self, session: Session, task: TaskInfo, among: Mask, wanted: Mask) -> Rows:
         """The ``wanted`` rows, best first, when the nodes ``among`` are scored together. They need not be feasible."""
@@ -144,7 +176,11 @@ class Ranking:
     def _totals(self, kube: Floats, order: Floats, among: Mask) -> Floats:
         for score, weight in self._relative:
             kube = kube + weight * self._normalized(score, among)
-        return np.where(among, order + kube, _NEVER)
+        totals = np.where(among, order + kube, _NEVER)
+        for _, _, scores in self._callbacks["row_order"]:
+            rows = np.flatnonzero(among)
+            totals[rows] += scores(self._task, rows)
+        return totals
 
     def curable(self) -> Mask:
         """The nodes that no filter refuses for good."""
@@ -165,6 +201,23 @@ class Ranking:
         yield from self._filter_refusals(left)
 
     def _filter_refusals(self, left: Mask) -> Iterator[tuple[Status, Rows]]:
+        """Only the first plugin that refuses a row names a reason. Rows that are refused for good leave ``left``."""
+        unrefused = left.copy()
+        for plugin, _, check in self._callbacks["predicate"]:
+            if plugin == "predicates":
+                for status, rows in self._kube_refusals(left):
+                    unrefused[rows] = False
+                    yield status, rows
+                continue
+            found: dict[tuple[str, ...], list[int]] = {}
+            for row in np.flatnonzero(unrefused).tolist():
+                if (refusal := check(self._task, self._nodes[row])) is not None:
+                    found.setdefault(refusal.reasons, []).append(row)
+            for reasons, refused in found.items():
+                left[refused] = unrefused[refused] = False
+                yield Status(Code.UNSCHEDULABLE_AND_UNRESOLVABLE, reasons, plugin), np.array(refused)
+
+    def _kube_refusals(self, left: Mask) -> Iterator[tuple[Status, Rows]]:
         """Rows that are refused for good leave ``left``, so later filters do not see them."""
         for each in self._filters:
             for status, rows in each.refusals(np.flatnonzero(left)):

@@ -29,6 +29,8 @@ class Rankings:
         last, pod = self._last, task.pod
         # Placing a pod without affinity terms changes no plugin's column key, so the next of the gang needs no look-up.
         same_gang = last is not None and last[0] is session and last[1].job is task.job and not pod.spec.has_affinity
+        if last is not None and same_gang and session.task_kinds:
+            same_gang = all(kind(task) == kind(last[1]) for kind in session.task_kinds)
         if last is None or not same_gang or session.action != "allocate" or not alike(pod, last[1].pod):
             last = self._last = session, task, self._find(session, task)
         ranking = last[2]
@@ -46,7 +48,11 @@ class Rankings:
             self._particular = [plugin for plugin in self._plugins if hasattr(plugin, "column_key")]
         for plugin in self._particular:
             plugin.column_version(table)  # lets the plugin catch up before it is asked for the key
+        extra = [kind(task) for kind in session.task_kinds] if session.task_kinds else ()
+        if None in extra:
+            return None
         kind = (
+            *extra,
             self._signature(pod.spec),
             task.request,
             *[plugin.column_key(pod, table) for plugin in self._particular],

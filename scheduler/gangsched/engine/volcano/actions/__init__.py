@@ -1,1 +1,1 @@
-"""The five actions of a session, one file each, after the packages of the same names in Volcano."""
+"""The actions of a session, one file each, after the packages of the same names in Volcano."""

@@ -7,8 +7,12 @@ from heapq import heapify, heappop, heappush
 from attrs import define, field
 
 from gangsched.engine.volcano.actions.common import by_queue, in_task_order, is_overused, is_schedulable, trace_pick
-from gangsched.engine.volcano.search import Refused, Search
-from gangsched_framework.volcano import JobInfo, Session, Statement, TaskInfo
+from gangsched.engine.volcano.actions.hypernode_trials import HyperNodeTrials
+from gangsched.engine.volcano.actions.placing import place_tasks, placeable, unrecorded
+from gangsched.engine.volcano.actions.shortfall import explain_failure
+from gangsched.engine.volcano.actions.sub_job_sheet import SubJobSheet
+from gangsched.engine.volcano.search import Search
+from gangsched_framework.volcano import JobInfo, Refusal, Session, Statement, TaskInfo
 from gangsched_framework.volcano.heap import Heap
 from gangsched_framework.volcano.infos import INQUEUE, PENDING
 
@@ -26,7 +30,7 @@ def allocate(session: Session, search: Search) -> None:
         for job in session.changed:  # a job is always among these when it has become Pending
             if job.phase == PENDING:
                 job.phase = INQUEUE
-    waiting = by_queue(session, search, lambda job: is_schedulable(session, job) and bool(_tasks(job)))
+    waiting = by_queue(session, search, lambda job: _is_served(session, job))
     if not waiting:
         return
     queue_key = session.queue_key if len(waiting) > 1 else lambda _queue: ()
@@ -35,7 +39,7 @@ def allocate(session: Session, search: Search) -> None:
     heaps = {queue: [(session.job_key(job), job) for job in jobs] for queue, jobs in waiting.items()}
     for jobs in heaps.values():
         heapify(jobs)
-    sheets: dict[JobInfo, _Worksheet] = {}
+    sheets: dict[JobInfo, _Worksheet | SubJobSheet] = {}
     while queues:
         key, queue = queues.pop()
         jobs = heaps[queue]
@@ -47,8 +51,12 @@ def allocate(session: Session, search: Search) -> None:
             trace_pick(session, queue, rival, session.queue_key)
             trace_pick(session, job, jobs[0][1] if jobs else None, session.job_key)
         if not search.will_fail(job):
-            sheet = sheets.pop(job, None) or _Worksheet(in_task_order(session, _tasks(job))[::-1])
-            if _visit(session, search, job, sheet) and sheet.tasks:
+            sheet = sheets.pop(job, None) or _new_sheet(session, job)
+            if isinstance(sheet, SubJobSheet):
+                committed = _visit_hypernodes(session, search, job, sheet)
+            else:
+                committed = _end(session, search, job, place_tasks(session, search, sheet.tasks, sheet.failed_roles))
+            if committed and sheet.tasks:
                 sheets[job] = sheet
                 heappush(jobs, (session.job_key(job), job))
             key = queue_key(queue)
@@ -57,37 +65,46 @@ def allocate(session: Session, search: Search) -> None:
         queues.push((key, queue))
 
 
-def _tasks(job: JobInfo) -> list[TaskInfo]:
-    return [task for task in job.pending_tasks() if not task.best_effort]
+def _is_served(session: Session, job: JobInfo) -> bool:
+    if not is_schedulable(session, job):
+        return False
+    if job.sub_jobs and session.topology.problem and job.has_topology:
+        session.refuse(job, Refusal("HyperNodesNotReady", session.topology.problem))
+        return False
+    return bool(placeable(job))
 
 
-def _visit(session: Session, search: Search, job: JobInfo, sheet: _Worksheet) -> bool:
-    """Place tasks until the job is ready, so a job that is ready already gets one more. True if it was committed."""
-    statement = Statement(session)
-    caches: dict[str, Refused] = {}
-    use_cache = "allocate" not in session.config.no_error_cache
-    while sheet.tasks:
-        task = sheet.tasks.pop()
-        if (refusal := session.refusal("allocatable", job.queue, task)) is not None:
-            session.refuse(job, refusal)
-            continue
-        if task.role and task.role in sheet.failed_roles:
-            continue
-        # Tasks of one role may have volumes on different nodes, so one's refusals say nothing about the next.
-        refused = caches.setdefault(task.role, {}) if task.role and use_cache and not task.pod.spec.has_claims else None
-        node = search.best_node(task, refused)
-        if node is None:
-            record_fit_errors(session, search, task, refused)
-            sheet.failed_roles.add(task.role)
-            if _can_still_be_ready(job, sheet.failed_roles):
-                continue
-            break
-        if task.fits(node.idle):
-            statement.allocate(task, node)
-        else:
-            statement.pipeline(task, node)
-        if session.job_ready(job):
-            break
+def _new_sheet(session: Session, job: JobInfo) -> _Worksheet | SubJobSheet:
+    if job.tier is not None or job.group.sub_groups:
+        return SubJobSheet.of(session, job)
+    return _Worksheet(in_task_order(session, placeable(job))[::-1])
+
+
+def _visit_hypernodes(session: Session, search: Search, job: JobInfo, sheet: SubJobSheet) -> bool:
+    with unrecorded(session):
+        best = HyperNodeTrials(session, search).for_job(job, sheet)
+    if best is None:
+        if job in session.changed:
+            explain_failure(session, search, job, sheet)
+        search.failed(job)
+        return False
+    if session.tracing:
+        session.trace(f"job {job.uid} goes to {best.hypernode} (tier {best.hypernode.tier}), score {best.score:.1f}")
+        for sub_job, hypernode in best.chosen.items():
+            if sub_job.name:
+                session.trace(f"subgroup {sub_job.name} goes to {hypernode}")
+        best.statement.revert()
+        best.statement.redo()  # this time with a trace
+    if not _end(session, search, job, best.statement):
+        return False
+    sheet.tasks, job.hypernode = best.left, best.hypernode.joined(job.hypernode)
+    for sub_job, hypernode in best.chosen.items():
+        sub_job.hypernode = hypernode
+    return True
+
+
+def _end(session: Session, search: Search, job: JobInfo, statement: Statement) -> bool:
+    """Commit, keep or discard what the job has found. True if it was committed."""
     if session.job_ready(job):
         statement.commit()
         return True
@@ -97,22 +114,3 @@ def _visit(session: Session, search: Search, job: JobInfo, sheet: _Worksheet) ->
         statement.discard()
         search.failed(job)
     return False
-
-
-def record_fit_errors(session: Session, search: Search, task: TaskInfo, refused: Refused | None) -> None:
-    """Count the nodes' reasons only if somebody will read them."""
-    if task.job in session.changed:
-        session.changed[task.job].fit_errors[task.pod.key] = search.fit_errors(task, refused)
-    if session.tracing:
-        session.trace(f"task {task.pod.key}: {search.fit_errors(task, refused)}")
-
-
-def _can_still_be_ready(job: JobInfo, failed_roles: set[str]) -> bool:
-    """Volcano's NeedContinueAllocating."""
-    if job.min_available >= len(job.tasks):
-        return False
-    if job.roles and not job.role_minimums:
-        others = sum(task.status == PENDING and task.role not in failed_roles for task in job.tasks)
-        return job.counts.ready + others >= job.min_available
-    failed = ((job.roles[role], minimum) for role, minimum in job.role_minimums.items() if role in failed_roles)
-    return all(counts.ready + counts.best_effort >= minimum for counts, minimum in failed)

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from gangsched.engine.volcano.actions.allocate import record_fit_errors
 from gangsched.engine.volcano.actions.common import by_queue, in_order, in_task_order, is_schedulable
+from gangsched.engine.volcano.actions.placing import record_fit_errors
 from gangsched.engine.volcano.search import Search
 from gangsched_framework.volcano import JobInfo, Session, Statement, TaskInfo
 from gangsched_framework.volcano.infos import ALLOCATED, PIPELINED

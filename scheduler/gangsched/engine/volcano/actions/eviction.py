@@ -46,7 +46,7 @@ def evict_on_node(
     answers: dict[str, Sequence[TaskInfo]] | None = {} if session.explaining else None
     victims = session.victims(family, task, candidates, answers)
     if answers is not None:
-        _record_vetoes(session, task.job, [each for each in candidates if each not in victims], answers)
+        record_vetoes(session, task.job, [each for each in candidates if each not in victims], answers)
     if not _would_free_enough(task, node, victims):
         return None
     statement, ordered = Statement(session), session.victim_queue(victims, task)
@@ -67,11 +67,12 @@ def _would_free_enough(task: TaskInfo, node: NodeInfo, victims: Sequence[TaskInf
     return True
 
 
-def _record_vetoes(
+def record_vetoes(
     session: Session, job: JobInfo, spared: list[TaskInfo], answers: dict[str, Sequence[TaskInfo]]
 ) -> None:
+    permitted = {plugin: set(allowed) for plugin, allowed in answers.items()}
     for victim in spared:
-        plugins = [plugin for plugin, allowed in answers.items() if victim not in allowed]
+        plugins = [plugin for plugin, allowed in permitted.items() if victim not in allowed]
         if job in session.changed:
             session.changed[job].vetoes.update({Veto(session.action, p, victim.pod.key): None for p in plugins or [""]})
         why = f"vetoed by {', '.join(plugins)}" if plugins else "spared: no plugin chooses victims"

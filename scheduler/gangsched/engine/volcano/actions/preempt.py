@@ -6,12 +6,14 @@ from gangsched.engine.volcano.actions.common import by_queue, in_order, in_task_
 from gangsched.engine.volcano.actions.eviction import NEVER, NO_VICTIMS, evict_for_job, evict_on_node
 from gangsched.engine.volcano.search import Search
 from gangsched_framework.status import Code
-from gangsched_framework.volcano import NodeInfo, Refusal, Session, Statement, TaskInfo
+from gangsched_framework.volcano import JobInfo, NodeInfo, Refusal, Session, Statement, TaskInfo
 from gangsched_framework.volcano.infos import BOUND, RUNNING
+
+_TOPOLOGY = Refusal("NetworkTopology", "preempt evicts nobody for a job that has a networkTopology")
 
 
 def preempt(session: Session, search: Search) -> None:
-    starving = by_queue(session, search, lambda job: is_starving(session, job))
+    starving = by_queue(session, search, lambda job: is_starving(session, job) and not _passed_over(session, job))
     for queue in in_order(session, starving, session.queue_key):
         for job in in_order(session, starving[queue], session.job_key):
             evict_for_job(session, search, job, _preempt)
@@ -21,6 +23,16 @@ def preempt(session: Session, search: Search) -> None:
                 if _preempt(session, search, statement, task, inside_job=True) is not None:
                     break
                 statement.commit()
+
+
+def _passed_over(session: Session, job: JobInfo) -> bool:
+    if not job.sub_jobs or not job.has_topology:
+        return False
+    session.refuse(job, _TOPOLOGY)
+    lower = (other.priority < job.priority and other.counts.ready for other in job.queue.jobs.values())
+    if job in session.changed and "gangpreempt" not in session.config.actions and any(lower):
+        session.warn(job, "preempt topology", f"{_TOPOLOGY.message}; add the action gangpreempt")
+    return True
 
 
 def _preempt(

@@ -1,0 +1,80 @@
+"""resourcequota: admits a job only if its minResources fit into the ResourceQuotas of its namespace."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping
+
+from gangsched_framework.objects import POD, ResourceQuota
+from gangsched_framework.quantity import UNIT
+from gangsched_framework.resource_quota import created_on_admission, quota_usage
+from gangsched_framework.resources import MEMORY
+from gangsched_framework.volcano import (
+    PERMIT,
+    JobInfo,
+    Refusal,
+    Session,
+    Vote,
+)
+from gangsched_framework.volcano.infos import PENDING
+from gangsched_plugins.volcano.base import InTreePlugin
+
+_OF_CONTROLLERS = ("Job", "Deployment", "ReplicaSet", "StatefulSet")
+
+
+class Quotas(InTreePlugin):
+    """Volcano reads ``status.used``. No quota controller runs here, so the usage is counted from the pods."""
+
+    name = "resourcequota"
+
+    def on_session_open(self, session: Session) -> None:
+        self._session = session
+        self._quotas: dict[str, list[ResourceQuota]] = {}
+        for _, quota in sorted(session.resource_quotas.items()):
+            self._quotas.setdefault(quota.namespace, []).append(quota)
+        self._used: dict[str, list[Counter[str]]] = {}
+        session.add_job_enqueueable(self._enqueueable)
+        session.add_job_enqueued(self._enqueued)
+
+    def _usage(self, namespace: str) -> list[Counter[str]]:
+        """Of each quota of the namespace, with the jobs that this session has admitted."""
+        if namespace not in self._used:
+            tasks, on_nodes = self._session.tasks, self._session.snapshot.table.pods
+            pods = [pod for pods in on_nodes for key, pod in pods.items() if key not in tasks]
+            for job in self._session.jobs.values():
+                held_back = job.phase == PENDING and created_on_admission(job.group)
+                pods += [task.pod for task in job.tasks if task.node_name or not held_back]
+            self._used[namespace] = [quota.used_with(pods) for quota in self._quotas[namespace]]
+        return self._used[namespace]
+
+    def _enqueueable(self, job: JobInfo) -> Vote:
+        """As in Volcano, a quota's scopes do not exempt a job."""
+        namespace = job.group.namespace
+        if namespace not in self._quotas:
+            return PERMIT
+        asked = _asked(job)
+        for quota, used in zip(self._quotas[namespace], self._usage(namespace), strict=True):
+            for name, hard in quota.hard.items():
+                if name in asked and used[name] + asked[name] > hard:
+                    unit, suffix = (UNIT << 30, "Gi") if name.endswith((MEMORY, "storage")) else (UNIT, "")
+                    held, more, limit = (f"{each / unit:g}{suffix}" for each in (used[name], asked[name], hard))
+                    text = f"ResourceQuota {quota.name} would need {held} + {more} {name}, above its limit of {limit}"
+                    return Refusal("ResourceQuota", text)
+        return PERMIT
+
+    def _enqueued(self, job: JobInfo) -> None:
+        for used in self._usage(job.group.namespace) if job.group.namespace in self._quotas else ():
+            used.update(_asked(job))
+
+
+def _asked(job: JobInfo) -> Mapping[str, int]:
+    """The job's minResources. Volcano's own controllers write them under a quota's names too (GetPodQuotaUsage)."""
+    group, written = job.group, job.group.min_resources or {}
+    if job.key.kind == POD:
+        return quota_usage(task.pod for task in job.tasks)
+    if not written or "count/pods" in written or group.workload is None or group.workload[0] not in _OF_CONTROLLERS:
+        return written
+    usage = quota_usage(task.pod for task in job.tasks[: job.min_available])
+    limits = {name: amount for name, amount in usage.items() if name.startswith("limits.")}
+    requests = {f"requests.{name}": amount for name, amount in written.items()}
+    return {**limits, **requests, **dict.fromkeys(("pods", "count/pods"), job.min_available * UNIT), **written}

@@ -1,0 +1,80 @@
+"""Warnings for the cases in which Volcano does something else than a manifest seems to ask for."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from gangsched_framework.errors import did_you_mean
+from gangsched_framework.hypernodes import NetworkTopology
+from gangsched_framework.objects import PodDisruptionBudget
+from gangsched_framework.volcano import JobInfo, Session, TaskInfo
+from gangsched_framework.volcano.budgets import over_budget
+from gangsched_framework.volcano.infos import HOLDING, PIPELINED
+
+
+def warn_of_idle_constraints(session: Session, job: JobInfo) -> None:
+    """Name the constraints of a job that have no effect."""
+    if job.queue.queue.affinity is not None and "nodegroup" not in session.config.plugins:
+        text = (
+            f"the affinity of queue {job.queue.name} does nothing; add the plugin nodegroup to Volcano's configuration"
+        )
+        session.warn(job, "nodegroup", text)
+    if session.topology.problem and job.has_topology:
+        session.warn(job, "tree", f"{session.topology.problem}, so Volcano allocates no job that has a networkTopology")
+    for wanted in (job.group.network_topology, *(policy.network_topology for policy in job.group.sub_groups)):
+        if wanted is not None and (cause := _why_idle(session, wanted)):
+            session.warn(
+                job, cause, f"its {'hard' if wanted.hard else 'soft'} networkTopology does nothing, as {cause}"
+            )
+
+
+def _why_idle(session: Session, wanted: NetworkTopology) -> str:
+    topology = session.topology
+    if not session.callbacks["hypernode_gradients"]:
+        return "the plugin network-topology-aware is not enabled; add it to Volcano's configuration"
+    if not topology.top.children and wanted.tier != 0:
+        return "there is no HyperNode; create them, or add those of the cluster to the input"
+    if not wanted.hard:
+        return ""
+    if wanted.tier is not None:
+        highest = topology.top.tier - 1
+        return f"the highest tier is {highest}; lower highestTierAllowed" if wanted.tier > highest else ""
+    if not wanted.tier_name:
+        return "it names no tier; set highestTierAllowed or highestTierName"
+    if wanted.tier_name in topology.tier_names:
+        return ""
+    known = " or ".join(map(repr, topology.tier_names)) or "highestTierAllowed"
+    hint = did_you_mean(wanted.tier_name, filter(str.isprintable, topology.tier_names)) or f"; use {known}"
+    return f"no HyperNode has the tierName {wanted.tier_name!r}{hint}"
+
+
+def warn_of_budgets(session: Session, budgets: Sequence[PodDisruptionBudget], first: int) -> None:
+    """Name the budgets that the running action broke. Its evictions begin at position ``first``."""
+    if session.action.startswith("gang"):
+        why = f'{session.action} ignores budgets; annotate the pods with volcano.sh/preemptable: "false"'
+    elif "pdb" in session.config.plugins:
+        why = (
+            "the plugin pdb counts afresh on each node, and only in its own tier; "
+            'annotate the pods with volcano.sh/preemptable: "false"'
+        )
+    else:
+        why = "add the plugin pdb to the first tier of Volcano's configuration"
+    broken = over_budget(budgets, [victim for victim, _ in session.evictions])
+    by_budget = {broken[victim]: (victim, by) for victim, by in reversed(session.evictions[first:]) if victim in broken}
+    for budget, (victim, by) in by_budget.items():
+        name = f"PodDisruptionBudget {budget.namespace}/{budget.name}"
+        session.warn(by.job, name, f"evicting {victim.pod.key} breaks the disruption budget of {name}: {why}")
+
+
+def warn_of_bundles(session: Session, job: JobInfo, victims: Sequence[TaskInfo]) -> None:
+    """After gangpreempt or gangreclaim has evicted for the job."""
+    used = {task.node_name for task in job.tasks if task.status == PIPELINED}
+    if unused := sum(victim.node_name not in used for victim in victims):
+        text = f"{session.action} takes a whole gang or all its surplus at once"
+        session.warn(
+            job, "bundles", f"{text}: {unused} of {len(victims)} victims ran on nodes that the job does not use"
+        )
+    for other in dict.fromkeys(victim.job for victim in victims):
+        if not other.is_ready and (left := sum(task.status in HOLDING for task in other.tasks)):
+            text = f"{session.action} breaks the gang {other.uid} and leaves {left} of its pods running"
+            session.warn(job, "broken gang", text)
