@@ -9,6 +9,8 @@ from numbers import Real
 from operator import index
 from typing import Any, Self, SupportsIndex
 
+MISSING = "is missing"
+
 
 class GangschedError(Exception):
     """Base of every error caused by input or use; its text is fit to be shown to a user as it stands."""
@@ -31,7 +33,7 @@ class InvariantError(AssertionError):
 
 
 class ConfigurationError(GangschedError):
-    """A profile cannot be built: unknown plugin, wrong extension point, bad arguments (node-plugins.md §2.6-2.7)."""
+    """A profile cannot be built: unknown plugin, wrong extension point, bad arguments."""
 
 
 class PluginError(GangschedError):
@@ -69,7 +71,10 @@ class InputError(GangschedError):
         return self
 
     def __str__(self) -> str:
-        return ": ".join(part for part in (self.where, self.label, path_text(self.path), self.message) if part)
+        field, message = path_text(self.path), self.message
+        if field and message.startswith(MISSING):
+            field, message = "", f"`{field}` {message}"
+        return ": ".join(part for part in (self.where, self.label, field, message) if part)
 
 
 def unreadable(problem: Exception) -> str:

@@ -1,4 +1,4 @@
-"""The API objects the scheduler reads: frozen values, Kubernetes' own names (spec podgroup-scheduling.md §1).
+"""The API objects the scheduler reads: frozen values, Kubernetes' own names.
 
 Times are integer **nanoseconds since the start of the engine's clock** (they may be negative for objects older than
 it); the reader of manifests converts. Pods are named ``namespace/name``, entities ``type/namespace/name``.
@@ -51,7 +51,7 @@ class Condition:
 
 @frozen
 class PodStatus:
-    """``allocated``: status amounts by container name, '' for the whole pod, if they count (node-plugins.md §3.5)."""
+    """``allocated``: status amounts by container name, '' for the whole pod, if they count."""
 
     phase: str = "Pending"
     nominated_node_name: str = ""
@@ -105,7 +105,7 @@ class Pod(_PodFields):
 
     @property
     def terminal(self) -> bool:
-        """Succeeded or failed: invisible to the scheduler (spec §1.1.4)."""
+        """Succeeded or failed: invisible to the scheduler."""
         return self.status.phase in ("Succeeded", "Failed")
 
     @property
@@ -114,7 +114,7 @@ class Pod(_PodFields):
 
     @property
     def incoming(self) -> PodRequests:
-        """Request vectors of the pod as one to be placed: the spec alone (spec node-plugins.md §3.5)."""
+        """Request vectors of the pod as one to be placed: the spec alone."""
         return self.spec.requests
 
     @property
@@ -202,7 +202,7 @@ class ContainerImage:
 
 @frozen(eq=False)
 class Node:
-    """A node. ``allocatable`` as integers; the reader copies ``capacity`` when it is absent (spec §3.1.2).
+    """A node. ``allocatable`` as integers; the reader copies ``capacity`` when it is absent.
 
     ``written_allocatable``: the same as it was written, in nano-units, with what is zero or counts nowhere: whether it
     changed is an event.
@@ -262,9 +262,9 @@ class _Group:
     required: int = field(
         init=False, repr=False, default=Factory(lambda g: 1 if g.minimum is None else g.minimum, takes_self=True)
     )
-    """M of the spec: the gang's minimum, 1 for basic (spec §3.2.3)."""
+    """The gang's minimum, or 1 under the basic policy."""
     effective_priority: int = field(init=False, repr=False, default=Factory(lambda g: g.priority or 0, takes_self=True))
-    """``spec.priority``, nil = 0 (spec §1.2.7)."""
+    """``spec.priority``, nil = 0."""
 
     @property
     def gang(self) -> bool:
@@ -314,14 +314,14 @@ class _Group:
 
 @frozen(eq=False)
 class PodGroup(_Group):
-    """A leaf of a tree: owns pods (spec §1.2). ``minimum`` is ``minCount``."""
+    """A leaf of a tree: owns pods. ``minimum`` is ``minCount``."""
 
     kind = POD_GROUP
 
 
 @frozen(eq=False)
 class CompositePodGroup(_Group):
-    """An inner node of a tree: owns groups only (spec §1.3). ``minimum`` is ``minGroupCount``."""
+    """An inner node of a tree: owns groups only. ``minimum`` is ``minGroupCount``."""
 
     kind = COMPOSITE_POD_GROUP
 

@@ -1,6 +1,6 @@
 """The default host: carries decisions out at once, as an API server and kubelets without delay would.
 
-Order as recorded from the real scheduler (conformance README §3): bindings by ``namespace/name``, evictions, then the
+Order as recorded from the real scheduler: bindings by ``namespace/name``, evictions, then the
 other writes, pods first, each object by name, its writes in their order, each delivered as one update.
 """
 
@@ -252,7 +252,7 @@ class Host:
         self.controllers.enabled = state.get("controllers", True)
 
     def delete_victim(self, evict: Evict) -> None:
-        """The victim is gone at once (architecture.md §11)."""
+        """The victim is gone at once."""
         pod = self.core.pod(evict.pod)
         if pod is not None:
             self.evicted[evict.pod] = evict.by

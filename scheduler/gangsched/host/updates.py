@@ -1,6 +1,6 @@
 """An update by a user replaces what users write and keeps what the cluster wrote (as the API server does).
 
-What can never change (spec §1.1, §1.2) is refused: such a change is a deletion and an addition.
+What can never change is refused: such a change is a deletion and an addition.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ def updated_pod(current: Pod, new: Pod) -> Pod:
 
     A pod that is being deleted stays so.
 
-    Raises InputError for another group, another node, or a gate that was not there (spec §1.1.2-3).
+    Raises InputError for another group, another node, or a gate that was not there.
     """
     fixed: dict[str, tuple[object, object]] = {"schedulingGroup.podGroupName": (current.group_name, new.group_name)}
     if current.node_name and new.node_name:
@@ -80,7 +80,7 @@ def with_creation_time(current: ClusterObject | None, new: ClusterObject, now: i
 def updated_group(current: Group, new: Group) -> Group:
     """``new`` with the identity and the conditions of ``current``.
 
-    Raises InputError for another parent, policy, constraint or priority (spec §1.2); minima may change.
+    Raises InputError for another parent, policy, constraint or priority; minima may change.
     """
     policies = {True: "gang", False: "basic"}
     fixed: dict[str, tuple[object, object]] = {

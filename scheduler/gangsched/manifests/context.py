@@ -46,8 +46,8 @@ _MOST_NAMED = 10
 class Defaults:
     """How manifests become objects.
 
-    ``start``: RFC 3339 time of engine time zero. ``api_defaulting``: fill in what the API server fills in (spec
-    node-plugins.md §3.1.1-4). ``merge_match_label_keys``: merge ``matchLabelKeys`` into selectors (§3.1.5).
+    ``start``: RFC 3339 time of engine time zero. ``api_defaulting``: fill in what the API server fills in.
+    ``merge_match_label_keys``: merge ``matchLabelKeys`` into selectors.
     """
 
     start: str = "2026-01-01T00:00:00Z"
@@ -172,7 +172,7 @@ class Context:
 
     @property
     def groups(self) -> bool:
-        """Whether there are groups; without their gate every pod stands alone (spec podgroup-scheduling.md §0.3)."""
+        """Whether there are groups; without their gate every pod stands alone."""
         return self.gates.get(GROUPS, True)
 
     def warn_off(self, gate: str, path: str = "") -> None:
@@ -188,14 +188,14 @@ class Context:
         return [text if count == 1 else f"{text} ({count - 1} more)" for text, count in self._warned.values()]
 
     def new_uid(self, kind: str, key: str) -> str:
-        """``Kind|namespace/name#n``, n counting the objects of that kind and key (conformance README §3)."""
+        """``Kind|namespace/name#n``, n counting the objects of that kind and key."""
         identity = f"{kind}|{key}"
         count = self._created.get(identity, 0) + 1
         self._created[identity] = count
         return f"{identity}#{count}"
 
     def numbered(self, kind: str, namespace: str, prefix: str) -> str:
-        """The next name of ``generateName: prefix`` (architecture.md §11)."""
+        """The next name of ``generateName: prefix``."""
         identity = f"{kind}|{namespace}/{prefix}"
         number = self._numbered.get(identity, 0)
         self._numbered[identity] = number + 1

@@ -6,7 +6,7 @@ optional: its events may fail, and it gives way to an object of the same name th
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 
 from attrs import evolve
 
@@ -33,6 +33,7 @@ class NativeObjects:
         self._optional: set[Identity] = set()
         # Manifests that are no object themselves but may be deleted, with the objects they were expanded to.
         self._expanded: dict[Identity, dict[Identity, None]] = {}
+        self._pods_of: dict[Identity, list[Identity]] = {}
 
     def delete(self, time: int, line: int, identity: Identity) -> Iterator[TraceEvent]:
         """The events of a deletion. An operator's job takes its pods and groups with it."""
@@ -44,6 +45,7 @@ class NativeObjects:
             return
         if identity.kind not in KIND_NAMES:
             raise not_one_of(identity.kind, KIND_NAMES, "delete", "kind")
+        self._warn_of_kept_pods(line, identity, ())
         yield TraceEvent(time, line, "delete", identity, optional=identity in self._optional)
         self._optional.discard(identity)
 
@@ -54,8 +56,18 @@ class NativeObjects:
             optional = [not was_created(obj, manifest) for obj in objects]
             if all(optional) and (named := _named(manifest)) not in identities:
                 self._expanded.setdefault(named, {}).update(dict.fromkeys(identities))
+            if manifest.get("kind") != "Pod" and objects and manifest["metadata"].get("name"):
+                self._warn_of_kept_pods(line, _named(manifest), identities)
+                if pods := [each for each in identities if each.kind == "Pod"]:
+                    self._pods_of[_named(manifest)] = pods
             for identity, obj, may_fail in zip(identities, objects, optional, strict=True):
                 yield from self._events(TraceEvent(time, line, "update" if update else "add", identity, obj, may_fail))
+
+    def _warn_of_kept_pods(self, line: int, workload: Identity, wanted: Sequence[Identity]) -> None:
+        """A trace lists the events of pods itself, and stored traces rely on that, so no controller acts on them."""
+        if (set(self._pods_of.pop(workload, ())) - set(wanted)) & self._newest.keys():
+            problem = at(workload, InputError("no controller runs in a trace"))
+            self._complaints.warn(line, problem, "its earlier pods stay until they end or the trace deletes them")
 
     def _events(self, event: TraceEvent) -> Iterator[TraceEvent]:
         identity, obj = event.identity, event.obj

@@ -191,7 +191,7 @@ def test_the_digest_is_that_of_the_whole_input_though_the_replay_ends_before_it(
     [
         ('{"gangsched_trace": 1}\n{"t": 0}\n', "<stdin>:2: found no verb, allowed exactly one of"),
         ("submit_s,duration_s,num_gpus,vc\n1,2,3\n", "<stdin>:2: found 3 columns"),
-        ("{}\n", "<stdin>:1: gangsched_trace: found nothing"),
+        ("{}\n", "<stdin>:1: `gangsched_trace` is missing"),
         ("a,b\n", '<stdin>:1: found the first line text "a,b", allowed a native trace'),
     ],
 )

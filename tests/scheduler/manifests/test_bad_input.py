@@ -176,7 +176,7 @@ TEXTS = [
 ]
 
 OBJECTS = [
-    Case("no kind", changed(POD, "kind: Pod\n", ""), "in.yaml:1: web-0: kind: found nothing, allowed text"),
+    Case("no kind", changed(POD, "kind: Pod\n", ""), "in.yaml:1: web-0: `kind` is missing; expected text"),
     Case("an empty kind", changed(POD, "kind: Pod", 'kind: ""'), "in.yaml:2: web-0: kind: found empty text, allowed text"),
     Case("a kind that is a number", changed(POD, "kind: Pod", "kind: 7"), "in.yaml:2: web-0: kind: found number 7, allowed text"),
     Case("a kind that is a list", changed(POD, "kind: Pod", "kind: [Pod]"), "in.yaml:2: web-0: kind: found a list, allowed text"),
@@ -197,9 +197,9 @@ OBJECTS = [
         'in.yaml:1: PodGroup/train: apiVersion: found text "scheduling.k8s.io/v7", '
         "allowed scheduling.k8s.io/v1beta1 or scheduling.k8s.io/v1alpha3",
     ),
-    Case("no apiVersion", changed(POD, "apiVersion: v1\n", ""), "in.yaml:1: Pod/web-0: apiVersion: found nothing, allowed text"),
-    Case("no metadata", "apiVersion: v1\nkind: Node\n", "in.yaml:1: Node: metadata.name: found nothing, allowed a name"),
-    Case("no name", changed(POD, "  name: web-0\n", "  labels: {}\n"), "in.yaml:3: Pod: metadata.name: found nothing, allowed a name"),
+    Case("no apiVersion", changed(POD, "apiVersion: v1\n", ""), "in.yaml:1: Pod/web-0: `apiVersion` is missing; expected text"),
+    Case("no metadata", "apiVersion: v1\nkind: Node\n", "in.yaml:1: Node: `metadata.name` is missing; expected a name"),
+    Case("no name", changed(POD, "  name: web-0\n", "  labels: {}\n"), "in.yaml:3: Pod: `metadata.name` is missing; expected a name"),
     Case("an empty name", changed(POD, "name: web-0", 'name: ""'), "in.yaml:4: Pod: metadata.name: found empty text, allowed a name"),
     Case(
         "a name that is a number",
@@ -247,10 +247,10 @@ OBJECTS = [
         changed(POD, "name: web-0", "name: web-0\n  creationTimestamp: 5"),
         "in.yaml:5: Pod/web-0: metadata.creationTimestamp: found number 5, allowed a time such as 2026-01-01T00:00:00Z",
     ),
-    Case("no spec", "apiVersion: v1\nkind: Pod\nmetadata: {name: p}\n", "in.yaml:1: Pod/p: spec: found nothing, allowed a pod spec"),
+    Case("no spec", "apiVersion: v1\nkind: Pod\nmetadata: {name: p}\n", "in.yaml:1: Pod/p: `spec` is missing; expected a pod spec"),
     Case("a spec that is a list", "apiVersion: v1\nkind: Pod\nmetadata: {name: p}\nspec: []\n", "in.yaml:4: Pod/p: spec: found a list, allowed an object"),
     Case("a spec that is a text", "apiVersion: v1\nkind: Pod\nmetadata: {name: p}\nspec: x\n", "in.yaml:4: Pod/p: spec: found text"),
-    Case("no containers", "apiVersion: v1\nkind: Pod\nmetadata: {name: p}\nspec: {}\n", "in.yaml:4: Pod/p: spec.containers: found nothing"),
+    Case("no containers", "apiVersion: v1\nkind: Pod\nmetadata: {name: p}\nspec: {}\n", "in.yaml:4: Pod/p: `spec.containers` is missing"),
     Case(
         "an unknown field",
         changed(POD, "  containers:", "  contaners:"),
@@ -323,7 +323,7 @@ OBJECTS = [
     Case("a priority its class does not have", pod_with("priorityClassName: system-node-critical\npriority: 5"), "in.yaml:13: Pod/web-0: spec.priority: found number 5, allowed 2000001000, the value of class system-node-critical"),
     Case("a priority beyond 32 bits", pod_with("priority: 99999999999"), "in.yaml:12: Pod/web-0: spec.priority: found number 99999999999, allowed a whole number of 32 bits"),
     Case("a node and a scheduling gate", pod_with("nodeName: n\nschedulingGates: [{name: a}]"), 'in.yaml:12: Pod/web-0: spec.nodeName: cannot be set on a pod with schedulingGates; remove it or the gates'),
-    Case("a scheduling group without a name", pod_with("schedulingGroup: {}"), "in.yaml:12: Pod/web-0: spec.schedulingGroup.podGroupName: found nothing"),
+    Case("a scheduling group without a name", pod_with("schedulingGroup: {}"), "in.yaml:12: Pod/web-0: `spec.schedulingGroup.podGroupName` is missing"),
     Case("a bad phase", POD + "status: {phase: Runing}\n", 'in.yaml:12: Pod/web-0: status.phase: found text "Runing", allowed Pending, Running'),
     Case("a bad taint effect", changed(NODE, "effect: NoSchedule", "effect: Never"), 'in.yaml:8: Node/node-1: spec.taints[0].effect: found text "Never"'),
     Case("a part of a device", changed(NODE, 'cpu: "4"', 'nvidia.com/gpu: "1.5"'), 'in.yaml:11: Node/node-1: status.capacity["nvidia.com/gpu"]: found a fraction, allowed a whole number'),
@@ -331,21 +331,21 @@ OBJECTS = [
     Case("a bad node amount", changed(NODE, '"4"', '"4x"'), 'in.yaml:11: Node/node-1: status.capacity.cpu: found text "4x"'),
     Case("both policies", changed(GROUP, "    gang:", "    basic: {}\n    gang:"), "in.yaml:6: PodGroup/train: spec.schedulingPolicy: found basic and gang, allowed exactly one"),
     Case("neither policy", changed(GROUP, "    gang:\n      minCount: 4\n", "    {}\n"), "in.yaml:6: PodGroup/train: spec.schedulingPolicy: found neither, allowed exactly one"),
-    Case("no policy", changed(GROUP, "  schedulingPolicy:\n    gang:\n      minCount: 4\n", "  priority: 1\n"), "in.yaml:5: PodGroup/train: spec.schedulingPolicy: found nothing, allowed exactly one"),
+    Case("no policy", changed(GROUP, "  schedulingPolicy:\n    gang:\n      minCount: 4\n", "  priority: 1\n"), "in.yaml:5: PodGroup/train: `spec.schedulingPolicy` is missing; expected exactly one"),
     Case("minCount 0", changed(GROUP, "4", "0"), "in.yaml:8: PodGroup/train: spec.schedulingPolicy.gang.minCount: found number 0, allowed a whole number of at least 1"),
     Case("minCount a text", changed(GROUP, "4", "four"), 'in.yaml:8: PodGroup/train: spec.schedulingPolicy.gang.minCount: found text "four", allowed a whole number of 32 bits'),
     Case("minCount a float", changed(GROUP, "4", "4.5"), "in.yaml:8: PodGroup/train: spec.schedulingPolicy.gang.minCount: found number 4.5, allowed a whole number of 32 bits"),
     Case("minCount huge", changed(GROUP, "4", "4" * 30), f"in.yaml:8: PodGroup/train: spec.schedulingPolicy.gang.minCount: found number {'4' * 30}, allowed a whole number of 32 bits"),
     Case("minCount negative", changed(GROUP, "4", "-4"), "in.yaml:8: PodGroup/train: spec.schedulingPolicy.gang.minCount: found number -4"),
-    Case("minCount absent", changed(GROUP, "gang:\n      minCount: 4", "gang: {}"), "in.yaml:7: PodGroup/train: spec.schedulingPolicy.gang.minCount: found nothing"),
+    Case("minCount absent", changed(GROUP, "gang:\n      minCount: 4", "gang: {}"), "in.yaml:7: PodGroup/train: `spec.schedulingPolicy.gang.minCount` is missing"),
     Case("minGroupCount of a PodGroup", changed(GROUP, "minCount", "minGroupCount"), "in.yaml:8: PodGroup/train: spec.schedulingPolicy.gang.minGroupCount: found an unknown field"),
     Case("a PodGroup priority beyond the user's maximum", GROUP + "  priority: 1000000001\n", "in.yaml:9: PodGroup/train: spec.priority: found number 1000000001, allowed at most 1000000000"),
     Case("disruption of all with the basic policy", changed(GROUP, "gang:\n      minCount: 4", "basic: {}\n  disruptionMode: {all: {}}"), "in.yaml:8: PodGroup/train: spec.disruptionMode: mode all needs a gang"),
     Case("both disruption modes", GROUP + "  disruptionMode: {all: {}, single: {}}\n", "in.yaml:9: PodGroup/train: spec.disruptionMode: found single and all, allowed exactly one"),
     Case("a disruption mode as text", GROUP + "  disruptionMode: all\n", 'in.yaml:9: PodGroup/train: spec.disruptionMode: found text "all", allowed an object'),
     Case("two topology constraints", GROUP + "  schedulingConstraints: {topology: [{key: a}, {key: b}]}\n", "in.yaml:9: PodGroup/train: spec.schedulingConstraints.topology: found 2 constraints, allowed at most one"),
-    Case("a parent without workloadRef", GROUP + "  parentCompositePodGroupName: root\n", "in.yaml:5: PodGroup/train: spec.workloadRef: found nothing, allowed a workloadRef, as the group has a parent"),
-    Case("a composite group without workloadRef", changed(COMPOSITE, "  workloadRef:\n    workloadName: w\n    templateName: t\n", ""), "in.yaml:5: CompositePodGroup/root: spec.workloadRef: found nothing"),
+    Case("a parent without workloadRef", GROUP + "  parentCompositePodGroupName: root\n", "in.yaml:5: PodGroup/train: `spec.workloadRef` is missing; expected a workloadRef, as the group has a parent"),
+    Case("a composite group without workloadRef", changed(COMPOSITE, "  workloadRef:\n    workloadName: w\n    templateName: t\n", ""), "in.yaml:5: CompositePodGroup/root: `spec.workloadRef` is missing"),
     Case("an unknown class of a group", GROUP + "  priorityClassName: high\n", 'in.yaml:9: PodGroup/train: spec.priorityClassName: found text "high"'),
     Case("an item of a List that is no object", "apiVersion: v1\nkind: List\nitems:\n- 5\n", "in.yaml:4: List: items[0]: found number 5, allowed an object"),
     Case("items that are no list", "apiVersion: v1\nkind: List\nitems: x\n", 'in.yaml:3: List: items: found text "x", allowed a list'),
@@ -365,12 +365,12 @@ OBJECTS = [
         'in.yaml:12: Pod/web-0: spec.initContainers[0].restartPolicy: found text "OnFailure", allowed Always',
     ),
     Case("a List of another version", "apiVersion: v2\nkind: List\nitems: []\n", 'in.yaml:1: List: apiVersion: found text "v2", allowed v1'),
-    Case("a List without version", "kind: List\nitems: []\n", "in.yaml:1: List: apiVersion: found nothing, allowed v1"),
-    Case("a List without items", "apiVersion: v1\nkind: List\n", "in.yaml:1: List: items: found nothing, allowed a list"),
+    Case("a List without version", "kind: List\nitems: []\n", "in.yaml:1: List: `apiVersion` is missing; expected v1"),
+    Case("a List without items", "apiVersion: v1\nkind: List\n", "in.yaml:1: List: `items` is missing; expected a list"),
     Case("a List with a misspelt field", "apiVersion: v1\nkind: List\nitem: []\n", "in.yaml:3: List: item: found an unknown field, allowed apiVersion, kind, metadata, items"),
     Case("a number in an inner List", "apiVersion: v1\nkind: List\nitems:\n- {apiVersion: v1, kind: List, items: [1]}\n", "in.yaml:4: List: items[0].items[0]: found number 1"),
     Case("a budget with both bounds", "apiVersion: policy/v1\nkind: PodDisruptionBudget\nmetadata: {name: b}\nspec: {minAvailable: 1, maxUnavailable: 1}\n", "in.yaml:4: PodDisruptionBudget/b: spec: found minAvailable and maxUnavailable"),
-    Case("a class without a value", "apiVersion: scheduling.k8s.io/v1\nkind: PriorityClass\nmetadata: {name: c}\n", "in.yaml:1: PriorityClass/c: value: found nothing"),
+    Case("a class without a value", "apiVersion: scheduling.k8s.io/v1\nkind: PriorityClass\nmetadata: {name: c}\n", "in.yaml:1: PriorityClass/c: `value` is missing"),
     Case("a class of the system", "apiVersion: scheduling.k8s.io/v1\nkind: PriorityClass\nmetadata: {name: system-x}\nvalue: 1\n", 'in.yaml:3: PriorityClass/system-x: metadata.name: the prefix system- is reserved'),
 ]  # fmt: skip
 
@@ -436,7 +436,7 @@ def test_a_small_archive_of_a_huge_text_is_refused(tmp_path: Path, monkeypatch: 
 def test_an_error_of_a_bare_object_carries_the_given_place() -> None:
     with pytest.raises(InputError) as caught:
         Decoder().decode({"apiVersion": "v1", "kind": "Node", "metadata": {}}, where="trace.jsonl:7")
-    assert str(caught.value) == "trace.jsonl:7: Node: metadata.name: found nothing, allowed a name"
+    assert str(caught.value) == "trace.jsonl:7: Node: `metadata.name` is missing; expected a name"
 
 
 @pytest.mark.parametrize(

@@ -28,7 +28,7 @@ def line(**more: Any) -> dict[str, Any]:
 
 
 HEADERS: dict[str, tuple[dict[str, Any] | str, str]] = {
-    "no header": (add(0, node("n1")), "1: gangsched_trace: found nothing"),
+    "no header": (add(0, node("n1")), "1: `gangsched_trace` is missing"),
     "an unknown version": ({"gangsched_trace": 2}, "1: gangsched_trace: found version number 2, allowed version 1"),
     "a version that is text": ({"gangsched_trace": "1"}, '1: gangsched_trace: found version text "1"'),
     "a version that is true": ({"gangsched_trace": True}, "1: gangsched_trace: found version true"),
@@ -66,7 +66,7 @@ EVENTS: dict[str, tuple[dict[str, Any] | str, str]] = {
     "a number of ten thousand digits": (f'{{"t": {"9" * 10_000}, "add": {{}}}}', "thousands of digits"),
     "a time that is text": (line(t="2", add=pod("b")), 't: found text "2", allowed a number of seconds'),
     "a time that is true": (line(t=True, add=pod("b")), "t: found true"),
-    "no time": (line(add=pod("b")), "t: found nothing"),
+    "no time": (line(add=pod("b")), "`t` is missing"),
     "two verbs": (line(t=2, add=pod("b"), update=pod("b")), "found add and update, allowed exactly one of"),
     "no verb": (line(t=2), "found no verb, allowed exactly one of add, update, delete"),
     "an unknown key": (line(t=2, ad=pod("b")), "ad: found an unknown field"),
@@ -83,7 +83,7 @@ EVENTS: dict[str, tuple[dict[str, Any] | str, str]] = {
     "nesting 200 deep": ('{"t": 2, "add": ' + "[" * 200 + "]" * 200 + "}", "found JSON nested too deeply"),
     "an addition that is text": (line(t=2, add="pod"), 'add: found text "pod"'),
     "an addition of nothing": (line(t=2, add=None), "add: found null"),
-    "an object without kind": (line(t=2, add={"metadata": {"name": "b"}}), "add.kind: found nothing"),
+    "an object without kind": (line(t=2, add={"metadata": {"name": "b"}}), "`add.kind` is missing"),
     "an unknown kind": (line(t=2, add={"apiVersion": "v1", "kind": "Podd", "metadata": {"name": "b"}}), "mean Pod?"),
     "an unknown field of an object": (
         line(t=2, add=pod("b") | {"spce": {}}),
@@ -95,7 +95,7 @@ EVENTS: dict[str, tuple[dict[str, Any] | str, str]] = {
     "a deletion of what does not exist": (delete(2, "Pod", "b"), "Pod/default/b: does not exist; check its name"),
     "a deletion of an unknown kind": (delete(2, "Pdo", "a"), 'delete.kind: found text "Pdo", allowed Pod, Node, '),
     "a deletion that is text": (line(t=2, delete="a"), 'delete: found text "a"'),
-    "a deletion without a kind": (line(t=2, delete={"name": "a"}), "delete.kind: found nothing"),
+    "a deletion without a kind": (line(t=2, delete={"name": "a"}), "`delete.kind` is missing"),
     "a deletion of a number": (line(t=2, delete={"kind": "Pod", "name": 3}), "delete.name: found number 3"),
     "a deletion of an empty name": (line(t=2, delete={"kind": "Pod", "name": ""}), "delete.name: found empty text"),
     "a deletion with an unknown key": (line(t=2, delete={"kind": "Pod", "nam": "a"}), "delete.nam: found an unknown"),

@@ -158,7 +158,7 @@ def _min_resources(spec: Raw, counts: dict[str, int]) -> dict[str, int]:
 def _name_unmodelled(workload: Workload) -> None:
     spec = workload.spec
     if spec.get("batchScheduler") != VOLCANO:
-        workload.unmodelled("that executors are created only once the driver runs")
+        workload.unmodelled("the executors' wait for the driver")
         if spec.get("batchScheduler"):
             workload.unmodelled("spec.batchScheduler's gang")
     if any(volume.get("persistentVolumeClaim") for volume in spec.get("volumes") or ()):
