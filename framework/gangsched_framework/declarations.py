@@ -200,3 +200,11 @@ class SharesGpus(Plugin, Protocol):
 
     @property
     def shares_gpus(self) -> bool: ...
+
+
+@runtime_checkable
+class BackfillsShortestFirst(Plugin, Protocol):
+    """A backfill plugin for which the queue tries the jobs behind the first by estimated run time, shortest first."""
+
+    @property
+    def shortest_first(self) -> bool: ...

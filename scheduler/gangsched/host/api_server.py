@@ -21,8 +21,9 @@ from gangsched.manifests import Decoder, read_files
 from gangsched.manifests.context import GROUPS
 from gangsched.manifests.expansion import Expansion, Expansions, identity_of
 from gangsched_framework.errors import GangschedError
-from gangsched_framework.objects import POD_GROUP, ClusterObject, Group, Pod
+from gangsched_framework.objects import POD_GROUP, ClusterObject, Group, Node, Pod
 from gangsched_framework.plain import plain_document
+from gangsched_framework.resources import NOTHING
 
 Source = str | os.PathLike[str] | Mapping[str, Any] | ClusterObject
 """A file or directory name, a manifest as a dict, or a framework object."""
@@ -115,6 +116,8 @@ class ApiServer:
                 obj = evolve(obj, workload=known.workload, owner=known.owner)
             if obj.status.phase == "Succeeded":
                 self.workloads.succeeded(known)
+        if isinstance(obj, Node) and known is None and not obj.allocatable.pods and obj.allocatable != NOTHING:
+            self._decoder.tell("a node's capacity has no `pods`, so it takes no pod; 110 is the usual number")
         core.add(with_creation_time(known, obj, core.now) if replace or known is None else merged(known, obj))
 
     def delete(self, sources: Iterable[Source | Sequence[Source]]) -> None:
