@@ -1,12 +1,12 @@
 """The pytest fixture that users benchmark their plugins and manifests with."""
 
-import re
+import runpy
 
 import pytest
 
 from gangsched import GangschedError
 from gangsched_framework.testing import make_node, make_pod
-from tests.locate import ROOT
+from tests.docs.pages import follow
 
 
 @pytest.fixture(autouse=True)
@@ -16,11 +16,13 @@ def one_untimed_round(benchmark):
     benchmark.skipped = True  # no warning when a test is refused before it measures
 
 
-@pytest.mark.parametrize("name", ["test_my_plugin", "test_my_manifests"])
-def test_the_examples_of_the_docs(name, gangsched_benchmark, benchmark, monkeypatch):
-    monkeypatch.chdir(ROOT)
-    names = {}
-    exec(re.search(r"```python\n(.*?)```", (ROOT / "docs/benchmarking.md").read_text("utf-8"), re.DOTALL)[1], names)
+@pytest.mark.parametrize("name", ["test_a_built_in_case", "test_my_cluster"])
+def test_the_examples_of_the_docs(name, gangsched_benchmark, benchmark, monkeypatch, tmp_path):
+    monkeypatch.chdir(tmp_path)
+    for page in ("docs/plugins.md", "docs/benchmarking.md"):
+        list(follow(page))
+    monkeypatch.syspath_prepend(tmp_path)
+    names = runpy.run_path("test_pack.py")
     names[name](gangsched_benchmark)
     assert benchmark.extra_info["complete"]
     assert benchmark.extra_info["us_per_pod"] > 0

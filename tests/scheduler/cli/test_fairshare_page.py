@@ -48,3 +48,8 @@ def test_a_column_of_the_table_is_what_its_replay_says(tmp_path: Path, column: i
         f"{summary['jain_share']:.3f}",
         f"{summary['jain_waiting']:.3f}",
     ]
+
+
+def test_the_configuration_in_the_docs_loads_as_a_file(tmp_path):
+    (tmp_path / "c.yaml").write_text(PAGE.split("```yaml")[1].split("```")[0], encoding="utf-8")
+    assert "Proportion" in gangsched("config", "view", "-c", str(tmp_path / "c.yaml")).stdout

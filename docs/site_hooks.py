@@ -1,0 +1,60 @@
+"""MkDocs hooks. The site has the layout of the repository, so each relative link works both there and in a checkout."""
+
+import re
+from importlib import import_module
+from pathlib import Path
+
+from mkdocs.structure.files import File, Files
+
+ROOT = Path(__file__).resolve().parent.parent
+
+MODULES = (
+    "gangsched",
+    "gangsched.why.model",
+    "gangsched_framework.api",
+    "gangsched_framework.declarations",
+    "gangsched_framework.testing",
+    "gangsched_framework.volcano",
+)
+"""Each gets a page of the reference, with the names in its ``__all__`` or else the classes that it defines."""
+
+MEMBERS = {
+    "Scheduler": "from_config now add update delete pod node bound bind_failed binding activate advance next_due "
+    "peek pop step queue_state",
+    "Snapshot": "nodes all_nodes node contains scheduled mark assume remove rollback",
+}
+"""What to show of the classes whose other methods only the engine calls."""
+
+
+def on_files(files, config):
+    theme = [file for file in files if file.src_dir != config.docs_dir]
+    pages = [
+        File(path.relative_to(ROOT).as_posix(), str(ROOT), config.site_dir, config.use_directory_urls)
+        for path in linked_from([*ROOT.glob("*.md"), *ROOT.glob("docs/*.md"), ROOT / "docs/site.css"])
+    ]
+    reference = [File.generated(config, f"reference/{name}.md", content=reference_page(name)) for name in MODULES]
+    return Files([*theme, *pages, *reference])
+
+
+def linked_from(pending):
+    """These pages and every file that their links lead to. MkDocs reports the links that lead nowhere."""
+    found = set()
+    while pending:
+        path = pending.pop().resolve()
+        if path.is_file() and path not in found:
+            found.add(path)
+            if path.suffix == ".md":
+                pending += [path.parent / link for link in re.findall(r"\]\(([^)#:]+)[)#]", path.read_text("utf-8"))]
+    return sorted(found)
+
+
+def reference_page(module_name):
+    module = import_module(module_name)
+    own = [name for name, each in vars(module).items() if isinstance(each, type) and each.__module__ == module_name]
+    parts = [f"# `{module_name}`", module.__doc__]
+    for name in getattr(module, "__all__", own):
+        options = {"show_root_heading": True, "show_root_full_path": False, "filters": ["!^_"]}
+        if name in MEMBERS:
+            options["members"] = MEMBERS[name].split()
+        parts.append(f"::: {module_name}.{name}\n    options: {options}")
+    return "\n\n".join(parts)

@@ -1,0 +1,29 @@
+"""The tutorial and the README print what they show."""
+
+import pytest
+
+from tests.docs.pages import ROOT, assert_shown, follow
+from tests.scheduler.cli.command import gangsched
+
+
+def test_the_tutorial_works_in_an_empty_folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    steps = list(follow("docs/tutorial.md"))
+    for step in steps:
+        assert_shown(*step)
+    assert [result.exit_code for _, _, result in steps] == [1, 0, 0, 1, 0, 0, 0]
+    assert "4 of 4 pods bound" in gangsched("run", "-f", "train.yaml", "-f", "tree.yaml", "--nodes", "4x8gpu").stdout
+
+
+def test_the_transcripts_of_the_readme(monkeypatch):
+    monkeypatch.chdir(ROOT)
+    replay, why = follow("README.md")
+    assert_shown(*replay)
+    assert_shown(*why)
+
+
+def test_a_wrong_transcript_is_noticed():
+    result = gangsched("--help")
+    assert_shown("", "Usage: …\n…\n", result)
+    with pytest.raises(AssertionError):
+        assert_shown("", "…\nno such line\n…\n", result)
