@@ -23,11 +23,13 @@ from gangsched.engine.model.decisions import Bind, DeallocateClaim, Decision, Ev
 from gangsched.engine.model.report import SESSION, CycleReport, SkippedRetries, changes
 from gangsched.engine.model.settings import SECOND, Settings
 from gangsched.engine.scheduler import Scheduler
-from gangsched.host.api_server import ApiServer, Source
+from gangsched.host.api_server import ApiServer
+from gangsched.host.api_server import Source as Source
 from gangsched.host.bindings import Bindings
 from gangsched.host.default import Host
 from gangsched.host.view import ClusterView
 from gangsched.manifests import Decoder
+from gangsched.manifests.context import OperatorGangs
 from gangsched.manifests.decoder_state import export_context, restore_context
 from gangsched.why.explain import Explanation, explain
 from gangsched_framework.accounting.shares import SharesView
@@ -61,6 +63,7 @@ class Engine:
       configuration.
     - ``tracing`` keeps the steps of each cycle in its report. ``logging`` logs each stage through structlog.
     - ``idle`` lets ``run_until`` skip retries that are known to fail.
+    - ``operator_gangs``: whether operators such as Kubeflow's create gangs: ``auto``, ``always``, ``never``.
     - ``on_warning`` receives the configuration's warnings, in place of ``warnings.warn``.
 
     Raises GangschedError for bad input.
@@ -79,8 +82,11 @@ class Engine:
         tracing: bool = False,
         logging: bool = False,
         idle: bool = False,
+        operator_gangs: OperatorGangs = "auto",
         on_warning: Callable[[str], object] | None = None,
     ) -> None:
+        if operator_gangs not in ("auto", "always", "never"):
+            raise GangschedError(f"operator_gangs must be 'auto', 'always' or 'never', not {operator_gangs!r}")
         if node_order not in (None, "name", "upstream"):
             raise GangschedError(f"node_order: found {node_order!r}, allowed 'name' or 'upstream'")
         if not isinstance(config, str | os.PathLike | Mapping | list | tuple | SchedulerConfig | None):
@@ -107,6 +113,7 @@ class Engine:
             node_order=node_order or config.node_order, tracing=tracing, logging=logging, idle=idle
         )
         self._build(config, settings, registry)
+        self.decoder.context.operator_gangs = operator_gangs
 
     def _build(self, config: SchedulerConfig, settings: Settings, registry: Registry) -> None:
         """Make the parts of an empty engine. A copy is built here too, so every option must be in the arguments."""

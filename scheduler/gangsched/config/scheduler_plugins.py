@@ -7,6 +7,7 @@ from collections.abc import Container
 from attrs import evolve
 
 from gangsched.config.document import Document, Entry, PluginSet, WrittenProfile
+from gangsched_framework.registry import Registry
 from gangsched_plugins import names
 
 COSCHEDULING = "Coscheduling"
@@ -16,7 +17,7 @@ _OTHERS = (
 )
 
 
-def without_scheduler_plugins(document: Document, registered: Container[str]) -> tuple[Document, list[str]]:
+def without_scheduler_plugins(document: Document, registered: Registry) -> tuple[Document, list[str]]:
     """The document without that project's plugins, and a warning for each that it enabled."""
     absent = [name for name in (COSCHEDULING, *_OTHERS) if name not in registered]
     enabled = [name for name in absent if any(_enables(profile, name) for profile in document.profiles)]

@@ -32,7 +32,7 @@ class InputError(errors.InputError):
 
 def found(what: str, allowed: str, *path: Step, hint: str = "", where: str = "") -> InputError:
     """``found …, allowed …; did you mean …?`` at ``path``, seen from the raising function's object."""
-    text = f"{errors.MISSING}; expected {allowed}" if what == "nothing" and path else f"found {what}, allowed {allowed}"
+    text = f"{errors.MISSING}; expected {allowed}" if what == "nothing" else f"found {what}, allowed {allowed}"
     text += f"; did you mean {hint}?" if hint else ""
     return InputError(text, *path, where=where)
 

@@ -19,7 +19,7 @@ class Bindings(dict[str, str]):
     def drop(self, key: str) -> None:
         self._dropped = key, super().pop(key, None)
 
-    def pop(self, key: str, *default: Any) -> Any:  # type: ignore[override]
+    def pop(self, key: str, *default: Any) -> Any:
         if not default and key == self._dropped[0]:
             default = (self._dropped[1],)
         return super().pop(key, *default)

@@ -45,8 +45,7 @@ def cluster(*sources, cpu=64):
     }
     spec = {"mlPolicy": {"numNodes": 1}, "template": {"spec": {"replicatedJobs": [{"name": "node", "template": job}]}}}
     runtime = {"apiVersion": "trainer.kubeflow.org/v1alpha1", "kind": "ClusterTrainingRuntime", "spec": spec}
-    engine = Engine()
-    engine.decoder.context.operator_gangs = "always"
+    engine = Engine(operator_gangs="always")
     engine.apply(
         make_node("n").capacity(cpu=cpu, memory="1Ti", pods=110).obj(), {**runtime, "metadata": {"name": "torch"}}
     )
