@@ -16,7 +16,7 @@ from gangsched.traces.events import EventSource
 from gangsched.traces.native import NativeTrace
 from gangsched.traces.reading import TraceText
 from gangsched.traces.tables import batsim, json_records, philly_log, swf
-from gangsched.traces.tables.columns import count_known, meaning_of, normal, parse_columns
+from gangsched.traces.tables.columns import count_known, find_columns, normal, parse_columns
 from gangsched.traces.tables.foreign import refuse_known_format
 from gangsched.traces.tables.layouts import LAYOUTS, Layout, detect_layout
 from gangsched.traces.tables.node_list import is_node_list
@@ -78,11 +78,9 @@ def _table(text: TraceText, known: Format | None, given: Mapping[str, str]) -> t
         return swf.table(head, lines, complaints), evolve(layout, nodes=swf.machine(head) or layout.nodes)
     searched: list[Line] = []
     table = from_lines(_noting(chain(head, lines), searched), lambda header: count_known(header, given), complaints)
-    # A line of another scheduler's log can hold words such as "gpu" or "queue", but names no submit time.
-    if table is None or not ("submit" in given or any(meaning_of(name)[0] == "submit" for name in table.header)):
-        has_header = table is not None and table.separator != " " and not any(map(str.isdigit, table.header))
-        if not has_header and not (table and "JobID" in table.header):
-            refuse_known_format(searched, complaints)
+    # A line of another scheduler's log can hold words such as "gpu" or "queue", and so pass for a header.
+    if table is None or not _describes_jobs(table, known, given):
+        refuse_known_format(searched, complaints)
     # JSON and YAML have keys such as "name" too.
     if table is None or table.header[0].startswith("{") or (table.separator == " " and ":" in "".join(table.header)):
         number, line = text.first
@@ -98,6 +96,14 @@ def _table(text: TraceText, known: Format | None, given: Mapping[str, str]) -> t
             table.line, found("sacct's aligned output, which cuts long values", "the output of sacct -P")
         )
     return table, layout
+
+
+def _describes_jobs(table: Table, known: Format | None, given: Mapping[str, str]) -> bool:
+    try:
+        find_columns(table.header, (LAYOUTS[known] if known else detect_layout(table.header)).preset, given)
+    except InputError:
+        return False
+    return True
 
 
 def _noting(lines: Iterator[Line], first: list[Line]) -> Iterator[Line]:

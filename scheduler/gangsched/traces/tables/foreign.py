@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import Sequence
 
 from gangsched.documents.errors import InputError
 from gangsched.traces.complaints import Complaints
@@ -12,6 +12,7 @@ from gangsched.traces.tables.rows import Line
 _CSV = "convert it to a CSV with the header name,submit,start,end,cpu,queue"
 _SACCT = "sacct -a -P -o JobID,Account,Partition,Submit,Eligible,Start,Elapsed,Timelimit,AllocTRES,State"
 _STATE = "(COMPLETED|FAILED|CANCELLED|TIMEOUT|RUNNING|PENDING)"
+_SACCT_ROW = rf"(?=.*\|)(?=.*(\dT\d\d:\d\d:\d\d|\bcpu=\d|\|{_STATE}))|\d\S* .* {_STATE}\b"
 _FORMATS = {
     r"\d\d/\d\d/\d{4} [\d:.]+;[A-Za-z];[^;]*;(\S+=|\S+ license|$)": f"a PBS or Torque accounting log; {_CSV}, "
     "from the id, qtime, start, end, Resource_List.ncpus and queue of each E record",
@@ -24,14 +25,15 @@ _FORMATS = {
     "from the fields 6, 9, 10, 11, 35 and 1 of each line",
     r"qname {2,}\S+\s*$": f"the output of Grid Engine's (SGE) qacct; {_CSV}, "
     "from jobnumber, qsub_time, start_time, end_time, slots and qname",
-    rf"(?=.*\|)(?=.*(\dT\d\d:\d\d:\d\d|\bcpu=\d|\|{_STATE}))|\d\S* .* {_STATE}\b": "sacct output without a header; "
-    f"add a first line with its field names, or export it again without -n (--noheader): {_SACCT}",
 }
 
 
-def refuse_known_format(head: Iterable[Line], complaints: Complaints) -> None:
+def refuse_known_format(head: Sequence[Line], complaints: Complaints) -> None:
     """Raise InputError if the first lines of a file that is no job table show what it is instead."""
     for number, text in head:
         for pattern, advice in _FORMATS.items():
             if re.match(pattern, text.strip()):
                 raise complaints.at(number, InputError(f"this looks like {advice}"))
+    if head and re.match(_SACCT_ROW, head[0][1].strip()):
+        fix = f"add a first line with its field names, or export it again without -n (--noheader): {_SACCT}"
+        raise complaints.at(head[0][0], InputError(f"this looks like sacct output without a header; {fix}"))

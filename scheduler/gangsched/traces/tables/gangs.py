@@ -32,8 +32,13 @@ class Gang:
     """Whether the pods must be kept apart. False if they are too large to share a node anyway."""
 
 
-def gang_of(size: Size, pool: Pool, *, largest_milli_cpu: int, pod_per_gpu: bool, shares_gpus: bool) -> Gang:
-    """``pool`` holds the nodes that the job may use, ``largest_milli_cpu`` is of any node. Raises InputError."""
+def gang_of(
+    size: Size, pool: Pool, *, largest_milli_cpu: int, pod_per_gpu: bool, shares_gpus: bool, by_name: bool
+) -> Gang:
+    """The pods of a job that may use the nodes of ``pool``. Raises InputError.
+
+    ``largest_milli_cpu`` is that of any node. ``by_name``: the scheduler tries pod 10 before pod 2.
+    """
     stated, apart = size.pods, False
     if size.gpus and pod_per_gpu:
         weights = gpus = pieces(size.gpus, 1)
@@ -42,13 +47,17 @@ def gang_of(size: Size, pool: Pool, *, largest_milli_cpu: int, pod_per_gpu: bool
         weights, gpus = (1,) * size.pods, (each + 1,) * rest + (each,) * (size.pods - rest)
         apart = size.distinct_nodes and size.pods > 1
         if apart and (uneven := _on_unequal_nodes(size, pool)):
-            weights, gpus = uneven, uneven if size.gpus else gpus
+            weights = _largest_first(uneven, by_name)
+            gpus = weights if size.gpus else gpus
     else:
         amount = size.gpus or size.milli_cpu
         weights = pieces(amount, GPUS_PER_POD if size.gpus else largest_milli_cpu or amount) if amount else (1,)
         stated = len(weights)
         if amount and not _fit(weights[-size.minimum :], size, pool):
             weights = _on_any_nodes(size, pool) or weights
+        if amount and len({_offered(size, node) for node in pool.capacities} - {0}) > 1:
+            if not _fit(weights[:1] * len(weights), size, pool):
+                weights = _largest_first(weights, by_name)
         gpus = weights if size.gpus else (0,) * len(weights)
     stated = stated or len(weights)
     if size.minimum > stated:
@@ -106,12 +115,17 @@ def _on_unequal_nodes(size: Size, pool: Pool) -> tuple[int, ...] | None:
         largest += [_offered(size, node)] * min(pool.capacities[node], size.pods - len(largest))
     if size.minimum or len(largest) < size.pods or not 0 < largest[-1] * size.pods < left <= sum(largest):
         return None
-    shares = [0] * size.pods
-    # Pods are tried in the order of their names, and a small one must not take a large one's node.
-    for number in sorted(range(size.pods), key=str, reverse=True):
-        shares[number] = min(left // len(largest), largest.pop())
-        left -= shares[number]
+    shares = []
+    while largest:
+        shares.append(min(left // len(largest), largest.pop()))
+        left -= shares[-1]
     return tuple(shares)
+
+
+def _largest_first(amounts: Sequence[int], by_name: bool) -> tuple[int, ...]:
+    """Number the pods so that the large ones are tried first: a small one must not take a node that they need."""
+    tried = sorted(range(len(amounts)), key=str) if by_name else range(len(amounts))
+    return tuple(amount for _, amount in sorted(zip(tried, sorted(amounts, reverse=True), strict=True)))
 
 
 def _may_share_a_node(smallest: PodSpec, pool: Pool) -> bool:

@@ -29,6 +29,7 @@ from gangsched_framework.gpus import GPU_MILLI
 from gangsched_framework.job_columns import COLUMN
 from gangsched_framework.objects import DEFAULT_SCHEDULER, QUEUE_NAME, Node, Pod, PodGroup, PodSpec
 from gangsched_framework.pod_spec import JOB_PORT
+from gangsched_framework.volcano.tiers import VOLCANO
 
 TIME_LIMIT = f"{PREFIX}time-limit"
 
@@ -135,6 +136,7 @@ class TableTrace:
             largest_milli_cpu=self._node_milli_cpu,
             pod_per_gpu=self._pod_per_gpu,
             shares_gpus=self.shares_gpus,
+            by_name=self.scheduler != VOLCANO,
         )
 
     def _splits(self, job: Job) -> bool:
