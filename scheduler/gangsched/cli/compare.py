@@ -26,22 +26,23 @@ from gangsched.replay.result_tables import Row
 
 _OF_REPLAY = (
     *("format", "columns", "queues", "until", "retry", "plugins", "gates", "groups"),
-    *("lenient", "pod_per_gpu", "gangs", "evicted", "grace", "restart_cost", "resample"),
+    *("lenient", "pod_per_gpu", "gangs", "evicted", "grace", "restart_cost", "resample", "full_engine"),
 )
 _HOW_TO_VARY = {
-    **dict.fromkeys(("nodes", "load", "seed"), "gangsched sweep takes several clusters, loads and seeds"),
+    "nodes": "gangsched sweep takes several clusters, and a node table describes a mixed one",
+    **dict.fromkeys(("load", "seed"), "gangsched sweep takes several loads and seeds"),
     "retry": "compare retry modes with --policy kube --policy kube+on-release",
 }
 
 
 class _Experiment(Reporting):
-    """Whoever repeats an option here expects a run for each value, but click would keep only the last."""
+    """A user who repeats an option here expects a run for each value, but click would keep only the last."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         _, _, given = self.make_parser(ctx).parse_args(list(args))
         for option in given:
-            once = not option.multiple or option.name == "nodes"
-            if option in replay.params and once and given.count(option) > 1:
+            once = not option.multiple and (option in replay.params or option.name == "nodes")
+            if once and given.count(option) > 1:
                 hint = _HOW_TO_VARY.get(option.name or "", "to vary it, compare the folders of replay --out")
                 raise click.UsageError(f"{option.opts[-1]} may be given once; {hint}", ctx)
         return super().parse_args(ctx, args)
@@ -77,7 +78,8 @@ def _print_csv(rows: Sequence[Row]) -> None:
     write_csv(sys.stdout, list(header), (header | row for row in rows))
 
 
-@click.command(cls=_Experiment, params=_shared_options("nodes", "load", "seed"))
+@click.command(cls=_Experiment, params=_shared_options("load", "seed"))
+@click.option("--nodes", metavar="FILE|COUNTxSHAPE", help="The cluster: manifests, a table, or like 80x8gpu.")
 @click.argument("sources", metavar="[TRACE] [RUN_FOLDER]…", nargs=-1, required=True)
 @report_option
 @click.pass_context
@@ -87,8 +89,9 @@ def compare(context: click.Context, /, sources: tuple[str, ...], output: str, re
     For two runs, the first decision that differs is shown too. Exit code 0, or 2 for bad input.
 
     \b
-    gangsched compare jobs.csv --nodes 64x8gpu --policy fifo --policy easy
-    gangsched compare before/ after/ --report report.html
+    Examples:
+      gangsched compare jobs.csv --nodes 64x8gpu --policy fifo --policy easy
+      gangsched compare before/ after/ --report report.html
     """
     folders = [name for name in sources if os.path.isdir(name)]
     traces = [name for name in sources if name not in folders]
@@ -96,7 +99,7 @@ def compare(context: click.Context, /, sources: tuple[str, ...], output: str, re
         if name != "-" and not os.path.exists(name):
             raise found("no such file or folder", "a trace or a run folder", where=name)
     if len(traces) > 1:
-        raise click.UsageError(f"found {len(traces)} traces, allowed one; gangsched sweep takes several")
+        raise click.UsageError(f"compare takes one trace, not {len(traces)}; gangsched sweep takes several")
     for option in context.command.params:
         typed = context.get_parameter_source(option.name or "") is ParameterSource.COMMANDLINE
         if typed and not traces and option.name in asked.keys() - {"processes"}:
@@ -137,7 +140,9 @@ def sweep(output: str, cache: str, no_cache: bool, per_run: bool, **asked: Any) 
     resume. Exit code 0 if every run finished, 1 if one failed, 2 for bad input.
 
     \b
-    gangsched sweep jobs.csv --policy fifo --policy sjf --load 1,1.5 --seeds 5
+    Examples:
+      gangsched sweep jobs.csv --policy fifo --policy sjf --load 1,1.5
+      gangsched sweep jobs.csv --policy easy --seeds 5 --resample weeks
     """
     if per_run and output == "table":
         raise click.UsageError("--per-run needs -o csv")

@@ -22,7 +22,7 @@ from gangsched.experiments.metrics import (
     SIZE_UNITS,
     Metric,
     as_recorded,
-    gpu_or_pod_sizes,
+    gpus_or_pods,
     idle_warnings,
     measure,
     measure_recorded,
@@ -58,7 +58,8 @@ class Comparison:
     @cached_property
     def table(self) -> list[Row]:
         """One row per run, with every metric."""
-        sizes = [gpu_or_pod_sizes(run.jobs, self._unit) for run in self.runs]
+        unit = gpus_or_pods([run.jobs for run in self.runs])
+        sizes = [waits_by_size(run.jobs, unit) for run in self.runs]
         optional = [optional_metrics(run.summary, run.jobs, self._unit) for run in self.runs]
         every_size = size_columns(sorted(chain(*sizes), key=lambda row: row["up_to"]))
         return [

@@ -9,10 +9,7 @@ from typing import Any, Literal, NamedTuple
 from gangsched.documents.columns import duration
 from gangsched.replay.queue_summary import jain
 from gangsched.replay.result_tables import Row
-from gangsched.replay.spread import Spread
-
-SLOWDOWN_BOUND = 10
-"""Seconds. Without a bound, the shortest jobs would decide the mean slowdown."""
+from gangsched.replay.spread import SLOWDOWN_BOUND, Spread
 
 Unit = Literal["count", "seconds", "part", "ratio", "index"]
 
@@ -45,7 +42,7 @@ METRICS = {
     "evictions": Metric("evictions", "count"),
 }
 OPTIONAL = ("cpu_utilisation_until_last_arrival", "memory_utilisation_until_last_arrival")
-"""A run has one of these metrics if its jobs ask for no GPUs."""
+"""A run has one of these metrics if GPUs are not its main resource."""
 
 SIZE_UNITS = {"gpus": "GPU", "cpus": "CPU", "pods": "pod"}
 
@@ -65,7 +62,8 @@ DEFINITIONS = {
     "1 is even; 1/n means that one of n queues got everything.",
     "fairness of waits": "Jain's index of the queues' mean waits.",
     "evictions": "How often a running pod was evicted.",
-    "gang size": "The GPUs of a job; its CPUs if no job asks for GPUs; its pods if a run records neither.",
+    "gang size": "The GPUs of a job; its CPUs if under a tenth of the jobs ask for GPUs; "
+    "its pods if a run records neither.",
     "recorded": "What happened on the real cluster, for the jobs whose start the trace records. Its distance from the "
     "run under that cluster's own policy shows how far to trust the replay.",
 }
@@ -153,9 +151,17 @@ def _mean(values: Sequence[float]) -> float | None:
 
 
 def size_unit(runs: Sequence[Sequence[Row]]) -> str:
-    """The column that gives a gang's size in all these tables of jobs."""
-    units = (unit for unit in SIZE_UNITS if all(any(job.get(unit) for job in jobs) for jobs in runs))
-    return next(units, "pods")
+    """The column that gives a gang's size in all these tables of jobs. A few GPU jobs do not make a GPU cluster."""
+
+    def asking(jobs: Sequence[Row], unit: str) -> int:
+        return sum(bool(job.get(unit)) for job in jobs)
+
+    return "cpus" if all(asking(jobs, "cpus") > 10 * asking(jobs, "gpus") for jobs in runs) else gpus_or_pods(runs)
+
+
+def gpus_or_pods(runs: Sequence[Sequence[Row]]) -> str:
+    """The unit of the size classes that every row of metrics has; those by CPUs are among the ``optional_metrics``."""
+    return "gpus" if all(any(job["gpus"] for job in jobs) for jobs in runs) else "pods"
 
 
 def waits_by_size(jobs: Sequence[Row], unit: str) -> list[Row]:
@@ -176,11 +182,6 @@ def waits_by_size(jobs: Sequence[Row], unit: str) -> list[Row]:
 def size_columns(sizes: Iterable[Row]) -> dict[str, float | None]:
     """The rows of ``waits_by_size`` as flat metrics, such as ``wait_mean_5-8_gpus``."""
     return {f"{name}_{row['size']}_{row['unit']}": row[name] for row in sizes for name in ("wait_mean", "never_placed")}
-
-
-def gpu_or_pod_sizes(jobs: Sequence[Row], unit: str) -> list[Row]:
-    """The classes that every row of metrics has; those by CPUs are among the ``optional_metrics``."""
-    return waits_by_size(jobs, "pods" if unit == "cpus" else unit)
 
 
 def shown(value: float | None, unit: Unit) -> str:

@@ -22,8 +22,16 @@ _MOST_QUEUE_ROWS = 1000
 _FLAGS = (
     *("nodes", "policy", "retry", "config", "plugins", "queues", "format", "columns", "pod_per_gpu", "load", "seed"),
     *("lenient", "until", "evicted", "grace", "operator_gangs", "feature_gates", "group_scheduling"),
+    *("resample", "restart_cost"),
 )
-_DEFAULTS = {"format": "auto", "load": 1, "evicted": "restart", "grace": "0s", "operator_gangs": "auto"}
+_DEFAULTS = {
+    "format": "auto",
+    "load": 1,
+    "resample": "jobs",
+    "restart_cost": "0s",
+    "grace": "0s",
+    "operator_gangs": "auto",
+}
 _HEAD = """<!doctype html>
 <html lang="en">
 <meta charset="utf-8">
@@ -189,7 +197,8 @@ def replay_command(options: Options) -> str:
         flag, value = "--plugin" if name == "plugins" else f"--{name.replace('_', '-')}", options.get(name)
         if isinstance(value, Mapping) and name in ("columns", "feature_gates", "group_scheduling"):
             value = ",".join(f"{key}={_word(each)}" for key, each in value.items())
-        for each in listed(value) if name in ("config", "plugins") else [value]:
+        several = isinstance(value, list | tuple) and all(isinstance(each, str | os.PathLike) for each in value)
+        for each in listed(value) if several or name in ("config", "plugins") else [value]:
             if each is not False and each not in (None, "", [], _DEFAULTS.get(name)):
                 words += [flag] if each is True else [flag, _word(each)]
     return shlex.join(words)

@@ -15,13 +15,14 @@ from attrs import define, field
 
 from gangsched.experiments.metrics import measure
 from gangsched.experiments.policies import Options
-from gangsched.replay.result_tables import Row
+from gangsched.replay.result_tables import GROUP_COLUMNS, POD_COLUMNS, Row
 from gangsched.replay.run import File, Replay
 from gangsched_framework.errors import InputError, unreadable
 from gangsched_framework.objects import DEFAULT_QUEUE
 
 _TIMES = ("created", "placed", "bound", "finished", "deleted", "duration", "time", "recorded_wait")
 _NUMBERS = frozenset({*_TIMES, "pods", "minimum", "row", "gpus", "cpus", "allocated", "deserved", "share"})
+_OWN_COLUMNS = frozenset({*GROUP_COLUMNS, *POD_COLUMNS})
 _NEVER_EMPTY = frozenset({"pod", "created", "pods", "time", "resource", "allocated", "deserved"})
 
 
@@ -161,4 +162,5 @@ def _job(row: Row, pods: list[Row]) -> Row:
         "wait": None if row["placed"] is None else row["placed"] - row["created"],
         "recorded_wait": row.get("recorded_wait"),
         "completion": None if row["finished"] is None else row["finished"] - row["created"],
+        **{name: cell for name, cell in row.items() if name not in _OWN_COLUMNS},
     }

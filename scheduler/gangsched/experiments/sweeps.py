@@ -26,13 +26,14 @@ from gangsched.experiments.intervals import mean_interval
 from gangsched.experiments.metrics import (
     METRICS,
     OPTIONAL,
-    gpu_or_pod_sizes,
+    gpus_or_pods,
     idle_warnings,
     measure,
     optional_metrics,
     shown,
     size_columns,
     size_unit,
+    waits_by_size,
 )
 from gangsched.experiments.policies import Policies, listed, named_policies
 from gangsched.experiments.workers import in_processes, on_dask
@@ -141,6 +142,8 @@ def sweep(
         {each.key: (run, each) for run, each in zip(grid, packed, strict=True) if each.key not in results}.values()
     )
     tell(f"runs: {len(grid):,}" + (f", of which {reused:,} are already in {cache}" if cache else ""))
+    if grid[0]["seed"] is not None and any(each.resample == "jobs" for each in named.values()):
+        tell("warning: drawing jobs with replacement adds bursts and lengthens waits; --resample weeks keeps the load")
     progress = _Progress(len(todo), tell)
     for result in results.values():
         progress.tell_notes(result)
@@ -203,9 +206,9 @@ def _run(packed: Packed, *blobs: bytes) -> Row:
             replay, notes = replay_with_shares(options)
         except GangschedError as problem:
             raise GangschedError(with_own_paths(str(problem))) from None
-    unit = size_unit([replay.jobs])
-    metrics = measure(replay.summary, replay.jobs) | size_columns(gpu_or_pod_sizes(replay.jobs, unit))
-    metrics |= optional_metrics(replay.summary, replay.jobs, unit)
+    sizes = waits_by_size(replay.jobs, gpus_or_pods([replay.jobs]))
+    metrics = measure(replay.summary, replay.jobs) | size_columns(sizes)
+    metrics |= optional_metrics(replay.summary, replay.jobs, size_unit([replay.jobs]))
     row = {"error": None, "decisions_hash": replay.summary["decisions_hash"], **metrics}
     idle = [f"warning: {text}" for text in idle_warnings(replay.jobs)]
     return {"row": row, "notes": [*map(with_own_paths, notes[:100]), *idle]}
