@@ -1,17 +1,20 @@
-"""The three speed goals of Volcano sessions, each a ratio of CPU times in one run."""
+"""The speed goals of Volcano sessions, each a ratio of CPU times in one run."""
 
 import argparse
 import random
 import resource
 import time
 from pathlib import Path
+from statistics import median
 
 from attrs import evolve
 
 from gangsched import Engine, replay_trace
 from gangsched.gc_tuning import calm_collector
+from gangsched_framework.hypernodes import HyperNode, NetworkTopology
 from gangsched_framework.objects import QUEUE_NAME, Queue
 from gangsched_framework.testing import make_node, make_pod_group, make_pods
+from gangsched_framework.volcano.tiers import DEFAULT_VOLCANO
 
 EXAMPLES = Path(__file__).parents[1] / "examples"
 
@@ -57,6 +60,33 @@ def gangs(scale):
         print(f"gangs, {what}: kube {kube:.0f} µs a pod, session {volcano:.0f} µs, ratio {volcano / kube:.2f} (goal 4)")
 
 
+def topology(scale):
+    """1,000 gangs of 8 on 5,000 nodes in racks of 20, spines of 10 racks and one core, with and without a hard tier."""
+    count, pod = int(1000 * scale), template("volcano", cpu=16, memory="64Gi")
+    racks = [HyperNode(f"r{i}", 1, nodes=tuple(f"node-{20 * i + n}" for n in range(20))) for i in range(count // 4)]
+    names = tuple(rack.name for rack in racks)
+    spines = [HyperNode(f"s{i}", 2, children=names[i : i + 10]) for i in range(0, len(racks), 10)]
+    tree = [*racks, *spines, HyperNode("core", 3, children=tuple(spine.name for spine in spines))]
+
+    def once(plugin, wish):
+        tiers = [{"plugins": [{"name": option.name} for option in tier]} for tier in DEFAULT_VOLCANO.tiers]
+        tiers[-1]["plugins"] += [{"name": "network-topology-aware"}] if plugin else []
+        engine = Engine({"actions": "enqueue, allocate, backfill", "tiers": tiers})
+        engine.apply(*map(node, range(5 * count)), *(tree if plugin else ()), *gang("first", pod, 1))
+        engine.run()  # builds the node table
+        engine.advance(1)
+        for group, *pods in (gang(f"job-{i}", pod, 8) for i in range(count)):
+            engine.apply(evolve(group, network_topology=wish), *pods)
+        cycles, _ = timed(engine.run_ready)
+        assert len(engine.bindings) == 8 * count + 1
+        return cycles
+
+    rounds = [(once(True, NetworkTopology(tier=1)), once(True, None), once(False, None)) for _ in range(3)]
+    hard, *others = map(median, zip(*rounds, strict=True))
+    for what, plain in zip(("no constraint", "neither plugin nor HyperNodes"), others, strict=True):
+        print(f"topology: hard rack tier {hard:.2f} s, {what} {plain:.2f} s, ratio {hard / plain:.2f} (goal 3)")
+
+
 def backlog(scale):
     """1,000 queues and over 20,000 waiting jobs of 24 shapes on 1,000 nodes; then one node doubles in size."""
     count, draw = int(1000 * scale), random.Random(1)
@@ -94,7 +124,7 @@ def philly(scale):
 
 
 def main():
-    cases = {case.__name__: case for case in (gangs, backlog, philly)}
+    cases = {case.__name__: case for case in (gangs, topology, backlog, philly)}
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("case", nargs="?", choices=cases, help="all of them by default")
     parser.add_argument("--scale", type=float, default=1)

@@ -49,9 +49,12 @@ def configuration(draw):
 
 def state_of(session, plugins):
     quota = plugins.get("proportion") or plugins["capacity"]
+    topology = plugins.get("network-topology-aware")
     return (
         [(key, task.status, task.node_name) for key, task in session.tasks.items()],
         [(job.allocated, repr(job.counts), repr(job.roles)) for job in session.jobs.values()],
+        [(repr(each.counts), each.hypernode) for job in session.jobs.values() for each in job.sub_jobs],
+        topology and topology._usage.used().tolist(),
         [(queue.allocated, quota.attributes(queue)) for queue in session.queues.values()],
         [(node.idle, node.releasing, node.future_idle) for node in session.nodes],
         [(list(node.pods), node.requested_milli_cpu, dict(node.used_ports)) for node in session.snapshot.all_nodes],
@@ -59,9 +62,11 @@ def state_of(session, plugins):
 
 
 class Story:
+    node_numbers = "12345"
+
     def __init__(self, seed, folder):
         self.draw, self.folder, self.seen = random.Random(seed), folder, Counter()
-        self.fast, self.plain = Engine(configuration(self.draw)), Engine()
+        self.fast, self.plain = Engine(self.configuration()), Engine()
         self.plain._build(self.fast.config, Settings(oracle=True), self.fast.registry)
         self.templates = SIMPLE * 2 + self.draw.sample(SPECIAL, self.draw.choice((0, 2, 5)))
         self.graceful, self.succeeded, self.names = self.draw.random() < 0.5, [], iter(range(10**6))
@@ -69,6 +74,9 @@ class Story:
         for name in "abc":
             self.set_queue(name)
             self.set_node()
+
+    def configuration(self):
+        return configuration(self.draw)
 
     def apply(self, *objects):
         self.fast.apply(*objects)
@@ -83,7 +91,7 @@ class Story:
     def set_node(self):
         pick = self.draw.choice
         size = {"cpu": pick((3, 4, 6)), "memory": "16Gi", "pods": pick((3, 20)), "nvidia.com/gpu": pick((0, 2))}
-        node = make_node(f"n{pick('12345')}").capacity(**size).label("zone", pick("ab"))
+        node = make_node(f"n{pick(self.node_numbers)}").capacity(**size).label("zone", pick("ab"))
         self.apply(pick([node] * 4 + [node.taint("hard"), node.taint("soft", effect="PreferNoSchedule")]).obj())
 
     def submit(self, elastic=False):
@@ -165,7 +173,9 @@ class Story:
         evictions = [each for each in report.decisions if isinstance(each, Evict) and report.jobs is not None]
         for evict in evictions:
             same = queues.get(pods[evict.pod].group_key) == queues.get(evict.by)
-            assert ("preempt" if same else "reclaim") in engine.config.volcano.actions
+            assert ("preempt" if same else "reclaim") in [
+                each.removeprefix("gang") for each in engine.config.volcano.actions
+            ]
             self.seen["preempted" if same else "reclaimed"] += 1
         holding = [pod for pod in world.pods.values() if pod.node_name and not pod.deleting]
         best_effort = [pod for pod in world.pods.values() if not pod.node_name and not pod.incoming.requested.milli_cpu]

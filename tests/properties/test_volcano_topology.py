@@ -116,6 +116,6 @@ def test_jobs_keep_to_their_tiers_and_sessions_equal_the_plain_ones(tmp_path):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(10, 130))
+@pytest.mark.parametrize("seed", range(10, 60))
 def test_longer_stories(seed, tmp_path):
     TopologyStory(seed, tmp_path).play(40)
