@@ -68,6 +68,19 @@ class DomainScore:
 
 
 @value(eq=False)
+class ResourceFit:
+    """A filter passes exactly the nodes that have ``amounts`` of the resources ``names`` free. Built-ins only.
+
+    The amounts are positive, and each pod that is placed takes them. ``refusals(rows, free, allocatable)`` tells why
+    the filter would reject those rows; each matrix has a row for each resource and a column for each of ``rows``.
+    """
+
+    names: tuple[str, ...]
+    amounts: tuple[int, ...]
+    refusals: Callable[[Rows, NDArray[np.int64], NDArray[np.int64]], Refusals]
+
+
+@value(eq=False)
 class FilterColumn:
     """A Filter over the whole node table, which has one row for each node.
 
@@ -94,6 +107,7 @@ class FilterColumn:
     beside: Callable[[int, Sequence[Pod]], bool] | None = None
     reason: Callable[[int], int] | None = None
     facts: Callable[[int], Any] | None = None
+    resources: ResourceFit | None = None
 
 
 @value(eq=False)

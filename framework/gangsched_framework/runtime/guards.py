@@ -21,7 +21,7 @@ from typing import Any, cast
 
 from attrs import evolve, fields, frozen
 
-from gangsched_framework.columns import Columns, DomainFilter, DomainScore, FilterColumn, ScoreColumn
+from gangsched_framework.columns import Columns, DomainFilter, DomainScore, FilterColumn, ResourceFit, ScoreColumn
 from gangsched_framework.errors import ConfigurationError, InvariantError, PluginError, on_one_line
 from gangsched_framework.events import ClusterEvent, ClusterEventWithHint, Hint
 from gangsched_framework.interface import PodGroupPostFilterResult, PostFilterResult, PreHint
@@ -308,6 +308,8 @@ class Guard:
 
     def _columnar(self, part: Any) -> Any:
         """A columnar form, or a part of one, with each of its functions guarded."""
+        if isinstance(part, ResourceFit):  # a subclass may have changed the filter that this describes
+            return None
         if isinstance(part, _COLUMNAR):
             held = {each.name: getattr(part, each.name) for each in fields(type(part))}
             return evolve(part, **{name: self._columnar(each) for name, each in held.items()})

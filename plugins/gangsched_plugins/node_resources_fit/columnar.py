@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from array import array
 from collections.abc import Sequence
+from functools import partial
 
 import numpy as np
 from numpy.typing import NDArray
 
-from gangsched_framework.columns import FilterColumn, Refusals
+from gangsched_framework.columns import FilterColumn, Refusals, ResourceFit
 from gangsched_framework.objects import Pod
 from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, MEMORY, PODS
 from gangsched_framework.state.node_table import NodeTable
@@ -113,9 +114,16 @@ def filter_column(demand: Demand, table: NodeTable, rooms: ByNodes[tuple[str, ..
         return True
 
     def refusals(rows: Rows) -> Refusals:
-        return _refusals(rows, room.pods, names, checks)
+        at_rows = slice(None) if len(rows) == len(pods_used) else rows
+        pairs = [(view(used)[at_rows], view(whole)[at_rows]) for used, whole in (room.pods, *columns)]
+        return _refusals(names, amounts, rows, [whole - used for used, whole in pairs], [whole for _, whole in pairs])
 
-    return FilterColumn(mask, refusals, test, room=open_for, beside=beside, reason=reason, facts=usual.facts)
+    fit = None
+    if all(0 < amount < EXACT for amount in amounts):
+        fit = ResourceFit((PODS, *names), (1, *amounts), partial(_refusals, names, amounts))
+    return FilterColumn(
+        mask, refusals, test, room=open_for, beside=beside, reason=reason, facts=usual.facts, resources=fit
+    )
 
 
 def _asked(demand: Demand) -> dict[str, int]:
@@ -132,26 +140,26 @@ def _asked(demand: Demand) -> dict[str, int]:
 
 
 def _refusals(
-    rows: Rows,
-    pods: tuple[array[int], array[int]],
     names: Sequence[str],
-    checks: Sequence[tuple[int, array[int], array[int]]],
+    amounts: Sequence[int],
+    rows: Rows,
+    free: Sequence[Vector] | Vector,
+    allocatable: Sequence[Vector] | Vector,
 ) -> Refusals:
-    at_rows = slice(None) if len(rows) == len(pods[0]) else rows
-    pods_used, pods_allocatable = (view(column)[at_rows] for column in pods)
-    code = (pods_used >= pods_allocatable).astype(np.int64)  # bit 0: too many pods; then two a resource
-    for at, (amount, used, allocatable) in enumerate(checks):
-        whole = view(allocatable)[at_rows]
-        lacks = amount > whole - view(used)[at_rows]
-        hopeless = lacks & (amount > whole)
-        code |= (lacks.astype(np.int64) << (2 * at + 1)) | (hopeless.astype(np.int64) << (2 * at + 2))
+    """``free`` and ``allocatable`` hold a vector over ``rows`` for pods, and then one for each of ``names``."""
+    code = (free[0] < 1).astype(np.int64)  # bit 0: too many pods; then two a resource
+    for at, amount in enumerate(amounts):
+        lacks = amount > free[at + 1]
+        if np.count_nonzero(lacks):
+            hopeless = lacks & (amount > allocatable[at + 1])
+            code |= (lacks.astype(np.int64) << (2 * at + 1)) | (hopeless.astype(np.int64) << (2 * at + 2))
     if len(code) and np.minimum.reduce(code) == np.maximum.reduce(code):
         if code[0]:
             yield _status(int(code[0]), names), rows
         return
-    for number in np.unique(code):
+    for number in np.unique(code).tolist():
         if number:
-            yield _status(int(number), names), rows[code == number]
+            yield _status(number, names), rows[code == number]
 
 
 def _status(code: int, names: Sequence[str]) -> Status:

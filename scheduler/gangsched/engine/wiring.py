@@ -187,4 +187,6 @@ def _retry_skipper(
         return None
     memo.lasting = True
     order = RetryOrder(next(iter(handle.frameworks.values())))  # one QueueSort serves all profiles
-    return RetrySkipper(handle.world, queue, memo, order, outbox)
+    # Under sampling, even a failed attempt may move the start of the next node search.
+    all_nodes = all(framework.capabilities.all_nodes for framework in handle.frameworks.values())
+    return RetrySkipper(handle.world, queue, memo, order, outbox, count_slots=all_nodes)

@@ -62,7 +62,11 @@ class Accelerators:
         if self._key is None or self._key.signed:  # this attempt may have shown that a plugin reads a node's pods
             self._key = memo.key(framework, tree, leaves)
         if self._key is not None:
-            memo.put(framework, self._key, refusal)
+            counted = self.skipper is not None and self.skipper.shortage(framework, self._key, refusal) is not None
+            # A tree with a running pod is not suspended, so nothing counts its slots.
+            memo.put(
+                framework, self._key, refusal, watch=not counted or memo.world.forest.scheduled_count(tree.key) > 0
+            )
             self._refusal = refusal
 
     def requeued(self, framework: Framework, root: EntityKey) -> None:

@@ -111,6 +111,8 @@ class Refusal:
     @cached_property
     def record(self) -> tuple[Hashable, ...]:
         """What a decision log shows of it: codes and rejecting plugins, no texts."""
-        errors = ((pod.status.code, pod.fit_error) for pod in self.pods)
-        pods = ((code, frozenset() if e is None else e.unschedulable_plugins) for code, e in errors)
-        return (self.root.code, tuple(s.code for s in self.groups), tuple(pods))
+        shown = {  # most pods of a gang share one failure
+            pod: (pod.status.code, frozenset() if pod.fit_error is None else pod.fit_error.unschedulable_plugins)
+            for pod in dict.fromkeys(self.pods)
+        }
+        return (self.root.code, tuple(s.code for s in self.groups), tuple(map(shown.__getitem__, self.pods)))

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from operator import attrgetter
 from typing import Generic, TypeVar
 
-from attrs import define, field
+from attrs import define, evolve, field
 
 from gangsched_framework.fair_order import Key
 from gangsched_framework.objects import EntityKey
@@ -24,7 +24,7 @@ _DUE = attrgetter("due")
 
 @define(eq=False)
 class Batch(Generic[F]):
-    """Equal trees that last failed at the same instant and have the same backoff, so they are ``due`` together.
+    """Trees that last failed at the same instant and have the same backoff, so they are ``due`` together.
 
     ``delays`` are the backoff durations from the current one on; the last one repeats. ``rounds`` counts the skipped
     retries. ``failure`` is how the latest would have ended, and ``serial`` is the caller's number for it.
@@ -57,7 +57,7 @@ class Batch(Generic[F]):
 
 @define(eq=False)
 class Batches(Generic[F]):
-    """The batches of one class of equal trees, in order of their next retry. ``due`` is the earliest."""
+    """The batches of one class of trees, in order of their next retry. ``due`` is the earliest."""
 
     batches: list[Batch[F]] = field(factory=list)
     due: int = NEVER
@@ -73,6 +73,18 @@ class Batches(Generic[F]):
             self.due = min(self.due, batch.due)
         insort(batch.members, member)
         self._joined[member[1]] = batch.rounds
+
+    def adopt(self, member: Member, source: Batch[F], skipped: int) -> None:
+        """Add a tree as ``remove`` of other batches returned it. Its timer goes on where it was."""
+        timer = source.last, source.delays, source.serial
+        equal = (each for each in self.batches if (each.last, each.delays, each.serial) == timer)
+        batch = next((each for each in equal if each.failure is source.failure), None)
+        if batch is None:
+            batch = evolve(source, members=[])
+            insort(self.batches, batch, key=_DUE)
+            self.due = min(self.due, batch.due)
+        insort(batch.members, member)
+        self._joined[member[1]] = batch.rounds - skipped
 
     def remove(self, member: Member) -> tuple[Batch[F], int]:
         """Take a tree out. Returns its batch and the number of retries it skipped."""
@@ -98,7 +110,7 @@ class Batches(Generic[F]):
         """
         due = self.due_before(until)
         waiting = self.batches[len(due) :]
-        retried: dict[tuple[int, int], Batch[F]] = {}
+        retried: dict[tuple[int, tuple[int, ...]], Batch[F]] = {}
         total = 0
         for batch in due:
             size = len(batch.members)
@@ -113,7 +125,7 @@ class Batches(Generic[F]):
             batch.rounds += rounds
             total += count * rounds
             batch.failure, batch.serial = failure, serial
-            timer = batch.last, batch.delays[0]
+            timer = batch.last, batch.delays
             retried[timer] = self._merge(retried[timer], batch) if timer in retried else batch
         self.batches = sorted([*waiting, *retried.values()], key=_DUE)
         self.due = self.batches[0].due

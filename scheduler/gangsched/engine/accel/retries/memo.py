@@ -50,7 +50,7 @@ class MemoKey:
 
 
 @frozen(eq=False)
-class _Grounds:
+class Grounds:
     """What a refusal rests on beyond the version of the world: the nodes, the lists, and how each row fares."""
 
     framework: Framework
@@ -63,7 +63,7 @@ class _Grounds:
 class _Kept:
     refusal: Refusal
     version: int
-    grounds: _Grounds | None
+    grounds: Grounds | None
     start: int
     """Where the node search began. Under sampling, another start may give a gang's first pods other nodes."""
 
@@ -146,20 +146,25 @@ class Memo:
         if kept is None or kept.start != self.algorithm.next_start:
             return None
         if kept.version != self.world.version:
-            if kept.grounds is None or not self._hold(kept.grounds, key):
+            if kept.grounds is None or not self.holds(kept.grounds, key):
                 return None
             kept.version = self.world.version
         self.hits += 1
         return kept.refusal
 
+    def is_current(self, key: MemoKey) -> bool:
+        """Whether the key's failure was found or confirmed in the world as it is now."""
+        kept = self._kept.get(key)
+        return kept is not None and kept.version == self.world.version
+
     def empty(self) -> bool:
         """Whether nothing can be known of the world as it is now."""
         return not self._kept or (not self.lasting and self._version != self.world.version)
 
-    def put(self, framework: Framework, key: MemoKey, refusal: Refusal) -> None:
-        """Keep a refusal that was found in the world as it is now."""
+    def put(self, framework: Framework, key: MemoKey, refusal: Refusal, *, watch: bool = True) -> None:
+        """Keep a refusal that was found in the world as it is now; without ``watch``, only until the world changes."""
         self._version = self.world.version
-        grounds = self._grounds(framework, key) if self.lasting and not self.nominations.any() else None
+        grounds = self._watched(framework, key) if watch and self.lasting and not self.nominations.any() else None
         self._kept[key] = _Kept(refusal, self._version, grounds, self.algorithm.next_start)
         self._kept.move_to_end(key)
         if len(self._kept) > MAX_COLUMNS:
@@ -167,14 +172,18 @@ class Memo:
 
     # --- beyond one version of the world ----------------------------------------------------------------------------
 
-    def _grounds(self, framework: Framework, key: MemoKey) -> _Grounds | None:
+    def grounds(self, framework: Framework) -> Grounds:
+        """The grounds of a failure whose rows the caller follows itself."""
+        return Grounds(framework, self.world.table.classes, self.world.listed, ())
+
+    def _watched(self, framework: Framework, key: MemoKey) -> Grounds | None:
         """None when the refusal rests on more than how each node fares with each pod."""
         watches = [self._watch(number) for number in dict.fromkeys(key.columns)]
         known = [watch for watch in watches if watch is not None]
         if key.bound or len(known) < len(watches) or not framework.refusal_lasts(key.priority):
             return None
         marks = tuple((watch, watch.state()) for watch in known)
-        return _Grounds(framework, self.world.table.classes, self.world.listed, marks)
+        return Grounds(framework, self.world.table.classes, self.world.listed, marks)
 
     def _watch(self, number: int) -> ColumnWatch | None:
         column = self.columns.numbered(number)
@@ -187,7 +196,7 @@ class Memo:
             watch = self._watches[number] = ColumnWatch(column, self.world.table)
         return watch
 
-    def _hold(self, grounds: _Grounds, key: MemoKey) -> bool:
+    def holds(self, grounds: Grounds, key: MemoKey) -> bool:
         """Whether a refusal stands though the world has changed."""
         if self.nominations.any():
             return False

@@ -1,74 +1,61 @@
 """Skips the backoff retries of trees that are known to fail again (docs/accelerators.md).
 
-A tree that fails is suspended in the queue. While the memo holds its failure, its retries are only counted. When the
-tree resumes, it gets the attempts, timestamps, backoff and conditions that those retries would have left.
+A tree that fails is suspended in the queue. While it is known to fail again, its retries are only counted. When
+the tree resumes, it gets the attempts, timestamps, backoff and conditions that those retries would have left.
 """
 
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Hashable, Sequence
+from collections.abc import Hashable
 from functools import partial
 
-from attrs import define, evolve, field
+from attrs import evolve
 
-from gangsched.engine.accel.retries.batches import NEVER, Batch, Batches, Member
+from gangsched.engine.accel.retries.batches import NEVER, Batch, Member
 from gangsched.engine.accel.retries.memo import Memo, MemoKey
 from gangsched.engine.accel.retries.order import RetryOrder
+from gangsched.engine.accel.retries.slot_counts import Shortage
+from gangsched.engine.accel.retries.tree_classes import EqualTrees, GangsWithoutSlots, Outcome, Tree, TreeClass
 from gangsched.engine.cluster.world import World
 from gangsched.engine.model.conditions import group_condition, pod_condition
 from gangsched.engine.model.decisions import SetCondition, SetGroupCondition
 from gangsched.engine.model.outbox import Outbox
 from gangsched.engine.model.report import GroupVerdict, Refused, SkippedRetries
-from gangsched.engine.model.results import Refusal
+from gangsched.engine.model.results import Failure, Refusal
 from gangsched_framework.events import Action, ClusterEvent, Resource
 from gangsched_framework.fair_order import Key
 from gangsched_framework.framework import Framework
-from gangsched_framework.objects import POD, EntityKey, Pod
+from gangsched_framework.objects import POD, EntityKey
 from gangsched_queue.entities import Entity, QueuedPodGroupInfo
 from gangsched_queue.scheduling_queue import SchedulingQueue
 from gangsched_queue.settings import SECOND
 
 Position = tuple[Key, Member]
 
-
-@define(eq=False)
-class _Class:
-    """Suspended trees of one tenant that have the same memo key and were rejected by the same plugins.
-
-    As of ``version``, the queue order would not pop them (``passed_over``), or they are known to fail (``fails``).
-    """
-
-    identity: Hashable
-    framework: Framework
-    key: MemoKey
-    failure: Refusal
-    timers: Batches[Refusal] = field(factory=Batches[Refusal])
-    version: Hashable = None
-    passed_over: bool = False
-    fails: bool = False
-
-
-@define(eq=False)
-class _Tree:
-    entity: QueuedPodGroupInfo
-    pods: Sequence[Pod]
-    member: Member
-    cls: _Class
+FEW_SHAPES = 16
+"""Up to this many shapes of suspended trees, asking the memo about each costs less than counting slots."""
 
 
 class RetrySkipper:
-    """Runs the timers of suspended trees. ``skipped`` counts the attempts that were not run."""
+    """Runs the timers of suspended trees. ``skipped`` counts the attempts that were not run.
 
-    def __init__(self, world: World, queue: SchedulingQueue, memo: Memo, order: RetryOrder, outbox: Outbox) -> None:
+    Without ``count_slots``, only the memo tells which trees fail again.
+    """
+
+    def __init__(
+        self, world: World, queue: SchedulingQueue, memo: Memo, order: RetryOrder, outbox: Outbox, *, count_slots: bool
+    ) -> None:
         self.skipped = 0
+        self._may_count = count_slots
+        self._counting = False
         self._world = world
         self._queue = queue
         self._memo = memo
         self._order = order
         self._outbox = outbox
-        self._classes: dict[Hashable, _Class] = {}
-        self._trees: dict[EntityKey, _Tree] = {}
+        self._classes: dict[Hashable, TreeClass] = {}
+        self._trees: dict[EntityKey, tuple[Tree, TreeClass]] = {}
         self._unsettled: list[SkippedRetries] = []
         self._settled: list[SkippedRetries] = []
         # A group's new condition is an event. It wakes the plain pods that these plugins rejected, so it must not come
@@ -91,20 +78,42 @@ class RetrySkipper:
         if self._memo.key(framework, popped.tree, popped.leaves) != key:  # it changed during its cycle
             self._queue.resume(root)
             return
-        identity = evolve(key, judged=()) if key.judged else key, failure.record, self._order.tenant(entity)
+        # Events during the cycle may have outdated a failure that came from the memo.
+        shortage = self.shortage(framework, key, failure) if self._memo.is_current(key) else None
+        tree = Tree(entity, [info.pod for info in popped.members()], self._order.member(entity), key, failure, shortage)
+        self._file(framework, tree, shortage).add(tree, self._queue.waiting.backoff.durations(entity))
+
+    def shortage(self, framework: Framework, key: MemoKey, failure: Refusal) -> Shortage | None:
+        """The failure as a lack of slots, if counting them can tell how later retries end."""
+        if not self._counting or not self._memo.holds(self._memo.grounds(framework), key):
+            return None
+        return Shortage.of(self._memo, key, failure)
+
+    def _file(self, framework: Framework, tree: Tree, shortage: Shortage | None) -> TreeClass:
+        """Find or make the tree's class, and note it. The caller starts the timer."""
+        key, tenant = tree.key, self._order.tenant(tree.entity)
+        identity: Hashable
+        if shortage is None:
+            identity = evolve(key, judged=()) if key.judged else key, tree.failure.record, tenant
+        else:
+            cluster = self._world.table.classes, self._world.listed, key.versions
+            priorities = key.priority, tree.entity.priority
+            identity = key.profile, priorities, tenant, cluster, shortage.node_filters, shortage.fit.names
         cls = self._classes.get(identity)
         if cls is None:
-            cls = self._classes[identity] = _Class(identity, framework, key, failure)
-        member = self._order.member(entity)
-        self._trees[root] = _Tree(entity, [info.pod for info in popped.members()], member, cls)
-        cls.timers.add(member, entity.timestamp, self._queue.waiting.backoff.durations(entity), failure)
+            kind = EqualTrees if shortage is None else GangsWithoutSlots
+            cls = self._classes[identity] = kind(identity, self._memo, framework, tree)
+            if self._may_count and not self._counting:
+                self._counting = len({each.key.columns for each in self._classes.values()}) > FEW_SHAPES
+        self._trees[tree.entity.key] = tree, cls
+        return cls
 
     # --- time ---------------------------------------------------------------------------------------------------------
 
     def next_due(self) -> int | None:
         """The time of the first retry that may end differently, and so has to run."""
-        due = [cls.timers.due for cls in self._due_before(NEVER) if not self._fails(cls)]
-        return max(min(due), self._queue.clock.time) if due else None
+        due = min([cls.next_run() for cls in self._due_before(NEVER)], default=NEVER)
+        return None if due == NEVER else max(due, self._queue.clock.time)
 
     def next_expiry(self, earliest: int) -> int | None:
         """The first time from ``earliest`` on when a timer expires. That of a passed-over tree does not start again."""
@@ -121,8 +130,8 @@ class RetrySkipper:
         """Skip every retry before ``time``, which is at most ``next_due``. Call it before the clock moves."""
         now = self._queue.clock.time
         for cls in self._due_before(time):
-            if now < time and self._fails(cls):
-                self.skipped += cls.timers.skip(now, time, cls.failure, self.skipped + 1)
+            if now < time <= cls.next_run():
+                self.skipped += cls.timers.skip(now, time, cls.outcome, self.skipped + 1)
 
     def before_pop(self) -> None:
         """Skip the retries that are due and precede the next attempt that has to run; resume its tree if need be."""
@@ -140,8 +149,9 @@ class RetrySkipper:
         head = self._queue.waiting.active.head()
         positions = [] if head is None else [(order.rank(head[1], head[1].timestamp), order.member(head[1]))]
         for cls in due:
-            if not self._fails(cls):
-                positions += [(self._rank(each), each.members[0]) for each in cls.timers.due_before(now + 1)]
+            if cls.next_run() <= now:
+                batches = cls.timers.due_before(now + 1)
+                positions += [(self._rank(each), member) for each in batches if (member := cls.first_to_run(each))]
         first = min(positions, default=None)
         if first is not None and not order.known:  # let the queue sort all that are due
             for _, key in [m for cls in due for each in cls.timers.due_before(now + 1) for m in each.members]:
@@ -149,18 +159,17 @@ class RetrySkipper:
             return
         take = None if first is None else partial(self._ahead_of, first)
         for cls in due:
-            if cls.fails:
-                self.skipped += cls.timers.skip(now, now + 1, cls.failure, self.skipped + 1, take)
+            self.skipped += cls.timers.skip(now, now + 1, cls.outcome, self.skipped + 1, take)
         if first is not None:
             self._queue.resume(first[1][1])
 
-    def _first_tree(self, batch: Batch[Refusal]) -> _Tree:
-        return self._trees[batch.members[0][1]]
+    def _first_tree(self, batch: Batch[Outcome]) -> Tree:
+        return self._trees[batch.members[0][1]][0]
 
-    def _rank(self, batch: Batch[Refusal]) -> Key:
+    def _rank(self, batch: Batch[Outcome]) -> Key:
         return self._order.rank(self._first_tree(batch).entity, batch.last)
 
-    def _ahead_of(self, position: Position, batch: Batch[Refusal]) -> int:
+    def _ahead_of(self, position: Position, batch: Batch[Outcome]) -> int:
         """How many trees of the batch the queue would pop before ``position``."""
         rank = self._rank(batch)
         if rank == position[0]:
@@ -176,54 +185,48 @@ class RetrySkipper:
         shares = accounts.version if accounts is not None and accounts.tenants else 0
         return self._world.version, shares, self._memo.algorithm.next_start
 
-    def _due_before(self, time: int) -> list[_Class]:
+    def _due_before(self, time: int) -> list[TreeClass]:
         """The classes with a retry before ``time``. A tree that is passed over stays due, and is not retried."""
         due = [cls for cls in self._classes.values() if cls.timers.due < time]
         if not due:
             return due
-        version = self.version()
+        version, outdated = self.version(), []
         for cls in due:
             if cls.version != version:
-                self._refresh(cls, version)
-        return [cls for cls in due if not cls.passed_over]
+                tree = self._first_tree(cls.timers.batches[0])
+                cls.version, cls.passed_over = version, bool(self._queue.waiting.active.why_not(tree.entity))
+                if not cls.passed_over and not cls.refresh(tree):
+                    outdated.append(cls)
+        for cls in outdated:
+            self._hand_to_memo(cls)
+        return self._due_before(time) if outdated else [cls for cls in due if not cls.passed_over]
 
-    def _refresh(self, cls: _Class, version: Hashable) -> None:
-        judges = cls.framework.capabilities.pod_judges
-        tree = self._first_tree(cls.timers.batches[0])
-        cls.version, cls.fails = version, False
-        cls.passed_over = bool(self._queue.waiting.active.why_not(tree.entity))
-        if judges and not cls.passed_over:  # a tenant's quota is part of the memo key
-            judged = tuple(judge.rests_on(tree.pods) for judge in judges)
-            if judged != cls.key.judged:
-                cls.key = evolve(cls.key, judged=judged)
-
-    def _fails(self, cls: _Class) -> bool:
-        """True if a retry now is known to fail with the same codes and plugins; its message may differ."""
-        if not cls.fails:
-            failure = self._memo.get(cls.key)
-            if failure is not None and failure.record == cls.failure.record:
-                cls.failure, cls.fails = failure, True
-        return cls.fails
+    def _hand_to_memo(self, cls: TreeClass) -> None:
+        """Split a class into classes of equal trees, so that one attempt answers for each of them."""
+        del self._classes[cls.identity]
+        for _, key in [member for batch in cls.timers.batches for member in batch.members]:
+            tree, _ = self._trees[key]
+            self._file(cls.framework, tree, None).timers.adopt(tree.member, *cls.remove(tree))
 
     # --- catching up --------------------------------------------------------------------------------------------------
 
     def _catch_up(self, entity: QueuedPodGroupInfo) -> None:
         """The queue's notice that a tree is about to resume: apply its skipped retries to its queue records."""
-        tree = self._trees.pop(entity.key, None)
-        if tree is None:
+        if entity.key not in self._trees:
             return
-        batch, count = tree.cls.timers.remove(tree.member)
-        if not tree.cls.timers.batches:
-            del self._classes[tree.cls.identity]
+        tree, cls = self._trees.pop(entity.key)
+        batch, count = cls.remove(tree)
+        if not cls.timers.batches:
+            del self._classes[cls.identity]
+            self._counting = self._counting and len(self._trees) >= FEW_SHAPES
         if not count:
             return
         record_retries(entity, count, batch.last, batch.due)
-        statuses = zip(self._world.forest.tree(entity.key).walk(), batch.failure.groups, strict=True)
+        failure = tree.failure_after(batch.failure)
+        statuses = zip(self._world.forest.tree(entity.key).walk(), failure.groups, strict=True)
         groups = {info.key: GroupVerdict(status) for info, status in statuses}
-        pods = {}
-        for pod, failure in zip(tree.pods, batch.failure.pods, strict=True):
-            plugins = () if failure.fit_error is None else failure.fit_error.unschedulable_plugins
-            pods[pod.key] = Refused(failure.status, "", tuple(sorted(plugins)))
+        verdicts = {each: _verdict(each) for each in dict.fromkeys(failure.pods)}  # most pods of a gang share one
+        pods = {pod.key: verdicts[each] for pod, each in zip(tree.pods, failure.pods, strict=True)}
         self._unsettled.append(SkippedRetries(entity.key, count, batch.last, batch.serial, groups, pods))
 
     def settle(self, popped: EntityKey | None = None) -> None:
@@ -234,16 +237,24 @@ class RetrySkipper:
         for retries in self._unsettled:
             if retries.entity == popped:
                 continue
-            for name, refused in retries.pods.items():
-                pod = self._world.pods.get(name)
-                if pod is not None and (condition := pod_condition(pod, refused.status, retries.last)) is not None:
-                    self._outbox.emit(SetCondition(name, condition))
+            self._write_pods(retries)
             for key, verdict in retries.groups.items():
                 group = self._world.forest.group(key)
                 if group is not None and (changed := group_condition(group, verdict.status, retries.last)) is not None:
                     self._outbox.emit(SetGroupCondition(key, changed))
         self._settled += self._unsettled
         self._unsettled.clear()
+
+    def _write_pods(self, retries: SkippedRetries) -> None:
+        shown = verdict = condition = None
+        for name, refused in retries.pods.items():
+            pod = self._world.pods.get(name)
+            if pod is None:
+                continue
+            if pod.status is not shown or refused is not verdict:  # most pods of a gang share both
+                shown, verdict, condition = pod.status, refused, pod_condition(pod, refused.status, retries.last)
+            if condition is not None:
+                self._outbox.emit(SetCondition(name, condition))
 
     def count(self, retries: SkippedRetries) -> None:
         """Add skipped retries of an entity that is not suspended. They leave its conditions as they are."""
@@ -254,6 +265,11 @@ class RetrySkipper:
         """The retries that were settled since the last call."""
         taken, self._settled = self._settled, []
         return taken
+
+
+def _verdict(failure: Failure) -> Refused:
+    plugins = () if failure.fit_error is None else failure.fit_error.unschedulable_plugins
+    return Refused(failure.status, "", tuple(sorted(plugins)))
 
 
 def record_retries(entity: Entity, count: int, last: int, due: int) -> None:

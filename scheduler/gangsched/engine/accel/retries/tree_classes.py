@@ -1,0 +1,150 @@
+"""Groups suspended trees so that one check tells which of them would fail again."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Hashable, Sequence
+
+from attrs import define, evolve
+
+from gangsched.engine.accel.retries.batches import NEVER, Batch, Batches, Member
+from gangsched.engine.accel.retries.memo import Memo, MemoKey
+from gangsched.engine.accel.retries.slot_counts import FreeResources, Shortage, Size, SlotCounts
+from gangsched.engine.model.results import Refusal
+from gangsched_framework.framework import Framework
+from gangsched_framework.objects import EntityKey, Pod
+from gangsched_queue.entities import QueuedPodGroupInfo
+
+Outcome = Refusal | FreeResources
+"""How a skipped retry would have ended, or what that follows from."""
+
+
+@define(eq=False)
+class Tree:
+    """A suspended tree, with the key and the failure of its last real attempt."""
+
+    entity: QueuedPodGroupInfo
+    pods: Sequence[Pod]
+    member: Member
+    key: MemoKey
+    failure: Refusal
+    shortage: Shortage | None
+
+    def failure_after(self, outcome: Outcome) -> Refusal:
+        if isinstance(outcome, Refusal):
+            return outcome
+        assert self.shortage is not None
+        return outcome.failure(self.shortage)
+
+
+class TreeClass(ABC):
+    """Suspended trees of one tenant and priority, with their timers.
+
+    A retry has to run unless it is known to fail with the same codes and plugins as before; its message may differ.
+    As of ``version``, a retry that is skipped has ``outcome``, or the queue order would pop no tree (``passed_over``).
+    """
+
+    def __init__(self, identity: Hashable, memo: Memo, framework: Framework, first: Tree) -> None:
+        self.identity = identity
+        self.framework = framework
+        self.timers = Batches[Outcome]()
+        self.version: Hashable = None
+        self.passed_over = False
+        self.outcome: Outcome = first.failure
+        self._memo = memo
+        self.key = first.key
+
+    @abstractmethod
+    def refresh(self, tree: Tree) -> bool:
+        """Read the changed cluster; ``tree`` is any member. False if the class can no longer answer for its trees."""
+
+    @abstractmethod
+    def next_run(self) -> int:
+        """When the first retry that has to run is due, or ``NEVER``."""
+
+    @abstractmethod
+    def first_to_run(self, batch: Batch[Outcome]) -> Member | None:
+        """The first tree of a batch whose retry has to run."""
+
+    def add(self, tree: Tree, delays: tuple[int, ...]) -> None:
+        """Start the timer of a tree that has just failed."""
+        self.timers.add(tree.member, tree.entity.timestamp, delays, tree.failure)
+
+    def remove(self, tree: Tree) -> tuple[Batch[Outcome], int]:
+        """Take a tree out. Returns its batch and the number of retries it skipped."""
+        return self.timers.remove(tree.member)
+
+
+class EqualTrees(TreeClass):
+    """Trees that have the same memo key and were rejected by the same plugins. The memo answers for all of them."""
+
+    def __init__(self, identity: Hashable, memo: Memo, framework: Framework, first: Tree) -> None:
+        super().__init__(identity, memo, framework, first)
+        self._record = first.failure.record
+        self._fails = False
+
+    def refresh(self, tree: Tree) -> bool:
+        self._fails = False
+        if judges := self.framework.capabilities.pod_judges:  # a tenant's quota is part of the memo key
+            judged = tuple(judge.rests_on(tree.pods) for judge in judges)
+            if judged != self.key.judged:
+                self.key = evolve(self.key, judged=judged)
+        return True
+
+    def next_run(self) -> int:
+        if not self._fails:
+            failure = self._memo.get(self.key)
+            if failure is None or (failure is not self.outcome and failure.record != self._record):
+                return self.timers.due
+            self.outcome, self._fails = failure, True
+        return NEVER
+
+    def first_to_run(self, batch: Batch[Outcome]) -> Member | None:
+        return None if self.next_run() == NEVER else batch.members[0]
+
+
+class GangsWithoutSlots(TreeClass):
+    """Gangs of any size that lack resources on the same nodes. Each fails again while its slots stay as many."""
+
+    def __init__(self, identity: Hashable, memo: Memo, framework: Framework, first: Tree) -> None:
+        super().__init__(identity, memo, framework, first)
+        assert first.shortage is not None
+        self._grounds = memo.grounds(framework)
+        self._counts = SlotCounts(memo.world.table, first.shortage)
+        self._sizes: dict[EntityKey, Size] = {}
+        self._counted_at = memo.world.version
+        self._next_run: int | None = None
+
+    def refresh(self, tree: Tree) -> bool:
+        # An open cycle's assumed pods are in the node table, and may yet be reverted.
+        if self._memo.world.held is not None or not self._memo.holds(self._grounds, self.key):
+            return False
+        self._count()
+        return True
+
+    def _count(self) -> None:
+        if self._counted_at != self._memo.world.version:
+            self._counts.refresh()
+            self._counted_at, self._next_run = self._memo.world.version, None
+        self.outcome = self._counts.free
+
+    def next_run(self) -> int:
+        if self._next_run is None:
+            batches = self.timers.batches if self._counts.gained.any() else ()
+            self._next_run = next((each.due for each in batches if self.first_to_run(each)), NEVER)
+        return self._next_run
+
+    def first_to_run(self, batch: Batch[Outcome]) -> Member | None:
+        gained, sizes = self._counts.gained.data, self._sizes  # a memoryview reads single items faster
+        return next((member for member in batch.members if gained[sizes[member[1]].index]), None)
+
+    def add(self, tree: Tree, delays: tuple[int, ...]) -> None:
+        assert tree.shortage is not None
+        self._count()
+        self._sizes[tree.entity.key] = self._counts.add(tree.shortage)
+        super().add(tree, delays)
+
+    def remove(self, tree: Tree) -> tuple[Batch[Outcome], int]:
+        self._counts.remove(self._sizes.pop(tree.entity.key))
+        self._next_run = None
+        return super().remove(tree)

@@ -1,0 +1,107 @@
+"""Retries that are skipped by counting slots, against replays that run every retry."""
+
+from __future__ import annotations
+
+import io
+from random import Random
+
+import pytest
+
+from gangsched import Engine
+from gangsched.engine.accel.retries import skipper
+from gangsched.engine.accel.retries.memo import Memo
+from gangsched.engine.accel.retries.slot_counts import FreeResources
+from gangsched.replay.decision_log import OutcomeLog
+from gangsched_framework.testing import make_node, make_pod, make_pod_group
+from tests.properties.test_idle_retries import compare
+from tests.scheduler.engine.accel.retries.test_skipper import ORDERS, SECOND
+
+GPU = "nvidia.com/gpu"
+
+
+@pytest.fixture
+def always(monkeypatch):
+    """Count slots however few sizes wait."""
+    monkeypatch.setattr(skipper, "FEW_SHAPES", 0)
+
+
+def calls_of(monkeypatch, cls, name):
+    calls, method = [], getattr(cls, name)
+    monkeypatch.setattr(cls, name, lambda *args: calls.append(None) or method(*args))
+    return calls
+
+
+def node(rng, name):
+    amounts = {"cpu": rng.choice((4, 8)), "memory": rng.choice(("8Gi", "16Gi")), "pods": rng.choice((3, 110)), GPU: 4}
+    return make_node(name).capacity(**amounts).label("zone", rng.choice("ab")).obj()
+
+
+def gang(rng, name):
+    size = rng.choice((1, 1, 2, 3, 5))
+    asks = {"cpu": f"{rng.randrange(500, 5000)}m", "memory": f"{rng.randint(1, 9)}Gi", GPU: rng.choice((0, 1, 1, 3))}
+    pods = [make_pod(f"{name}-{at}").requests(**asks).in_group(name) for at in range(size)]
+    if rng.random() < 0.2:
+        pods[-1] = make_pod(f"{name}-{size}").requests(cpu=1).in_group(name)
+    if rng.random() < 0.3:
+        pods = [pod.node_selector("zone", "a") for pod in pods]
+    return [make_pod_group(name).min_count(rng.choice((size, size, 1 + size // 2))).obj(), *(p.obj() for p in pods)]
+
+
+def story(seed, **options):
+    """The bindings, queue and conditions at a few times, and the decision log."""
+    rng, engine, log, seen = Random(seed), Engine(**options), OutcomeLog(io.StringIO()), []
+    engine.on_report.append(log.add)
+    engine.on_skipped.append(lambda retries: log.repeat(retries.entity, retries.count, retries.last))
+    engine.apply(*(node(rng, f"n{at}") for at in range(4)))
+    for step in range(1, 61):
+        what, running = rng.random(), sorted(engine.bindings)
+        if what < 0.55 or not running:
+            engine.apply(*gang(rng, f"g{step}"))
+        elif what < 0.93:
+            job = rng.choice(running).rpartition("-")[0]
+            for pod in [pod for key, pod in engine.core.world.pods.items() if key.startswith(f"{job}-")]:
+                engine.delete(pod)
+        elif what < 0.98:
+            engine.apply(node(rng, f"n{rng.randrange(5)}"))
+        else:
+            engine.apply(make_pod(f"victim{step}-0").requests(cpu="100m").priority(-1).obj())
+        engine.run_until(engine.now + rng.choice((0, 1, 2, 2, 6, 25)) * SECOND // 2)
+        if step % 20 == 0:
+            queue = engine.queue_state()
+            seen.append((queue, {key: (pod.node_name, pod.status) for key, pod in engine.core.world.pods.items()}))
+    engine.core._check()
+    log.close()
+    return seen, sorted(log.sink.getvalue().splitlines())
+
+
+@pytest.mark.parametrize("order", ["default", "hdrf", "stable", "undeclared"])
+@pytest.mark.parametrize("seeds", [range(2), pytest.param(range(2, 30), marks=pytest.mark.slow)], ids=["few", "many"])
+def test_gangs_of_many_sizes_end_as_if_every_retry_ran(always, monkeypatch, order, seeds):
+    messages, options = calls_of(monkeypatch, FreeResources, "failure"), ORDERS.get(order, {})
+
+    for seed in seeds:
+        assert story(seed, idle=True, **options) == story(seed, idle=False, **options), seed
+
+    assert len(messages) > 10
+
+
+@pytest.mark.parametrize("seeds", [range(6), pytest.param(range(6, 90), marks=pytest.mark.slow)], ids=["few", "many"])
+def test_native_traces_end_as_if_every_retry_ran(always, tmp_path, seeds):
+    compare(tmp_path, seeds)
+
+
+def test_an_event_does_not_visit_every_waiting_size(monkeypatch):
+    engine = Engine(idle=True)
+    engine.apply(make_node("n").capacity(cpu=1, pods=110).obj())
+    for at in range(200):
+        pod = make_pod(f"g{at}").requests(cpu=f"{2000 + at}m").in_group(f"g{at}")
+        engine.apply(make_pod_group(f"g{at}").min_count(1).obj(), pod.obj())
+    engine.run_until(100 * SECOND)
+    asked, reports = calls_of(monkeypatch, Memo, "get"), []
+    engine.on_report.append(reports.append)
+
+    engine.run_until(101 * SECOND, lambda: engine.apply(make_pod("small").requests(cpu="1m").obj()))
+    engine.run_until(1000 * SECOND)
+
+    assert len(reports) == 1
+    assert len(asked) < 40
