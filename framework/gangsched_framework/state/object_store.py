@@ -10,8 +10,11 @@ from gangsched_framework.claims.stored import Stored
 from gangsched_framework.claims.volumes import VolumeObject
 from gangsched_framework.claims.writes import ClaimWrite, Target
 from gangsched_framework.saved_state import State
+from gangsched_framework.state.change_log import ChangeLog
 
 T = TypeVar("T", bound=Stored)
+
+_MAX_LOGGED = 1 << 16
 
 
 class Lister(Generic[T]):
@@ -23,6 +26,8 @@ class Lister(Generic[T]):
         self._objects: dict[str, T] = {}
         self._index: dict[Hashable, dict[str, T]] = {}
         self.index_keys: Collection[Hashable] = self._index.keys()
+        self.index_log = ChangeLog[Hashable]()
+        """The index keys of the objects that changed."""
 
     def get(self, key: str) -> T | None:
         """``key`` is ``namespace/name``, or the name of a cluster-wide object."""
@@ -37,14 +42,18 @@ class Lister(Generic[T]):
 
     def _show(self, key: str, new: T | None) -> None:
         self.version += 1
+        if len(self.index_log.entries) > _MAX_LOGGED:
+            self.index_log.restart()
         if (old := self._objects.pop(key, None)) is not None:
-            for each in set(old.index_keys()):
+            for each in dict.fromkeys(old.index_keys()):
+                self.index_log.entries.append(each)
                 del self._index[each][key]
                 if not self._index[each]:
                     del self._index[each]
         if new is not None:
             self._objects[key] = new
             for each in new.index_keys():
+                self.index_log.entries.append(each)
                 self._index.setdefault(each, {})[key] = new
 
 

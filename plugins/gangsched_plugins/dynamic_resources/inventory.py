@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Hashable, Iterable, Mapping, Sequence
 from operator import attrgetter
 
 from attrs import define, field, frozen
@@ -56,14 +56,23 @@ class Inventory:
 
     def __init__(self, handle: Handle) -> None:
         self._handle = handle
-        self._versions = (-1, -1)
+        self.versions = (-1, -1)
         self._nodes: dict[str, NodeDevices] = {}
         self._pools: dict[tuple[str, str], Pool] = {}
+        self._reached_from: dict[Hashable, set[str]] = {}
 
     def refresh(self) -> None:
         versions = self._handle.lister(ResourceSlice).version, self._handle.lister(DeviceClass).version
-        if versions != self._versions or self._handle.oracle:
-            self._versions, self._nodes, self._pools = versions, {}, {}
+        if versions != self.versions or self._handle.oracle:
+            self.versions, self._nodes, self._pools, self._reached_from = versions, {}, {}, {}
+
+    def nodes_near(self, keys: Iterable[Hashable]) -> set[str]:
+        """The nodes asked about so far that reach the pool of any device id among ``keys``.
+
+        The whole pool counts, because its devices may share counters.
+        """
+        pools = {key[:2] for key in keys if isinstance(key, tuple)}
+        return {name for pool in pools for name in self._reached_from.get(pool, ())}
 
     def of(self, node: Node) -> NodeDevices:
         found = self._nodes.get(node.name)
@@ -82,6 +91,7 @@ class Inventory:
             pool = self._pools[key]
             if near := [d for d in pool.devices if d.node_name in ("", node.name) and selects(d.node_selector, node)]:
                 pools[key] = pool
+                self._reached_from.setdefault(key, set()).add(node.name)
                 if not pool.problem:
                     devices += near
         return NodeDevices(node, pools, devices)

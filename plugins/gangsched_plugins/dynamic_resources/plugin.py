@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable, Mapping, Sequence
+from collections.abc import Container, Hashable, Iterable, Mapping, Sequence
 from typing import Any
 
 from attrs import frozen
@@ -102,6 +102,15 @@ class DynamicResources(ClaimWriter):
         ranked = any("/" in alternatives[0].name for claim in claims for alternatives in claim.spec.requests)
         return _Claims(claims, unallocated, classes, ranked)
 
+    def sign_claims(self, pod: Pod) -> Hashable:
+        """See ``AllocatesDevices``. A subclass may read more than the claims, so its answers are not cached."""
+        if type(self) is not DynamicResources or isinstance(claims := self._prepare(pod), Status):
+            return None
+        return self._inventory.versions, *map(_signature, claims.all)
+
+    def nodes_near(self, keys: Iterable[Hashable]) -> Iterable[str]:
+        return self._inventory.nodes_near(keys)
+
     def _check(self, prepared: _Claims, node: NodeInfo) -> Status | None:
         found = self._allocate(prepared, node.node)
         return found if isinstance(found, Status) else None
@@ -190,6 +199,11 @@ class DynamicResources(ClaimWriter):
 
     def _has_its_claims(self, pod: Pod, old: Pod, new: Pod) -> bool:
         return self.pre_enqueue(new) is None
+
+
+def _signature(claim: ResourceClaim) -> Hashable:
+    held = claim.allocation
+    return claim.spec.requests, claim.spec.constraints, held and (held.devices, held.node_selector)
 
 
 def _claim_helps(pod: Pod, old: ResourceClaim | None, new: ResourceClaim | None) -> bool:

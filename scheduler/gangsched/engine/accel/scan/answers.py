@@ -1,4 +1,7 @@
-"""Calls a plugin that has no columns, and caches its answers if it declares ``locality = "node"`` and ``sign_pod``."""
+"""Calls a plugin that has no columns, and caches its answers if it declares ``locality = "node"`` and ``sign_pod``.
+
+The answers of DynamicResources are cached too, by what the claims ask for.
+"""
 
 from __future__ import annotations
 
@@ -10,8 +13,11 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gangsched.engine.cluster.world import World
+from gangsched_framework.claims.allocating import AllocatesDevices
+from gangsched_framework.claims.devices import ResourceClaim
 from gangsched_framework.columns import Mask
 from gangsched_framework.cycle_state import CycleState
+from gangsched_framework.interface import MAX_NODE_SCORE
 from gangsched_framework.objects import Pod
 from gangsched_framework.runtime.capabilities import NodePlugin
 from gangsched_framework.runtime.guards import call_for_nodes
@@ -79,6 +85,19 @@ class Answers:
             self._unscored[unknown] = False
         return self._scores[rows]
 
+    def normalized(self, state: CycleState, pod: Pod, rows: Rows) -> NDArray[np.int64]:
+        """The plugin's final scores of ``rows``, which are all the feasible nodes."""
+        scores = self.scores(state, pod, rows)
+        if getattr(self._plugin, "normalize_score", None) is not None:
+            values, infos = scores.tolist(), self._table.infos
+            status = self._plugin.normalize_score(state, pod, [infos[row] for row in rows.tolist()], values)
+            if status is not None and not status.ok:
+                raise NeedsPlainSearch
+            scores = as_scores(values)
+        if scores.min() < 0 or scores.max() > MAX_NODE_SCORE:
+            raise NeedsPlainSearch
+        return scores
+
 
 def as_scores(values: Sequence[object]) -> NDArray[np.int64]:
     try:
@@ -123,27 +142,53 @@ class _CachedAnswers(Answers):
         return infos if name in self._readers else [_WatchedNode(info, name, self._readers) for info in infos]
 
 
+class _DeviceAnswers(Answers):
+    """Answers that stay until a device near their node is taken or freed."""
+
+    def __init__(self, plugin: AllocatesDevices, world: World) -> None:
+        super().__init__(plugin, world.table)
+        self._changes = world.store.lister(ResourceClaim).index_log.cursor()
+
+    def follow(self) -> None:
+        keys = self._changes.read()
+        if keys is None:
+            self._clear()
+            return
+        for name in self._plugin.nodes_near(keys):
+            if (row := self._table.row_of.get(name)) is not None:
+                self._verdicts[row] = _UNKNOWN
+                self._unscored[row] = True
+
+    def normalized(self, state: CycleState, pod: Pod, rows: Rows) -> NDArray[np.int64]:
+        scores = self.scores(state, pod, rows)
+        return MAX_NODE_SCORE * scores // highest if (highest := int(scores.max())) else scores
+
+
 class AnswerCache:
     """Answers by plugin and pod signature. A change to any Node, or to an object that plugins list, drops them all."""
 
     def __init__(self, world: World) -> None:
         self._world = world
         self._version: object = None
-        self._kept: OrderedDict[tuple[int, Hashable], _CachedAnswers] = OrderedDict()
+        self._kept: OrderedDict[tuple[int, Hashable], _CachedAnswers | _DeviceAnswers] = OrderedDict()
         self._readers: set[str] = set()
 
     def of(self, each: NodePlugin, pod: Pod) -> Answers:
         """The current answers for this pod; empty ones if the plugin allows no cache."""
         world, table = self._world, self._world.table
-        if each.sign_pod is None:
-            return Answers(each.plugin, table)
+        plugin: Any = each.plugin
+        if each.sign_pod is not None:
+            signature = each.sign_pod(pod)
+        elif not hasattr(plugin, "sign_claims") or (signature := plugin.sign_claims(pod)) is None:
+            return Answers(plugin, table)
         if self._version != (table.classes, world.listed):
             self._version = (table.classes, world.listed)
             self._kept.clear()
-        key = (id(each.plugin), each.sign_pod(pod))
+        key = (id(plugin), signature)
         answers = self._kept.get(key)
         if answers is None:
-            answers = self._kept[key] = _CachedAnswers(each.plugin, table, self._readers)
+            answers = _CachedAnswers(plugin, table, self._readers) if each.sign_pod else _DeviceAnswers(plugin, world)
+            self._kept[key] = answers
             if len(self._kept) > MAX_SIGNATURES:
                 self._kept.popitem(last=False)
         self._kept.move_to_end(key)

@@ -2,17 +2,14 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import numpy as np
 from numpy.typing import NDArray
 
 from gangsched.engine.accel.columns.signature_column import SignatureColumn
-from gangsched.engine.accel.scan.answers import AnswerCache, Answers, NeedsPlainSearch, as_scores
+from gangsched.engine.accel.scan.answers import AnswerCache, Answers, NeedsPlainSearch
 from gangsched_framework.columns import Mask
 from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.framework import Framework
-from gangsched_framework.interface import MAX_NODE_SCORE
 from gangsched_framework.objects import Pod
 from gangsched_framework.runtime import run_pod
 from gangsched_framework.state.node_info import NodeInfo
@@ -106,20 +103,8 @@ class PodScan:
             raise NeedsPlainSearch
         for each in self._column.per_node:
             if each.weight and each.plugin.name not in state.skip_score:
-                totals += each.weight * self._normalized(each.plugin, rows)
+                totals += each.weight * self._answers[each.plugin.name].normalized(state, pod, rows)
         return totals
-
-    def _normalized(self, plugin: Any, rows: Rows) -> NDArray[np.int64]:
-        scores = self._answers[plugin.name].scores(self._state, self._pod, rows)
-        if getattr(plugin, "normalize_score", None) is not None:
-            values = scores.tolist()
-            status = plugin.normalize_score(self._state, self._pod, self._nodes(rows), values)
-            if status is not None and not status.ok:
-                raise NeedsPlainSearch
-            scores = as_scores(values)
-        if scores.min() < 0 or scores.max() > MAX_NODE_SCORE:
-            raise NeedsPlainSearch
-        return scores
 
     def _nodes(self, rows: Rows) -> list[NodeInfo]:
         infos = self._snapshot.table.infos
