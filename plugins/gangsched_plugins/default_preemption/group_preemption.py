@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections.abc import Sequence
 
 from gangsched_framework.handle import Handle, PluginRunner
@@ -9,7 +10,8 @@ from gangsched_framework.infos import PoppedPodGroupInfo
 from gangsched_framework.interface import PodGroupPostFilterResult, RootAttempt, SchedulingFunction
 from gangsched_framework.status import Code, Status, error, unresolvable, unschedulable
 from gangsched_plugins.default_preemption.disruption import compile_budgets
-from gangsched_plugins.default_preemption.emptied import Emptied, LesserUnits
+from gangsched_plugins.default_preemption.emptied import Emptied, LesserUnits, UnitByUnit
+from gangsched_plugins.default_preemption.guard import NOT_CACHED, VictimRules
 from gangsched_plugins.default_preemption.trial import SUBJECT, Seat, Trial, is_local
 from gangsched_plugins.default_preemption.units import Unit, UnitFinder, pods_of, terminating_by_preemption
 
@@ -41,7 +43,7 @@ class GroupPreemption:
         self._trial = Trial(framework, handle)
         self._units = UnitFinder(handle.forest, handle.snapshot)
 
-    def run(self, schedule: SchedulingFunction) -> Answer:
+    def run(self, schedule: SchedulingFunction, rules: VictimRules | None = None) -> Answer:
         """Nominations of every pod of the found assignment, and the victims that cannot stay beside it."""
         lost = self._units.lost(self._snapshot.all_nodes)
         if lost is not None:
@@ -53,6 +55,33 @@ class GroupPreemption:
         emptied = self._lesser.below(self._root.priority, self._units, self._trial)
         if emptied is None:
             return None, _NO_VICTIMS
+        answer = self._attempt(emptied, schedule)
+        return answer if rules is None or answer[0] is None else self._cheapest(rules, schedule)
+
+    def _cheapest(self, rules: VictimRules, schedule: SchedulingFunction) -> Answer:
+        """Upstream places the tree on the emptied cluster with no regard to who ran where, even beside free nodes.
+
+        This removes only as many of the cheapest units as give the same number of pods a node.
+        """
+        units = rules.cheapest_first(self._units.everywhere(self._root.priority))
+
+        def first(count: int) -> Emptied:
+            return UnitByUnit(self._trial, sorted(units[:count], key=lambda unit: unit.rank))
+
+        def placed(count: int) -> int:
+            emptied = first(count)
+            try:
+                attempt = schedule() if emptied.take_off() is None else None
+                return len(attempt.assignments) if attempt is not None and attempt.status.ok else 0
+            finally:
+                emptied.put_back()
+
+        most = placed(len(units))
+        if not most:
+            return NOT_CACHED, unresolvable(f"{PREFIX}it needs a victim whose eviction was refused")
+        return self._attempt(first(bisect_left(range(len(units)), most, key=placed)), schedule)
+
+    def _attempt(self, emptied: Emptied, schedule: SchedulingFunction) -> Answer:
         if self._handle.tracing:
             self._tell_units("taken off in thought", emptied.units())
         try:

@@ -20,13 +20,17 @@ from gangsched_plugins.default_preemption.dry_runs import DryRun
 from gangsched_plugins.default_preemption.emptied import LesserUnits
 from gangsched_plugins.default_preemption.gate import EvictionGate
 from gangsched_plugins.default_preemption.group_preemption import GroupPreemption
+from gangsched_plugins.default_preemption.guard import NOT_CACHED, Guard, VictimRules
 from gangsched_plugins.default_preemption.pod_preemption import PREFIX, PodPreemption
 from gangsched_plugins.default_preemption.row_memo import RowMemo
 from gangsched_plugins.default_preemption.units import UnitFinder
 
 
 class DefaultPreemption:
-    """Arguments: ``minCandidateNodesPercentage`` (10) and ``minCandidateNodesAbsolute`` (100)."""
+    """Arguments: ``minCandidateNodesPercentage`` (10) and ``minCandidateNodesAbsolute`` (100).
+
+    A host may add a ``guard``, which no configuration file can.
+    """
 
     name = names.DEFAULT_PREEMPTION
     pre_enqueue_scope = "tree"
@@ -36,6 +40,7 @@ class DefaultPreemption:
         self._handle = handle
         self._percentage: int = args.get("minCandidateNodesPercentage", 10)
         self._absolute: int = args.get("minCandidateNodesAbsolute", 100)
+        self._guard: Guard | None = args.get("guard")
         self._policy_gate = handle.feature_gates.get("PodGroupPreemptionPolicy", False)
         self._asynchronous = handle.feature_gates.get("SchedulerAsyncPreemption", False)
         self.inert = () if self._asynchronous else ("preEnqueue",)
@@ -74,8 +79,12 @@ class DefaultPreemption:
         newest = self._handle.newest(pod)
         if newest is None:
             return None, error(f'{PREFIX}pod "{pod.name}" not found')
-        attempt = PodPreemption(self._handle, self._framework(pod), state, pod, newest, statuses, self._dry_runs)
+        attempt = PodPreemption(
+            self._handle, self._framework(pod), state, pod, newest, statuses, self._dry_runs, self._rules()
+        )
         result, status = attempt.run(self._percentage, self._absolute)
+        if result is not None and (refusal := self._refusal(pod.uid, result.victims)) is not None:
+            return PostFilterResult(nominated_node=""), refusal
         if self._asynchronous and result is not None and result.victims:
             if all(victim.deleting for victim in result.victims):
                 result = evolve(result, cleared=())  # nothing is done in the background then, nor this [1.37]
@@ -89,7 +98,9 @@ class DefaultPreemption:
         """Make room for the whole tree, or for nobody. Costs a second run of the root's algorithm."""
         framework = self._framework(root.members()[0].pod)
         attempt = GroupPreemption(self._handle, framework, root, self._lesser, policy_gate=self._policy_gate)
-        result, status = attempt.run(schedule)
+        result, status = attempt.run(schedule, self._rules())
+        if result is not None and (refusal := self._refusal(root.tree.group.uid, result.victims)) is not None:
+            return NOT_CACHED, refusal
         if self._asynchronous and result is not None and result.victims and not self._handle.rehearsal:
             self._gate.close(root.key, result.victims)
         return result, status
@@ -98,6 +109,15 @@ class DefaultPreemption:
         """Whether nobody of less priority runs, and no unit can be broken. O(1)"""
         units = UnitFinder(self._handle.forest, self._handle.snapshot)
         return not units.any_below(priority) and not units.any_lost()
+
+    def _rules(self) -> VictimRules | None:
+        return None if self._guard is None else VictimRules(self._guard, self._handle)
+
+    def _refusal(self, uid: str, victims: Iterable[Pod]) -> Status | None:
+        if self._guard is None or all(victim.deleting for victim in victims):
+            return None
+        reason = self._guard.refusal(uid)
+        return unresolvable(f"{PREFIX}not eligible, as {reason}.") if reason else None
 
     def _framework(self, pod: Pod) -> PluginRunner:
         framework = self._handle.framework_for(pod.scheduler_name)

@@ -16,6 +16,7 @@ from gangsched_framework.status import Code, FitError, GroupedRefusals, Status, 
 from gangsched_plugins.default_preemption.candidates import Candidate
 from gangsched_plugins.default_preemption.disruption import compile_budgets
 from gangsched_plugins.default_preemption.dry_runs import DryRun, still
+from gangsched_plugins.default_preemption.guard import VictimRules
 from gangsched_plugins.default_preemption.row_memo import RowMemo
 from gangsched_plugins.default_preemption.trial import SUBJECT, Seat, Trial, is_local
 from gangsched_plugins.default_preemption.units import Unit, UnitFinder, pods_of, terminating_by_preemption
@@ -40,6 +41,7 @@ class PodPreemption:
         pod: Pod,
         statuses: Mapping[str, Status],
         dry_runs: RowMemo[DryRun] | None = None,
+        rules: VictimRules | None = None,
     ) -> None:
         self._handle = handle
         self._snapshot = handle.snapshot
@@ -50,7 +52,8 @@ class PodPreemption:
         self._statuses = statuses
         self._units = UnitFinder(handle.forest, handle.snapshot)
         self._budgets = compile_budgets(tuple(handle.disruption_budgets))
-        self._dry_runs = dry_runs
+        self._rules = rules
+        self._dry_runs = None if rules and rules.protected else dry_runs
         self._kept: dict[int, DryRun] = {}
         self._keeps = False
 
@@ -151,7 +154,7 @@ class PodPreemption:
         if lost is not None:
             return lost
         units = self._units.on_node(node, self._pod.priority)
-        answer = self._dry_run(node, units)
+        answer = self._dry_run(node, self._rules.allowed(units) if self._rules else units)
         run = DryRun.of(answer, node.pods.values(), units, self._units) if self._keeps else None
         if run is not None:
             self._kept[row] = run
@@ -201,7 +204,7 @@ class PodPreemption:
             self._handle.trace(SUBJECT, f"{node} is a candidate: {names} would go; {answer.text}")
 
     def _choose(self, found: list[Candidate]) -> tuple[PostFilterResult, Status]:
-        best = min(found, key=lambda candidate: candidate.rank)
+        best = min(found, key=self._rules.rank if self._rules else lambda candidate: candidate.rank)
         name, victims = best.node.name, pods_of(best.victims)
         nominated = self._handle.nominations.nominated_pods(name)
         lesser = (other for other in nominated if other.priority < self._pod.priority)

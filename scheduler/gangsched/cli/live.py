@@ -6,14 +6,17 @@ import json
 import signal
 import threading
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
+from functools import partial
+from importlib.util import find_spec
 from pathlib import Path
 from typing import Any
 
 import click
 
 from gangsched.api import Engine
-from gangsched.cli.inputs import tell, warn
+from gangsched.cli.inputs import tell
+from gangsched.cli.logs import ServiceLog
 from gangsched.cli.options import (
     Words,
     config_option,
@@ -26,6 +29,7 @@ from gangsched.cli.options import (
 from gangsched.cli.output import print_document, print_text
 from gangsched.config import FeatureGates, parse_choices
 from gangsched.engine.model.decisions import RecordEvent
+from gangsched.extras import missing_extra
 from gangsched.manifests.names import DNS_LABEL
 from gangsched_framework.errors import on_one_line
 
@@ -42,6 +46,10 @@ def record(kubeconfig: str | None, kube_context: str | None, out: str, duration:
 
     Writes nothing to the cluster and never reads Secrets. Environment variables, commands and last-applied annotations
     are dropped. Exit code 0, also after Ctrl-C; 2 for bad input or a cluster that cannot be read.
+
+    \b
+    Example:
+      gangsched record --context prod --duration 8h --out trace.jsonl
     """
     from gangsched.live.kubeconfig import connect
     from gangsched.live.record import record as record_trace
@@ -60,6 +68,8 @@ def record(kubeconfig: str | None, kube_context: str | None, out: str, duration:
 
 @click.command()
 @kubeconfig_options
+@click.option("--in-cluster", is_flag=True, help="Use the cluster and the ServiceAccount of the pod that this runs in.")
+@click.option("--node-selector", metavar="SELECTOR", help="Bind only to nodes with these labels, such as pool=gpu.")
 @click.option("--scheduler-name", metavar="NAME", help="Bind the pods with this schedulerName.  [default: gangsched]")
 @click.option("--allow-preemption", is_flag=True, help="Evict pods, of any scheduler, for more important ones.")
 @click.option("--dry-run", is_flag=True, help="Print the decisions and write nothing, not even the Lease.")
@@ -72,6 +82,9 @@ def record(kubeconfig: str | None, kube_context: str | None, out: str, duration:
     metavar="N",
     help="How long a second copy waits after this one has died.",
 )
+@click.option("--qps", type=float, default=200, show_default=True, metavar="N", help="The most writes a second.")
+@click.option("--burst", type=int, default=400, show_default=True, metavar="N", help="Writes that may exceed --qps.")
+@click.option("--metrics-address", metavar="HOST:PORT", help="Serve /healthz, /readyz and /metrics.  [default: off]")
 @config_option
 @policy_option
 @plugin_option
@@ -84,33 +97,55 @@ def schedule(allow_preemption: bool, dry_run: bool, plugins: tuple[str, ...], ou
     Binds the pods whose schedulerName is its own, writes their conditions and events, and prints one line an event.
     deploy/rbac.yaml holds the permissions. Exit code 0 after Ctrl-C or SIGTERM; 2 for bad input or a cluster that
     cannot be read at the start.
+
+    \b
+    Example:
+      gangsched schedule --context prod --node-selector pool=gpu --dry-run
     """
-    from gangsched.live.clock import timestamp
-    from gangsched.live.host import Setup
-    from gangsched.live.kubeconfig import connect
+    if find_spec("prometheus_client") is None:
+        raise missing_extra("schedule", "cluster")
+    from gangsched.live.health import serving
+    from gangsched.live.kubeconfig import connect, connect_in_cluster
     from gangsched.live.lease import Lease
-    from gangsched.live.profile import live_config
+    from gangsched.live.nodes import parse_selector
+    from gangsched.live.pacing import RateLimit
+    from gangsched.live.profile import live_config, on_nodes
     from gangsched.live.serve import serve
+    from gangsched.live.setup import Setup
 
-    def show(event: RecordEvent) -> None:
-        if output == "json":
-            fields = {"type": event.type, "reason": event.reason, "pod": event.regarding, "note": event.note}
-            click.echo(json.dumps({"time": timestamp(), **fields, "dry_run": dry_run}))
-        else:
-            line = f"{timestamp()[:19]}Z {event.reason} {event.regarding}: {event.note}"
-            click.echo(on_one_line(f"{line} (dry run)" if dry_run else line))
-
+    if given["in_cluster"] and (given["kubeconfig"], given["kube_context"]) != (None, None):
+        raise click.UsageError("--in-cluster cannot be combined with --kubeconfig or --context")
+    if not (0.001 <= given["qps"] <= 1e9 and 1 <= given["burst"] <= 1e9):
+        raise click.UsageError("--qps and --burst must be positive numbers")
+    selector = () if given["node_selector"] is None else parse_selector(given["node_selector"])
     DNS_LABEL.require(given["lease_namespace"], "--lease-namespace")
     gates, choices = FeatureGates.parse(given["gates"]), parse_choices(given["groups"])
     config = Engine(
         given["config"], policy=given["policy"], plugins=plugins, feature_gates=gates, group_scheduling=choices
     ).config
-    warn(config.warnings)
-    setup = Setup(live_config(config, given["scheduler_name"], allow_preemption), show, tell, plugins, allow_preemption)
-    client = connect(given["kubeconfig"], given["kube_context"])
+    log = ServiceLog(as_json=output == "json")
+    for warning in config.warnings:
+        log(f"warning: {warning}")
+    config = on_nodes(live_config(config, given["scheduler_name"], allow_preemption), selector)
+    setup = Setup(config, partial(_show, output, dry_run), log, plugins, allow_preemption, selector)
+    client = connect_in_cluster() if given["in_cluster"] else connect(given["kubeconfig"], given["kube_context"])
     lease = None if dry_run else Lease(client, given["lease_namespace"], setup.name, given["lease_seconds"])
-    with _stop_on_signal() as stop:
-        serve(client, setup, lease, stop)
+    with _stop_on_signal() as stop, ExitStack() as stack:
+        if given["metrics_address"] is not None:
+            port = stack.enter_context(serving(given["metrics_address"], setup.health, setup.metrics))
+            log(f"serving /healthz, /readyz and /metrics on port {port}")
+        serve(client, setup, lease, RateLimit(given["qps"], given["burst"]), stop)
+
+
+def _show(output: str, dry_run: bool, event: RecordEvent) -> None:
+    from gangsched.live.clock import timestamp
+
+    if output == "json":
+        fields = {"type": event.type, "reason": event.reason, "pod": event.regarding, "note": event.note}
+        click.echo(json.dumps({"time": timestamp(), **fields, "dry_run": dry_run}))
+    else:
+        line = f"{timestamp()[:19]}Z {event.reason} {event.regarding}: {event.note}"
+        click.echo(on_one_line(f"{line} (dry run)" if dry_run else line))
 
 
 @contextmanager

@@ -3,6 +3,13 @@
 from __future__ import annotations
 
 import sys
+import threading
+import time
+from collections import Counter
+
+from gangsched_framework.errors import on_one_line
+
+_WINDOW_SECONDS, _LINES_A_WINDOW = 10, 5
 
 
 def configure_logging(verbose: bool) -> None:
@@ -23,3 +30,43 @@ def configure_logging(verbose: bool) -> None:
         logger_factory=structlog.PrintLoggerFactory(sys.stderr),
         cache_logger_on_first_use=False,
     )
+
+
+class ServiceLog:
+    """The log of ``schedule`` on stderr, as logfmt or JSON Lines. Safe for threads.
+
+    Warnings that agree up to their first colon are limited, since an outage fails thousands of requests alike.
+    """
+
+    def __init__(self, as_json: bool) -> None:
+        import structlog
+        from structlog import processors
+
+        order = ["time", "level", "event"]
+        self._log = structlog.wrap_logger(
+            structlog.PrintLogger(sys.stderr),
+            processors=[
+                processors.add_log_level,
+                processors.TimeStamper("iso", key="time"),
+                processors.JSONRenderer() if as_json else processors.LogfmtRenderer(key_order=order),
+            ],
+        )
+        self._lock = threading.Lock()
+        self._counts: Counter[str] = Counter()
+        self._window_end = 0.0
+
+    def __call__(self, line: str) -> None:
+        text = on_one_line(line.removeprefix("warning: "))
+        if not line.startswith("warning: "):
+            self._log.info(text)
+            return
+        with self._lock:
+            if time.monotonic() >= self._window_end:
+                self._counts.clear()
+                self._window_end = time.monotonic() + _WINDOW_SECONDS
+            subject = text.partition(": ")[0]
+            self._counts[subject] += 1
+            if self._counts[subject] < _LINES_A_WINDOW:
+                self._log.warning(text)
+            elif self._counts[subject] == _LINES_A_WINDOW:
+                self._log.warning(text, similar=f"hidden for up to {_WINDOW_SECONDS} s")

@@ -12,6 +12,7 @@ from collections.abc import Callable, Generator, Sequence
 from multiprocessing.connection import Connection, wait
 from typing import Any, TypeVar
 
+from gangsched.extras import missing_extra
 from gangsched.gc_tuning import calm_collector
 from gangsched_framework.errors import GangschedError
 
@@ -92,7 +93,7 @@ def on_dask(
     try:
         import distributed
     except ImportError:
-        raise GangschedError("--scheduler needs Dask: run pip install '.[sweep]' in the checkout") from None
+        raise missing_extra("--scheduler", "sweep") from None
     dask: Any = distributed
     try:
         client = dask.Client(address, timeout=CONNECT_SECONDS, set_as_default=False)

@@ -1,4 +1,8 @@
-"""Binds the pods of a cycle, after the server has bound and allocated the claims of all of them."""
+"""Binds the pods of a cycle. Kubernetes binds one pod at a time, so this is where a gang could end up bound in part.
+
+Failed bindings are retried in rounds, and their pods stay assumed meanwhile. The rest of a partly bound gang gives up
+a node only if that node can no longer take it. Any other batch returns to the queue as a whole.
+"""
 
 from __future__ import annotations
 
@@ -10,134 +14,146 @@ from attrs import define, field
 from gangsched.engine.model.decisions import Bind
 from gangsched.live import writes
 from gangsched.live.cache import Cache
+from gangsched.live.claims import ClaimBinder
+from gangsched.live.client import ApiError, Tell
+from gangsched.live.clock import Timers
+from gangsched.live.pacing import backoff
 from gangsched.live.resources import Key, Ref
-from gangsched.live.writer import Urgency, Writer
-from gangsched_framework.claims.of_pod import resource_claims, volume_claims
-from gangsched_framework.claims.volumes import PersistentVolume
-from gangsched_framework.claims.writes import BindVolume, ClaimWrite
-from gangsched_framework.objects import Node
+from gangsched.live.writer import Lane, Request, Withdrawn, Writer
+from gangsched_framework.objects import EntityKey
+
+_ROUNDS = 6
+_PAUSE_AFTER_REFUSAL = 2
+"""Seconds. The queue would retry a gang at once, and so flood a refusing server."""
 
 
-class _Failed(Exception):
-    """Why a pod's claims will not become ready."""
+@define(eq=False)
+class _Binding:
+    pod: Ref
+    bind: Bind
+    batch: _Batch
+    error: ApiError | None = None
+    withdrawn: str | None = None
+    uncertain: bool = False
+    """A request may have taken effect. The node must not be given away until the server has said."""
 
 
 @define(eq=False)
 class _Batch:
-    """The bindings of one cycle while they wait for their claims."""
+    """The open bindings of one cycle. ``failure`` is why all of them return to the queue."""
 
-    binds: dict[Ref, Bind]
-    deadline: int
+    entity: EntityKey
+    bindings: dict[str, _Binding] = field(factory=dict)
+    rounds: int = 0
     unanswered: int = 0
-    written: list[Ref] = field(factory=list)
     failure: str | None = None
-    deferred: list[Callable[[], None]] = field(factory=list)
 
 
+@define(eq=False)
 class Binder:
-    """``answer`` gets each binding once, with None or the reason of its failure. ``timeout`` is in nanoseconds."""
+    """``answer`` gets each binding once, with None or the reason of its failure."""
 
-    def __init__(
-        self, cache: Cache, writer: Writer, timeout: int, answer: Callable[[Ref, Bind, str | None], None]
-    ) -> None:
-        self._cache, self._writer, self._timeout, self._answer = cache, writer, timeout, answer
-        self._waiting: dict[Key, _Batch] = {}
+    _cache: Cache
+    _writer: Writer
+    _claims: ClaimBinder
+    _timers: Timers
+    _tell: Tell
+    _answer: Callable[[Ref, Bind, str | None], None]
+    _open: dict[str, _Binding] = field(init=False, factory=dict)
+    _by_node: dict[str, dict[str, _Binding]] = field(init=False, factory=dict)
 
-    def bind(self, binds: Sequence[Bind], now: int) -> None:
+    @property
+    def busy(self) -> bool:
+        return any(binding.batch.rounds for binding in self._open.values())
+
+    def bind(self, entity: EntityKey, binds: Sequence[Bind]) -> None:
+        batch = _Batch(entity)
+        for bind in binds:
+            binding = _Binding(self._cache.refs[Key("Pod", bind.pod)], bind, batch)
+            batch.bindings[bind.uid] = self._open[bind.uid] = binding
+            self._by_node.setdefault(bind.node, {})[bind.uid] = binding
+            self._cache.assumed[bind.uid] = bind.node
+        self._claims.bind({each.pod: each.bind for each in batch.bindings.values()}, partial(self._start, batch))
+
+    def heading_for(self, node: str) -> list[Bind]:
+        return [binding.bind for binding in self._by_node.get(node, {}).values()]
+
+    def last_error(self, uid: str) -> ApiError | None:
+        return self._open[uid].error if uid in self._open else None
+
+    def withdraw(self, uid: str, reason: str) -> None:
+        """Send the pod's binding no more. A gang of which nothing is bound yet is withdrawn as a whole."""
+        if (binding := self._open.get(uid)) is not None:
+            binding.withdrawn = reason
+            if not self._cache.gangs.is_incomplete(binding.batch.entity):
+                binding.batch.failure = reason
+
+    def _start(self, batch: _Batch, failure: str | None) -> None:
+        if failure is None:
+            self._send(batch)
+        else:
+            for binding in batch.bindings.values():
+                binding.withdrawn = failure
+            self._timers.after(_PAUSE_AFTER_REFUSAL, partial(self._retry, batch))
+
+    def _send(self, batch: _Batch) -> None:
+        batch.rounds += 1
+        batch.unanswered = len(batch.bindings)
+        for binding in batch.bindings.values():
+            self._writer.submit(Lane.BINDING, partial(_attempt, binding), partial(self._answered, binding))
+
+    def _answered(self, binding: _Binding, error: ApiError | None) -> None:
+        batch, binding.error = binding.batch, error
+        batch.unanswered -= 1
+        if error is None:
+            self._end(binding, None)
+        else:
+            self._tell(f"warning: a binding failed: {binding.bind.pod} to {binding.bind.node}: {error}")
+        if not batch.unanswered and batch.bindings:
+            errors = [each.error for each in batch.bindings.values() if each.error]
+            asked = max(each.retry_after if each.transient else _PAUSE_AFTER_REFUSAL - 1 for each in errors)
+            self._timers.after(asked + backoff(batch.rounds), partial(self._retry, batch))
+
+    def _retry(self, batch: _Batch) -> None:
         cache = self._cache
-        batch = _Batch({cache.refs[Key("Pod", bind.pod)]: bind for bind in binds}, now + self._timeout)
-        cache.assumed.update(bind.uid for bind in binds)
-        if self._writer.dry_run or not any(cache.objects[pod.key].spec.has_claims for pod in batch.binds):
-            self._finish(batch)
+        for each in list(batch.bindings.values()):
+            if not cache.is_current(each.pod):
+                self._end(each, each.withdrawn or "the pod was deleted")
+            elif node := cache.objects[each.pod.key].node_name:
+                self._end(each, None if node == each.bind.node else f"the pod is already assigned to {node}")
+            elif Key("Node", each.bind.node) not in cache.objects:
+                each.uncertain = False
+        left = list(batch.bindings.values())
+        if cache.gangs.is_incomplete(batch.entity):
+            batch.failure = None
+        else:
+            for each in left:
+                refused = each.error and (batch.rounds >= _ROUNDS or not each.error.transient)
+                batch.failure = batch.failure or each.withdrawn or (str(each.error) if refused else None)
+        ending = [each for each in left if each.withdrawn or batch.failure]
+        if not any(each.uncertain for each in ending):
+            for each in ending:
+                self._end(each, each.withdrawn or batch.failure)
+        self._send(batch)
+
+    def _end(self, binding: _Binding, failure: str | None) -> None:
+        uid, node = binding.bind.uid, binding.bind.node
+        del binding.batch.bindings[uid], self._open[uid], self._by_node[node][uid]
+        if not self._by_node[node]:
+            del self._by_node[node]
+        self._cache.end_binding(binding.pod, failure is None)
+        self._answer(binding.pod, binding.bind, failure)
+
+
+def _attempt(binding: _Binding, request: Request) -> None:
+    """Runs in a writer's thread."""
+    pod, node = binding.pod, binding.bind.node
+    try:
+        writes.bind(pod, node, request, attempts=1, objection=lambda: binding.withdrawn or binding.batch.failure)
+    except ApiError as error:
+        if not isinstance(error, Withdrawn) and (error.code in (0, 409) or error.code >= 500):
+            binding.uncertain = True
+        if binding.uncertain and writes.node_of(pod, request) == node:
             return
-        by_target: dict[Ref, list[tuple[ClaimWrite, Ref]]] = {}
-        for pod, bind in batch.binds.items():
-            self._waiting[pod.key] = batch
-            for write in bind.claims:
-                kind, name = write.target
-                by_target.setdefault(cache.refs[Key(kind.__name__, name)], []).append((write, pod))
-
-        def send(target: Ref, writer: Writer) -> None:  # one after the other, or the sharers of a claim would conflict
-            for write, pod in by_target[target]:
-                batch.written.append(writes.write_claim(target, write, pod, writer))
-
-        def done(failure: str | None) -> None:
-            batch.unanswered -= 1
-            batch.failure = batch.failure or failure
-
-        batch.unanswered = len(by_target)
-        for target in by_target:
-            self._writer.submit(Urgency.BINDING, partial(send, target), done)
-
-    def defers(self, key: Key, deleted: bool, deliver: Callable[[], None]) -> bool:
-        """Hold back the deletion of a waiting pod, and what follows it, until ``poll`` ends its batch."""
-        batch = self._waiting.get(key)
-        if batch is None or not (deleted or batch.deferred):
-            return False
-        batch.failure = batch.failure or f"pod {key.name} was deleted while its claims were being bound"
-        batch.deferred.append(deliver)
-        return True
-
-    def poll(self, now: int) -> None:
-        """End the batches that are ready or have failed.
-
-        A failure frees the assumed devices and volumes. It must therefore wait until the watch has shown the writes
-        that did succeed, or the engine would give the same device to another pod.
-        """
-        for batch in dict.fromkeys(self._waiting.values()):
-            if batch.unanswered or not all(map(self._cache.has_shown, batch.written)):
-                continue
-            try:
-                unbound = [name for pod, bind in batch.binds.items() for name in self._unbound(pod, bind)]
-                if unbound and now >= batch.deadline:
-                    raise _Failed(f"timed out waiting for persistentvolumeclaim {unbound[0]} to be bound")
-                if unbound and batch.failure is None:
-                    continue
-            except _Failed as failed:
-                batch.failure = batch.failure or str(failed)
-            self._finish(batch)
-
-    def _finish(self, batch: _Batch) -> None:
-        for pod, bind in batch.binds.items():
-            self._waiting.pop(pod.key, None)
-            if batch.failure is None:
-                done = partial(self._answer, pod, bind)
-                self._writer.submit(Urgency.BINDING, partial(writes.bind, pod, bind.node), done)
-            else:
-                self._answer(pod, bind, batch.failure)
-        for deliver in batch.deferred:
-            deliver()
-
-    def _unbound(self, ref: Ref, bind: Bind) -> list[str]:
-        """The volume claims to wait for. This reads the server's objects, so it holds whichever plugins are enabled."""
-        objects = self._cache.objects
-        pod, node = objects[ref.key], objects.get(Key("Node", bind.node))
-        if node is None:
-            raise _Failed(f"node {bind.node} was deleted")
-        for name in resource_claims(pod):
-            claim = objects.get(Key("ResourceClaim", name))
-            if claim is None or claim.allocation is None or pod.uid not in claim.reserved_for:
-                raise _Failed(f"resourceclaim {name} is not allocated and reserved for pod {pod.key}")
-        chosen = {write.claim: write.volume for write in bind.claims if isinstance(write, BindVolume)}
-        unbound = []
-        for name in volume_claims(pod):
-            claim = objects.get(Key("PersistentVolumeClaim", name))
-            if claim is None or claim.deleting:
-                raise _Failed(f"persistentvolumeclaim {name} was deleted")
-            volume = objects.get(Key("PersistentVolume", claim.volume_name or chosen.get(name, "")))
-            if claim.bound and volume is not None:
-                if not _in_topology(volume, node):
-                    raise _Failed(f"volume {volume.name} cannot be used on node {bind.node}")
-            elif claim.volume_name or claim.selected_node == bind.node or (volume and volume.is_reserved_for(claim)):
-                unbound.append(name)
-            else:  # a provisioner removes the selected node to ask for another one
-                raise _Failed(f"persistentvolumeclaim {name} got no volume for node {bind.node}")
-        return unbound
-
-
-def _in_topology(volume: PersistentVolume, node: Node) -> bool:
-    """Catches a provisioner that ignored the selected node. It writes topology with the operator In."""
-    return volume.node_affinity is None or any(
-        all(node.labels.get(line.key) in line.values for line in term.match_expressions if line.operator == "In")
-        for term in volume.node_affinity
-    )
+        binding.uncertain = False
+        raise

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Callable, Iterable
 from typing import Any
 
 from attrs import evolve
@@ -11,6 +9,7 @@ from attrs import evolve
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host.updates import sharing_equal_parts
 from gangsched.live.client import Tell
+from gangsched.live.gangs import Gangs
 from gangsched.live.reflector import Change
 from gangsched.live.resources import Key, Ref
 from gangsched.manifests import Decoder, InputError
@@ -23,6 +22,7 @@ from gangsched_framework.objects import (
     EntityKey,
     Pod,
     PodGroup,
+    PriorityClass,
     replace_condition,
 )
 
@@ -43,63 +43,66 @@ class Cache:
         self._core, self._decoder, self._name, self._skipped, self._tell = core, decoder, name, skipped, tell
         self.refs: dict[Key, Ref] = {}
         self.objects: dict[Key, Any] = {}
-        self.assumed: set[str] = set()
-        """Uids of the pods that the engine has placed and the watch has not yet shown on a node."""
+        self.assumed: dict[str, str] = {}
+        """By uid, the node of each pod that the engine has placed and the watch has not yet shown on a node."""
+        self.gangs = Gangs(name)
+        self._nominations: dict[str, str] = {}
         self._victims: dict[str, Condition] = {}
         self._priorities: dict[EntityKey, int] = {}
         """The highest priority that a pod of each group has had. It lasts while the group has pods."""
-        self._members: Counter[EntityKey] = Counter()
-
-    def load(self, changes: Iterable[Change], schedule: Callable[[], None]) -> None:
-        """Take the first list. Partly bound gangs are scheduled before other pods can take their nodes."""
-        pending: list[Pod] = []
-        bound: Counter[EntityKey | None] = Counter()
-        for change in changes:
-            obj = self._decoded(change)
-            if isinstance(obj, Pod) and not obj.node_name:
-                pending.append(obj)
-            elif obj is not None:
-                self._deliver(obj)
-                if isinstance(obj, Pod) and not obj.deleting:
-                    bound[self._root(obj.group_key)] += 1
-        later = []
-        for pod in pending:
-            root = self._root(pod.group_key)
-            group = self.objects[key_of(root)] if root and bound[root] else None
-            if group and group.gang and (isinstance(group, CompositePodGroup) or bound[root] < group.required):
-                self._deliver(pod)
-            else:
-                later.append(pod)
-        schedule()
-        for pod in later:
-            self._deliver(pod)
 
     def apply(self, change: Change) -> None:
         ref = change.ref
         if change.manifest is not None:
-            if (obj := self._decoded(change)) is not None:
-                self._deliver(obj)
-            return
+            obj = self._decoded(change)
+            if not (isinstance(obj, Pod) and obj.terminal and obj.group_key is None):  # that one counts nowhere
+                if obj is not None:
+                    self._deliver(obj)
+                if isinstance(obj, PriorityClass):
+                    self._reprioritize(obj)
+                return
         self.refs.pop(ref.key, None)
-        self.assumed.discard(ref.uid)
+        self._show_as_bound(ref.key.name, ref.uid)
         self._victims.pop(ref.uid, None)
+        self._nominations.pop(ref.uid, None)
+        self._skipped.discard(ref.uid)
         self._decoder.forget(ref.kind, ref.name, ref.namespace)
         if (obj := self.objects.pop(ref.key, None)) is not None:
             self._core.delete(obj)
-            self._count_member(obj, -1)
+            self._replaced(obj, None)
+
+    def _reprioritize(self, named: PriorityClass) -> None:
+        """Each resource has its own watch, so a group may be seen before the class that it names."""
+        for group in list(self.gangs.groups.values()):
+            if group.api_group != KUBE_GROUP_API and group.priority_class_name == named.name:
+                self.objects[key_of(group.key)] = new = evolve(group, priority=named.value)
+                self._replaced(group, new)
+                self._deliver(new)
+
+    def _show_as_bound(self, key: str, uid: str) -> None:
+        """A new list may skip a pod's time on its node. Only a bound pod's end wakes the pods that wait for room."""
+        if (node := self.assumed.pop(uid, None)) and (pod := self._core.pod(key)) is not None:
+            self._core.update(pod.bound_to(node))
+
+    def end_binding(self, ref: Ref, bound: bool) -> None:
+        if not bound:
+            self.assumed.pop(ref.uid, None)
+        elif self.is_current(ref):
+            self.gangs.bound(self.objects[ref.key])
+
+    def nominate(self, ref: Ref, node: str) -> None:
+        """Show a nomination at once. A preemptor that did not see its own would choose victims again."""
+        self._nominations[ref.uid] = node
+        self._deliver(self.objects[ref.key])
+
+    def retry_waiting(self) -> None:
+        pods = (obj for obj in self.objects.values() if isinstance(obj, Pod) and not obj.node_name)
+        self._core.activate([known for pod in pods if (known := self._core.pod(pod.key)) is not None])
 
     def skip(self, entity: EntityKey) -> None:
         """Keep a pod or group from later engines, which it would break too."""
         self._skipped.add(self.refs[key_of(entity)].uid)
         self._tell(f"warning: {entity} made a plugin fail; it is skipped until it is created again")
-
-    def waiting_for_group(self) -> list[Pod]:
-        """This scheduler's pending pods whose PodGroup is absent."""
-        absent = {key for key in self._members if key_of(key) not in self.objects}
-        if not absent:
-            return []
-        pods = (obj for obj in self.objects.values() if isinstance(obj, Pod) and obj.group_key in absent)
-        return [pod for pod in pods if pod.scheduler_name == self._name and not pod.node_name]
 
     def is_current(self, ref: Ref) -> bool:
         """Whether the object still exists, in any version."""
@@ -129,17 +132,14 @@ class Cache:
             return None
         if not decoded:
             return None
-        self._count_member(decoded[0], 1)
-        self._count_member(self.objects.get(ref.key), -1)
+        self._replaced(self.objects.get(ref.key), decoded[0])
         self.objects[ref.key] = decoded[0]
         return decoded[0]
 
-    def _count_member(self, obj: object, step: int) -> None:
-        if isinstance(obj, Pod) and (key := obj.group_key):
-            self._members[key] += step
-            if not self._members[key]:
-                del self._members[key]
-                self._priorities.pop(key, None)
+    def _replaced(self, old: object, new: object) -> None:
+        self.gangs.update(old, new)
+        if isinstance(old, Pod) and old.group_key and old.group_key not in self.gangs.members:
+            self._priorities.pop(old.group_key, None)
 
     def _deliver(self, obj: ClusterObject) -> None:
         if isinstance(obj, Pod):
@@ -156,12 +156,16 @@ class Cache:
             self._core.update(obj)
 
     def _deliver_pod(self, pod: Pod) -> None:
+        if pod.terminal:
+            self._show_as_bound(pod.key, pod.uid)
         if pod.node_name:
-            self.assumed.discard(pod.uid)
+            self.assumed.pop(pod.uid, None)
             if pod.scheduler_name != self._name:  # a pod of Volcano would start its sessions
                 pod = evolve(pod, scheduler_name="default-scheduler")
         elif pod.scheduler_name != self._name or pod.uid in self._skipped:
             return
+        elif pod.uid in self._nominations:
+            pod = pod.with_status(evolve(pod.status, nominated_node_name=self._nominations[pod.uid]))
         if (condition := self._victims.get(pod.uid)) is not None and not pod.deleting:
             status = evolve(pod.status, conditions=replace_condition(pod.status.conditions, condition))
             pod = evolve(pod, deletion_timestamp=condition.last_transition_time, status=status)
@@ -182,10 +186,3 @@ class Cache:
             if not pod.node_name:
                 self.skip(pod.entity_key)
             raise
-
-    def _root(self, key: EntityKey | None) -> EntityKey | None:
-        path: list[EntityKey] = []
-        while key is not None and key not in path and (group := self.objects.get(key_of(key))) is not None:
-            path.append(key)
-            key = group.parent_key
-        return path[-1] if path else None

@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import time
+from bisect import insort
+from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
+from operator import itemgetter
 
 
 def timestamp(moment: datetime | None = None) -> str:
@@ -22,3 +25,19 @@ class Clock:
 
     def timestamp(self, engine_time: int) -> str:
         return timestamp(self._start + timedelta(microseconds=engine_time // 1000))
+
+
+class Timers:
+    """Calls that the main thread runs when they are due."""
+
+    def __init__(self, clock: Clock) -> None:
+        self._clock = clock
+        self._calls: list[tuple[float, Callable[[], None]]] = []
+
+    def after(self, seconds: float, call: Callable[[], None]) -> None:
+        insort(self._calls, (self._clock.now() + seconds * 10**9, call), key=itemgetter(0))
+
+    def run(self) -> None:
+        now = self._clock.now()
+        while self._calls and self._calls[0][0] <= now:
+            self._calls.pop(0)[1]()

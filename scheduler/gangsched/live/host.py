@@ -5,16 +5,10 @@ It uses only the public calls of ``Engine.core``.
 
 from __future__ import annotations
 
-from bisect import insort
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
-from operator import itemgetter
-
-from attrs import define, field
 
 from gangsched.api import Engine
-from gangsched.config import SchedulerConfig
-from gangsched.config.plugin_loading import PluginSource
 from gangsched.engine.model.decisions import (
     Bind,
     DeallocateClaim,
@@ -25,51 +19,38 @@ from gangsched.engine.model.decisions import (
     SetCondition,
     SetGroupCondition,
 )
+from gangsched.engine.model.report import CycleReport
 from gangsched.engine.model.settings import SECOND
 from gangsched.live import writes
 from gangsched.live.binder import Binder
 from gangsched.live.cache import Cache, key_of
-from gangsched.live.client import Tell
-from gangsched.live.clock import Clock
+from gangsched.live.claims import ClaimBinder
+from gangsched.live.clock import Clock, Timers
+from gangsched.live.evictor import EvictionGuard, Evictor, Preemption, Victim
+from gangsched.live.nodes import loss, negative, sharing_warnings
+from gangsched.live.profile import with_args
 from gangsched.live.reflector import Change
-from gangsched.live.resources import NATIVE, Key, Ref
+from gangsched.live.resources import NATIVE, Key, Ref, Resource
+from gangsched.live.setup import Setup
+from gangsched.live.stalls import Stalls
 from gangsched.live.status import StatusWriter
-from gangsched.live.writer import Urgency, Writer
+from gangsched.live.writer import Lane, Writer
 from gangsched.manifests import Decoder, Defaults
 from gangsched_framework.errors import PluginError
-from gangsched_framework.objects import Condition, EntityKey
+from gangsched_framework.objects import Condition, EntityKey, Node, Pod
 
 _SLICE = SECOND // 20
 """How long cycles may run before the watches are read again."""
-_RETRY_BINDING = 2 * SECOND
-"""How long a failed binding keeps its node. The queue would retry a gang at once, and so flood a refusing server."""
-_RETRY_EVICTION = 10 * SECOND
-_CHECK_GROUPS = 10 * SECOND
-
-
-@define
-class Setup:
-    """What outlives an engine. ``config`` comes from ``live_config``; ``show`` gets each new event."""
-
-    config: SchedulerConfig
-    show: Callable[[RecordEvent], None]
-    tell: Tell
-    plugins: Sequence[PluginSource] = ()
-    allow_preemption: bool = False
-    skipped: set[str] = field(factory=set)
-    """Uids of the pods and groups for which a plugin raised."""
-
-    @property
-    def name(self) -> str:
-        return self.config.profiles[0].scheduler_name
+_REPORT_SECONDS = 5
 
 
 class LiveHost:
     """All calls come from one thread. After a PluginError the engine is unusable, and so is this host."""
 
-    def __init__(self, setup: Setup, writer: Writer, clock: Clock) -> None:
+    def __init__(self, setup: Setup, writer: Writer, clock: Clock, stale: Callable[[], Sequence[Resource]]) -> None:
         self._setup, self._writer, self._clock = setup, writer, clock
-        engine = Engine(setup.config, plugins=setup.plugins)
+        guard = EvictionGuard(setup.preemptions)
+        engine = self._engine = Engine(with_args(setup.config, "DefaultPreemption", guard=guard), plugins=setup.plugins)
         engine.host.controllers.enabled = False
         self._core = engine.core
         self._decoder = Decoder(Defaults(start=clock.timestamp(0)), strict=False)
@@ -78,79 +59,147 @@ class LiveHost:
         self._cache = Cache(self._core, self._decoder, setup.name, setup.skipped, setup.tell)
         self._status = StatusWriter(writer, clock, setup.name, setup.show, setup.tell)
         seconds = setup.config.profiles[0].args.get("VolumeBinding", {}).get("bindTimeoutSeconds", 600)
-        self._binder = Binder(self._cache, writer, seconds * SECOND, self._answer)
+        cache, timers, tell = self._cache, Timers(clock), setup.tell
+        self._timers, self._claims = timers, ClaimBinder(cache, writer, clock, seconds * SECOND, stale)
+        self._binder = Binder(cache, writer, self._claims, timers, tell, self._answer)
+        self._evictor = Evictor(cache, writer, self._status, timers, guard, setup.metrics, tell, self._clear_nomination)
+        self._stalls = Stalls(setup, engine, cache, self._binder, self._status)
         self._tried: set[EntityKey] = set()
-        self._timers: list[tuple[int, Callable[[], None]]] = []
+        self._tried_first: set[EntityKey] = set()
+        """The incomplete gangs that have had a cycle since the last change that could help them."""
+        self._contested: set[str] = set()
+        """Nodes with an open binding, on which someone else has put a pod."""
+        self._attempts: dict[str, tuple[str, int]] = {}
+        """For each open binding, the uid of its cycle's pod or root group, and when the cycle began."""
         self._warned = 0
 
     def load(self, changes: Iterable[Change]) -> None:
-        def schedule() -> None:
-            while self._cycle():
-                pass
-
-        self._cache.load(changes, schedule)
-        self._after(_CHECK_GROUPS, self._report_absent_groups)
+        for change in changes:
+            self._cache.apply(change)
+            self._setup.health.report("listing the cluster")
+        nodes = (obj for obj in self._cache.objects.values() if isinstance(obj, Node))
+        for warning in sharing_warnings(nodes, self._setup.node_selector):
+            self._setup.tell(f"warning: {warning}")
+        self._report_stalls()
 
     def apply(self, change: Change) -> None:
-        deleted = change.manifest is None
-        if not self._binder.defers(change.ref.key, deleted, partial(self.apply, change)):
-            self._cache.apply(change)
-            if deleted:
-                self._status.forget(change.ref.uid)
+        ref, deleted, cache = change.ref, change.manifest is None, self._cache
+        if self._claims.defers(ref.key, deleted, partial(self.apply, change)):
+            return
+        old, assumed_on = cache.objects.get(ref.key), cache.assumed.get(ref.uid)
+        cache.apply(change)
+        new = cache.objects.get(ref.key)
+        if isinstance(old, Node):
+            if reason := loss(old, new):
+                self._evictor.withdraw(ref.key, reason)
+                for bind in self._binder.heading_for(old.name):
+                    self._binder.withdraw(bind.uid, reason)
+        elif deleted or (isinstance(new, Pod) and new.deleting):
+            reason = f"{ref.kind} {ref.key.name} was deleted"
+            self._evictor.withdraw(ref.key, reason)
+            self._binder.withdraw(ref.uid, reason)
+        elif isinstance(new, Pod) and new.node_name not in ("", assumed_on, old and old.node_name):
+            if self._binder.heading_for(new.node_name):
+                self._contested.add(new.node_name)
+        if deleted:
+            self._status.forget(ref.uid)
+            self._evictor.forget(ref.uid)
+        if not isinstance(new, Pod) or new.terminal or (new.group_key and not new.node_name):
+            self._tried_first.clear()
+
+    def finish_writes(self) -> bool:
+        """Retry open bindings, and run no cycle. True while writes are open."""
+        if not self._writer.paused():
+            self._timers.run()
+        return self._binder.busy or self._writer.unanswered.total() > 0
 
     def schedule(self) -> bool:
         """Move the engine's clock to now and run cycles for a moment. True if more may be ready."""
         core, now = self._core, self._clock.now()
+        self._withdraw_from_full_nodes()
+        if self._writer.paused():
+            return False
         if now // SECOND != core.now // SECOND:
             self._tried.clear()
             for warning in self._decoder.warnings[self._warned :]:
                 self._setup.tell(f"warning: {warning}")
                 self._warned += 1
         core.advance(now - core.now)
-        while self._timers and self._timers[0][0] <= now:
-            self._timers.pop(0)[1]()
-        self._binder.poll(now)
-        while self._cycle():
+        self._timers.run()
+        self._claims.poll(now)
+        for root in self._cache.gangs.incomplete():  # before any other pod can take the room that they need
+            if root not in self._tried_first:
+                self._tried_first.add(root)
+                self._cycle(root, out_of_turn=True)
+        # An idle queue pops from its backoff, so without this limit of one attempt a second a gang could spin.
+        while (head := core.peek()) is not None and head not in self._tried and self._cycle(head):
             if self._clock.now() > now + _SLICE:
                 return True
         return False
 
-    def _cycle(self) -> bool:
-        head = self._core.peek()
-        # An idle queue pops from its backoff, so without this limit of one attempt a second a gang could spin.
-        if head is None or head in self._tried:
-            return False
+    def _withdraw_from_full_nodes(self) -> None:
+        while self._contested:
+            name = self._contested.pop()
+            if (node := self._engine.cluster.nodes.get(name)) is not None and negative(node.free):
+                for bind in self._binder.heading_for(name):
+                    self._binder.withdraw(bind.uid, f"another pod took the room on node {name}")
+
+    def _cycle(self, entity: EntityKey, out_of_turn: bool = False) -> bool:
+        began, cache = self._clock.now(), self._cache
         try:
-            report = self._core.step()
+            report = self._core.step(entity if out_of_turn else None)
         except PluginError:
-            self._cache.skip(head)
+            cache.skip(entity)
             raise
         if report is None:
             return False
-        binds = [decision for decision in report.decisions if isinstance(decision, Bind)]
-        if binds:
-            self._binder.bind(binds, self._core.now)
+        if binds := [decision for decision in report.decisions if isinstance(decision, Bind)]:
+            self._evictor.withdraw(key_of(report.entity), "it has found room")
+            self._stalls.check_queue(cache.objects[Key("Pod", binds[0].pod)])
+            self._attempts |= {bind.uid: (cache.refs[key_of(report.entity)].uid, began) for bind in binds}
+            self._binder.bind(report.entity, binds)
         else:
             self._tried.add(report.entity)
-        self._carry_out(report.decisions, tuple(report.pods))
+        self._carry_out(self._preempt(report))
+        # Upstream keeps the nominations of members that it did not try, although their gang can no longer use them.
+        hopeless = report.groups and not any(group.waiting_on_preemption for group in report.groups.values())
+        for pod, verdict in report.pods.items():
+            if verdict.status is not None:
+                self._count("unschedulable" if verdict.status.rejected else "error", began)
+                if hopeless:
+                    self._clear_nomination(cache.refs[Key("Pod", pod)])
         return True
 
-    def _carry_out(self, decisions: Sequence[Decision], tried: Sequence[str] = ()) -> None:
-        """Everything but bindings. Names become uids here, before any watch event can replace an object."""
+    def _preempt(self, report: CycleReport) -> Sequence[Decision]:
+        """Start the evictions, and return the other decisions. A victim has a condition, an Evict and an event."""
+        evictions = {each.pod: each for each in report.decisions if isinstance(each, Evict)}
+        if not evictions:
+            return report.decisions
+        refs, conditions, victims = self._cache.refs, {}, []
+        rest: list[Decision] = []
+        for decision in report.decisions:
+            match decision:
+                case SetCondition(pod=pod, condition=Condition() as condition) if pod in evictions:
+                    conditions[pod] = condition
+                case RecordEvent(regarding=pod) if pod in evictions:
+                    victims.append(Victim(refs[Key("Pod", pod)], conditions[pod], decision))
+                case _:
+                    rest.append(decision)
+        if self._setup.allow_preemption:  # a user's plugin may name victims although the built-in ones are off
+            first = next(iter(evictions.values()))
+            nominations = {refs[Key("Pod", pod)]: each.nominated for pod, each in report.pods.items() if each.nominated}
+            self._evictor.start(Preemption(first.by, first.by_uid, victims, nominations))
+        return rest
+
+    def _carry_out(self, decisions: Sequence[Decision]) -> None:
+        """All but bindings and evictions. Names become uids here, before any watch event can replace an object."""
         refs, status = self._cache.refs, self._status
-        victims = {decision.pod for decision in decisions if isinstance(decision, Evict)}
-        disruptions: dict[str, Condition] = {}
         for decision in decisions:
             match decision:
-                # A victim gets a condition, an Evict and an event, in this order. They are carried out as one.
-                case SetCondition(pod=pod, condition=Condition() as condition) if pod in victims:
-                    disruptions[pod] = condition
-                case RecordEvent(regarding=pod) if pod in victims:
-                    self._evict(refs[Key("Pod", pod)], disruptions[pod], decision, tried)
                 case SetCondition():
-                    status.set(refs[Key("Pod", decision.pod)], decision.condition, decision.nominated_node)
+                    self._set_status(refs[Key("Pod", decision.pod)], decision.condition, decision.nominated_node)
                 case Nominate():
-                    status.set(refs[Key("Pod", decision.pod)], None, decision.node)
+                    self._set_status(refs[Key("Pod", decision.pod)], None, decision.node)
                 case RecordEvent():
                     status.event(refs[Key("Pod", decision.regarding)], decision)
                 # The status of the other projects' PodGroups has another schema and belongs to their controllers.
@@ -158,47 +207,34 @@ class LiveHost:
                     status.set(refs[key_of(decision.group)], decision.condition)
                 case DeallocateClaim():
                     write = partial(writes.deallocate, refs[Key("ResourceClaim", decision.claim)], decision)
-                    self._writer.submit(Urgency.STATUS, write, partial(status.warn_if_failed, decision.claim))
+                    self._writer.submit(Lane.CLAIM, write, partial(status.warn_if_failed, decision.claim))
 
-    def _report_absent_groups(self) -> None:
-        """Such a pod never gets a cycle, so nothing else would tell its owner why it waits."""
-        for pod in self._cache.waiting_for_group():
-            event = RecordEvent("Warning", "FailedScheduling", pod.key, f'podgroup "{pod.group_name}" not found')
-            self._status.event(self._cache.refs[Key("Pod", pod.key)], event)
-        self._after(_CHECK_GROUPS, self._report_absent_groups)
+    def _set_status(self, pod: Ref, condition: Condition | None, nominated: str | None) -> None:
+        self._status.set(pod, condition, nominated)
+        if nominated is not None:
+            self._cache.nominate(pod, nominated)
 
-    def _after(self, delay: int, call: Callable[[], None]) -> None:
-        insort(self._timers, (self._core.now + delay, call), key=itemgetter(0))
+    def _clear_nomination(self, ref: Ref) -> None:
+        pod = self._core.pod(ref.key.name)
+        if pod is not None and pod.uid == ref.uid and pod.status.nominated_node_name and not pod.node_name:
+            self._set_status(ref, None, "")
+
+    def _report_stalls(self) -> None:
+        self._stalls.report()
+        self._timers.after(_REPORT_SECONDS, self._report_stalls)
+
+    def _count(self, result: str, began: int) -> None:
+        self._setup.metrics.attempted(result, self._setup.name, (self._clock.now() - began) / SECOND)
 
     def _answer(self, pod: Ref, bind: Bind, failure: str | None) -> None:
+        entity_uid, began = self._attempts.pop(bind.uid)
+        self._count("scheduled" if failure is None else "error", began)
         if failure is None:
-            self._tell_core(pod, bind, None)
-        else:
-            self._after(_RETRY_BINDING, partial(self._tell_core, pod, bind, failure))
-
-    def _tell_core(self, pod: Ref, bind: Bind, failure: str | None) -> None:
-        if failure is None:
+            self._evictor.forget(entity_uid)
             decisions: Sequence[Decision] = [self._core.bound(bind.pod, bind.uid)]
         else:
-            self._cache.assumed.discard(bind.uid)
+            self._tried_first.clear()
             decisions = self._core.bind_failed(bind.pod, failure, bind.uid)
         # A pod that someone else has bound meanwhile must not get PodScheduled=False.
         if self._cache.is_current(pod) and (failure is None or not self._cache.objects[pod.key].node_name):
             self._carry_out(decisions)
-
-    def _evict(self, victim: Ref, condition: Condition, event: RecordEvent, preemptors: Sequence[str]) -> None:
-        def done(failure: str | None) -> None:
-            if failure is None:
-                self._status.event(victim, event)
-                self._status.forget(victim.uid)
-            else:  # no deletion will wake the preemptor
-                self._setup.tell(f"warning: cannot evict {victim.key.name}: {failure}")
-                self._cache.assume_evicted(victim, None)
-                self._after(_RETRY_EVICTION, retry)
-
-        def retry() -> None:
-            self._core.activate([pod for pod in map(self._core.pod, preemptors) if pod and not pod.node_name])
-
-        if self._setup.allow_preemption:  # a user's plugin may name victims although the built-in ones are off
-            self._cache.assume_evicted(victim, condition)
-            self._writer.submit(Urgency.BINDING, partial(writes.evict, victim, self._status.manifest(condition)), done)

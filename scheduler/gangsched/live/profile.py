@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
-from attrs import evolve
+from collections.abc import Sequence
+
+from attrs import asdict, evolve
 
 from gangsched.config import FeatureGates, SchedulerConfig
 from gangsched.manifests.names import DNS_SUBDOMAIN
 from gangsched_framework.errors import ConfigurationError
+from gangsched_framework.pod_spec import Requirement
 
 DEFAULT_NAME = "gangsched"
 
@@ -34,3 +37,25 @@ def live_config(config: SchedulerConfig, name: str | None, allow_preemption: boo
     # The host evicts in the background anyway, and the plugin's own gate would stay closed after a failed eviction.
     gates = FeatureGates({"SchedulerAsyncPreemption": False}, start=config.gates)
     return evolve(config, profiles=(profile,), gates=gates)
+
+
+def with_args(config: SchedulerConfig, plugin: str, **args: object) -> SchedulerConfig:
+    (profile,) = config.profiles
+    merged = {**profile.args, plugin: {**profile.args.get(plugin, {}), **args}}
+    return evolve(config, profiles=(evolve(profile, args=merged),))
+
+
+def on_nodes(config: SchedulerConfig, selector: Sequence[Requirement]) -> SchedulerConfig:
+    """Keep the profile to those nodes. The others stay known, since their pods count for affinity and spreading."""
+    if not selector:
+        return config
+    (profile,) = config.profiles
+    if not any(ref.name == "NodeAffinity" for ref in profile.points.get("filter", ())):
+        raise ConfigurationError("--node-selector needs the plugin NodeAffinity, which the profile disables")
+    required = "requiredDuringSchedulingIgnoredDuringExecution"
+    added = profile.args.get("NodeAffinity", {}).get("addedAffinity") or {}
+    terms = [
+        {**term, "matchExpressions": [*term.get("matchExpressions", ()), *map(asdict, selector)]}
+        for term in (added.get(required) or {}).get("nodeSelectorTerms", [{}])
+    ]
+    return with_args(config, "NodeAffinity", addedAffinity={**added, required: {"nodeSelectorTerms": terms}})

@@ -73,6 +73,11 @@ WATCHED = (
 )
 """An object comes after those that it refers to. Of PodGroups with one name, the first API counts."""
 
+SCHEDULED = (*WATCHED[:-1], Resource("Pod", "pods", required=True, field_selector="status.phase!=Failed"))
+"""A succeeded pod still counts towards the minimum of a Volcano PodGroup."""
+
+CLAIM_KINDS = {each.kind for each in WATCHED if each.group in (_STORAGE, _DEVICES[0]) or "Volume" in each.kind}
+
 SNAPSHOT = (
     *WATCHED[:-1],
     Resource("RuntimeClass", "runtimeclasses", "node.k8s.io"),

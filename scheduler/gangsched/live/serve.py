@@ -13,64 +13,93 @@ from functools import partial
 
 from attrs import evolve
 
-from gangsched.live.client import ApiError, Client, Tell
+from gangsched.live.client import ApiError, Client
 from gangsched.live.clock import Clock
-from gangsched.live.host import LiveHost, Setup
+from gangsched.live.host import LiveHost
 from gangsched.live.inbox import Inbox
 from gangsched.live.informer import Informer
 from gangsched.live.lease import Lease
-from gangsched.live.resources import WATCHED
+from gangsched.live.pacing import RateLimit, backoff
+from gangsched.live.resources import SCHEDULED
+from gangsched.live.setup import Setup
 from gangsched.live.writer import Writer
 from gangsched_framework.errors import PluginError
 
 _DRAIN_SECONDS = 10
+_LONGEST_PAUSE = 60
+"""Seconds after which a leader with a stale view gives up the Lease, since another copy may see the cluster."""
+_DECIDING = ("Namespace", "PriorityClass", "Queue", "PodGroup", "CompositePodGroup")
+"""Besides the required resources, these can change any decision. The others affect only scores, or pods with claims."""
 
 
-def serve(client: Client, setup: Setup, lease: Lease | None, stop: threading.Event) -> None:
+def serve(client: Client, setup: Setup, lease: Lease | None, limit: RateLimit, stop: threading.Event) -> None:
     """Schedule until ``stop``. Without a Lease it is a dry run. An ApiError is raised only at the start."""
     needed = ["Node", "Pod", *(["PodDisruptionBudget"] if setup.allow_preemption else [])]
-    resources = [evolve(resource, required=resource.kind in needed) for resource in WATCHED]
-    started, pause = False, 1
+    resources = [evolve(resource, required=resource.kind in needed) for resource in SCHEDULED]
+    started, failures, client.tell = False, 0, setup.tell
+    setup.metrics.leader.labels(setup.name).set(0)
     while not stop.is_set():
         began = time.monotonic()
         try:
             if lease is not None and not lease.acquire():
                 started = True
-                _stand_by(lease, stop, setup.tell)
+                _stand_by(lease, stop, setup)
                 continue
-            _lead(client, setup, Informer(client, resources, setup.tell), lease, stop)
-            if not stop.is_set():
-                setup.tell("warning: the Lease could not be renewed; nothing is written until it is held again")
+            _lead(client, setup, Informer(client, resources, setup.tell), lease, limit, stop)
         except (ApiError, PluginError) as error:
             if isinstance(error, ApiError) and not started:
                 raise
             setup.tell(f"warning: starting again after: {error}")
-        started, pause = True, 1 if time.monotonic() - began > 60 else pause
-        stop.wait(pause)
-        pause = min(2 * pause, 8)
+        started, failures = True, 1 if time.monotonic() - began > 60 else failures + 1
+        setup.health.report("starting again")
+        stop.wait(backoff(failures + 2, 8))
 
 
-def _stand_by(lease: Lease, stop: threading.Event, tell: Tell) -> None:
-    tell(f"standing by: {lease.holder or 'another copy'} holds the Lease")
-    while not stop.wait(lease.retry_period) and not lease.acquire():
-        pass
+def _stand_by(lease: Lease, stop: threading.Event, setup: Setup) -> None:
+    setup.tell(f"standing by: {lease.holder or 'another copy'} holds the Lease")
+    setup.health.report()  # a rolling update waits for the new copy before it ends the leader
+    while not stop.wait(min(lease.retry_period, 60)) and not lease.acquire():
+        setup.health.report()
 
 
-def _lead(client: Client, setup: Setup, informer: Informer, lease: Lease | None, stop: threading.Event) -> None:
+def _lead(
+    client: Client, setup: Setup, informer: Informer, lease: Lease | None, limit: RateLimit, stop: threading.Event
+) -> None:
+    def paused() -> list[str]:
+        return [str(each) for each in informer.stale() if each.required or each.kind in _DECIDING]
+
     inbox, ended = Inbox(), threading.Event()
     with ExitStack() as stack:  # unwinds in reverse: the Lease is released after the last write has returned
         if lease is not None:
             stack.callback(lease.release)
             stack.callback(inbox.spawn(partial(lease.keep, ended)).join)
             stack.callback(ended.set)
-        writer = Writer(client, inbox, lambda: lease is None or lease.held(), dry_run=lease is None)
+            stack.enter_context(setup.metrics.leader.labels(setup.name).track_inprogress())
+        stack.callback(setup.metrics.end_term)
+        writer = Writer(client, inbox, lambda: lease is None or lease.held(), limit, paused, dry_run=lease is None)
         stack.enter_context(closing(writer)).start()
-        host = LiveHost(setup, writer, Clock())
+        host = LiveHost(setup, writer, Clock(), informer.stale)
         host.load(informer.listed())
         stack.enter_context(closing(informer)).start(inbox, host.apply)
         setup.tell(f"{client.name}: scheduling pods with schedulerName {setup.name}{'' if lease else ' (dry run)'}")
-        while not stop.is_set() and not writer.stopped:
+        paused_since = None
+        while not stop.is_set():
+            if writer.stopped:
+                setup.tell("warning: the Lease could not be renewed; nothing is written until it is held again")
+                return
+            stale = ", ".join(paused())
+            if stale and paused_since is None:
+                paused_since = time.monotonic()
+                setup.tell(f"scheduling pauses until these watches have caught up: {stale}")
+            elif not stale and paused_since is not None:
+                paused_since = None
+                setup.tell("scheduling resumes")
+            elif paused_since is not None and time.monotonic() > paused_since + _LONGEST_PAUSE:
+                setup.tell(f"warning: starting again, as these watches stay broken: {stale}")
+                return
+            setup.health.report(stale and f"these watches are broken: {stale}")
+            setup.metrics.stale_watches.set(len(informer.stale()))
             inbox.run(0 if host.schedule() else 0.1)
         deadline = time.monotonic() + _DRAIN_SECONDS  # so that an orderly stop leaves no gang half bound
-        while writer.unanswered and not writer.stopped and time.monotonic() < deadline:
+        while host.finish_writes() and not writer.stopped and time.monotonic() < deadline:
             inbox.run(0.1)

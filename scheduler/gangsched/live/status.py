@@ -10,16 +10,16 @@ from functools import partial
 from gangsched.engine.model.decisions import RecordEvent
 from gangsched.engine.model.settings import SECOND
 from gangsched.live import writes
-from gangsched.live.client import Manifest, Tell
+from gangsched.live.client import ApiError, Manifest, Tell
 from gangsched.live.clock import Clock
 from gangsched.live.resources import Ref
-from gangsched.live.writer import Urgency, Writer
+from gangsched.live.writer import Lane, Request, Writer
 from gangsched_framework.objects import Condition
 
 _REPEAT_EVENT = 1800 * SECOND
 """A server keeps an event for an hour by default."""
 _BACKLOG = 10_000
-"""With that many writes waiting, events are only printed."""
+"""With that many events or conditions waiting, further ones are dropped."""
 _ACTIONS = {"Scheduled": "Binding", "Preempted": "Preempting"}
 
 
@@ -31,7 +31,8 @@ class StatusWriter:
         self._instance = f"{name}-{socket.gethostname()}"[:128]
         self._next: dict[str, Manifest] = {}
         """By uid, while a patch is under way: the one to send after it."""
-        self._last_event: dict[str, tuple[RecordEvent, int]] = {}
+        self._last_event: dict[str, dict[str, tuple[RecordEvent, int]]] = {}
+        """By uid and reason."""
 
     def set(self, ref: Ref, condition: Condition | None, nominated: str | None = None) -> None:
         status: Manifest = {} if condition is None else {"conditions": [self.manifest(condition)]}
@@ -39,7 +40,7 @@ class StatusWriter:
             status["nominatedNodeName"] = nominated or None
         if ref.uid in self._next:
             self._next[ref.uid] |= status
-        else:
+        elif self._writer.unanswered[Lane.STATUS] < _BACKLOG:  # else the next failed cycle writes it
             self._send(ref, status)
 
     def manifest(self, condition: Condition) -> Manifest:
@@ -49,32 +50,40 @@ class StatusWriter:
         return fields | {"lastTransitionTime": self._clock.timestamp(condition.last_transition_time)}
 
     def event(self, pod: Ref, event: RecordEvent) -> None:
-        now, last = self._clock.now(), self._last_event.get(pod.uid)
+        now, by_reason = self._clock.now(), self._last_event.setdefault(pod.uid, {})
+        last = by_reason.get(event.reason)
         if last is not None and last[0] == event and now < last[1] + _REPEAT_EVENT:
             return
-        self._last_event[pod.uid] = event, now
+
+        def done(failure: ApiError | None) -> None:
+            self.warn_if_failed(f"an event: {pod.key.name}", failure)
+            if failure is not None and failure.transient:
+                by_reason.pop(event.reason, None)
+
+        by_reason[event.reason] = event, now
         self._show(event)
-        if self._writer.unanswered < _BACKLOG:
-            done = partial(self.warn_if_failed, f"an event of {pod.key.name}")
-            self._writer.submit(Urgency.EVENT, partial(self._create_event, pod, event, now), done)
+        if self._writer.unanswered[Lane.EVENT] < _BACKLOG:
+            self._writer.submit(Lane.EVENT, partial(self._create_event, pod, event, now), done)
+        else:
+            done(ApiError("too many events are waiting"))
 
     def forget(self, uid: str) -> None:
         self._last_event.pop(uid, None)
 
-    def warn_if_failed(self, what: str, failure: str | None) -> None:
+    def warn_if_failed(self, what: str, failure: ApiError | None) -> None:
         if failure is not None:
             self._tell(f"warning: cannot write {what}: {failure}")
 
     def _send(self, ref: Ref, status: Manifest) -> None:
-        def done(failure: str | None) -> None:
-            self.warn_if_failed(f"the status of {ref.kind} {ref.key.name}", failure)
+        def done(failure: ApiError | None) -> None:
+            self.warn_if_failed(f"a status: {ref.kind} {ref.key.name}", failure)
             if (following := self._next.pop(ref.uid)) and following != status:
                 self._send(ref, following)
 
         self._next[ref.uid] = {}
-        self._writer.submit(Urgency.STATUS, partial(writes.set_status, ref, status), done)
+        self._writer.submit(Lane.STATUS, partial(writes.set_status, ref, status), done)
 
-    def _create_event(self, pod: Ref, event: RecordEvent, time: int, writer: Writer) -> None:
+    def _create_event(self, pod: Ref, event: RecordEvent, time: int, request: Request) -> None:
         named = {"namespace": pod.namespace, "name": pod.name, "uid": pod.uid}
         manifest = {
             "apiVersion": "events.k8s.io/v1",
@@ -89,4 +98,4 @@ class StatusWriter:
             "reason": event.reason,
             "note": event.note,
         }
-        writes.create_event(manifest, writer)
+        writes.create_event(manifest, request)

@@ -1,71 +1,94 @@
-"""Runs writes in background threads, the urgent ones first."""
+"""Runs writes in background threads. Each kind of write has its own, so a failing kind delays no other."""
 
 from __future__ import annotations
 
 import threading
+from collections import Counter
 from collections.abc import Callable
-from enum import IntEnum
-from itertools import count
-from queue import Empty, PriorityQueue
+from enum import Enum
+from functools import partial
+from queue import Empty, SimpleQueue
+from typing import Any, Protocol
 
 from gangsched.live.client import ApiError, Client, Manifest
 from gangsched.live.inbox import Inbox
+from gangsched.live.pacing import RateLimit, backoff
 
-_THREADS = 8
-_SERVER_ERRORS = 4
-"""After that many answers of 500 a write fails: a broken admission webhook must not occupy a thread for ever."""
+_ATTEMPTS = 4
 
 
-class Urgency(IntEnum):
-    BINDING = 0
-    STATUS = 1
-    EVENT = 2
+class Lane(Enum):
+    BINDING = "binding"
+    CLAIM = "claim"
+    EVICTION = "eviction"
+    STATUS = "status"
+    EVENT = "event"
+
+
+_THREADS = {Lane.BINDING: 16, Lane.CLAIM: 4, Lane.EVICTION: 4, Lane.STATUS: 4, Lane.EVENT: 8}
 
 
 class Stopped(Exception):
     """The Lease is lost or the scheduler is ending, so nothing more may be sent."""
 
 
-Write = Callable[["Writer"], None]
-Done = Callable[[str | None], None]
-"""Is called in the main thread with None, or with the reason of the failure."""
+class Withdrawn(ApiError):
+    """The request was not sent, because the cluster has changed since the decision."""
+
+
+class Request(Protocol):
+    """Sends a request, and retries it after a transient failure. Raises ApiError or Stopped.
+
+    A request without an answer may have taken effect, so every write must be safe to repeat. ``objection`` is asked
+    just before each attempt, and may give a reason to withdraw it.
+    """
+
+    def __call__(
+        self,
+        method: str,
+        path: str,
+        body: Manifest | None = None,
+        *,
+        attempts: int = _ATTEMPTS,
+        objection: Callable[[], str | None] | None = None,
+        **params: Any,
+    ) -> Manifest: ...
+
+
+Write = Callable[[Request], None]
+Done = Callable[[ApiError | None], None]
+"""Is called in the main thread, with None after a success."""
 
 
 class Writer:
-    """Every write but the Lease's goes through ``submit``. In a dry run it succeeds without being sent."""
+    """Every write but the Lease's goes through ``submit``. In a dry run it succeeds without being sent.
 
-    def __init__(self, client: Client, inbox: Inbox, may_write: Callable[[], bool], dry_run: bool = False) -> None:
-        self._client, self._inbox, self._may_write, self.dry_run = client, inbox, may_write, dry_run
-        self._queue: PriorityQueue[tuple[Urgency, int, Write, Done]] = PriorityQueue()
-        self._order = count()
+    While ``paused`` is true, only conditions and events are sent.
+    """
+
+    def __init__(
+        self,
+        client: Client,
+        inbox: Inbox,
+        may_write: Callable[[], bool],
+        limit: RateLimit,
+        paused: Callable[[], object],
+        dry_run: bool = False,
+    ) -> None:
+        self._client, self._inbox, self._may_write, self._limit = client, inbox, may_write, limit
+        self.paused, self.dry_run = paused, dry_run
+        self._queues: dict[Lane, SimpleQueue[tuple[Write, Done] | None]] = {lane: SimpleQueue() for lane in Lane}
         self._stop = threading.Event()
-        self._threads: list[threading.Thread] = []
-        self.unanswered = 0
+        self._threads: list[tuple[Lane, threading.Thread]] = []
+        self.unanswered: Counter[Lane] = Counter()
 
     def start(self) -> None:
-        self._threads = [self._inbox.spawn(self._work) for _ in range(_THREADS)]
+        lanes = Counter(_THREADS).elements()
+        self._threads = [(lane, self._inbox.spawn(partial(self._work, lane))) for lane in lanes]
 
-    def submit(self, urgency: Urgency, write: Write, done: Done) -> None:
-        self.unanswered += 1
-        self._queue.put((urgency, next(self._order), write, done))
-
-    def request(self, method: str, path: str, body: Manifest | None = None) -> Manifest:
-        """Repeat a request until the server gives a definite answer. Raises ApiError or Stopped.
-
-        A request without an answer may have taken effect, so every write must be safe to repeat.
-        """
-        pause, server_errors = 0.1, 0
-        while self._may_write() and not self._stop.is_set():
-            try:
-                return self._client.request(method, path, body)
-            except ApiError as error:
-                server_errors += error.code == 500
-                if not error.transient or server_errors == _SERVER_ERRORS:
-                    raise
-                self._stop.wait(max(pause, error.retry_after))
-                pause = min(2 * pause, 5)
-        self._stop.set()
-        raise Stopped
+    def submit(self, lane: Lane, write: Write, done: Done) -> None:
+        self.unanswered[lane] += 1
+        self._queues[lane].put((write, done))
 
     @property
     def stopped(self) -> bool:
@@ -74,30 +97,67 @@ class Writer:
     def close(self) -> None:
         """Drop what is queued, and wait for the requests that are under way."""
         self._stop.set()
-        for thread in self._threads:
-            thread.join()
+        for lane, _ in self._threads:
+            self._queues[lane].put(None)
+        for lane, thread in self._threads:
+            if lane is not Lane.EVENT:  # a late event cannot disturb the next leader
+                thread.join()
 
-    def send_next(self, timeout: float) -> bool:
-        """Run one write in the calling thread; False if there is none."""
+    def send_next(self, lane: Lane, wait: bool = False) -> bool:
+        """Run one write in the calling thread; False if there is none, or writing has stopped."""
+        failure = None
         try:
-            _, _, write, done = self._queue.get(timeout=timeout)
+            item = self._queues[lane].get(wait)
         except Empty:
+            item = None
+        if item is None:
             return False
+        write, done = item
         try:
             if not self.dry_run:
-                write(self)
+                write(partial(self._request, lane))
         except ApiError as error:
-            self._inbox.post(self._answer, done, str(error).removeprefix(f"{self._client.name}: "))
+            failure = error
         except Stopped:
             return False
-        else:
-            self._inbox.post(self._answer, done, None)
+        self._inbox.post(self._answer, lane, done, failure)
         return True
 
-    def _work(self) -> None:
-        while not self._stop.is_set():
-            self.send_next(0.2)
+    def _request(
+        self,
+        lane: Lane,
+        method: str,
+        path: str,
+        body: Manifest | None = None,
+        *,
+        attempts: int = _ATTEMPTS,
+        objection: Callable[[], str | None] | None = None,
+        **params: Any,
+    ) -> Manifest:
+        urgent, failures = lane not in (Lane.STATUS, Lane.EVENT), 0
+        while True:
+            self._limit.wait(urgent, self._stop)
+            while urgent and self.paused() and not self.stopped:
+                self._stop.wait(0.1)
+            if self.stopped:
+                self._stop.set()
+                raise Stopped
+            if objection is not None and (reason := objection()):
+                raise Withdrawn(reason)
+            try:
+                return self._client.request(method, path, body, **params)
+            except ApiError as error:
+                error.args = (str(error).removeprefix(f"{self._client.name}: "),)
+                failures += 1
+                if not error.transient or failures >= attempts:
+                    raise
+                self._client.tell(f"warning: {lane.value} request is retried: {method} {path}: {error}")
+                self._stop.wait(error.retry_after + backoff(failures))
 
-    def _answer(self, done: Done, failure: str | None) -> None:
-        self.unanswered -= 1
+    def _work(self, lane: Lane) -> None:
+        while self.send_next(lane, wait=True):
+            pass
+
+    def _answer(self, lane: Lane, done: Done, failure: ApiError | None) -> None:
+        self.unanswered[lane] -= 1
         done(failure)

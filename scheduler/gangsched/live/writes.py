@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
+from typing import Any
 
 from gangsched.engine.model.decisions import DeallocateClaim
 from gangsched.live.client import ApiError, Manifest
 from gangsched.live.resources import Ref, collection_path
-from gangsched.live.writer import Writer
+from gangsched.live.writer import Request
 from gangsched.manifests.allocation import allocation_manifest
 from gangsched_framework.claims.writes import BindVolume, ClaimWrite, ProvisionVolume, ReserveClaim
 
@@ -16,73 +18,78 @@ _SELECTED_NODE = "volume.kubernetes.io/selected-node"
 _FINALIZER = "resource.kubernetes.io/delete-protection"
 
 
-def bind(pod: Ref, node: str, writer: Writer) -> None:
+def bind(pod: Ref, node: str, request: Request, **options: Any) -> None:
     binding = {"apiVersion": "v1", "kind": "Binding", "metadata": {"name": pod.name, "uid": pod.uid}}
+    request("POST", f"{pod.path}/binding", binding | {"target": {"kind": "Node", "name": node}}, **options)
+
+
+def node_of(pod: Ref, request: Request) -> str:
+    """Where the server has the pod; '' if it waits or is gone."""
     try:
-        writer.request("POST", f"{pod.path}/binding", binding | {"target": {"kind": "Node", "name": node}})
-    except ApiError:
-        # An earlier attempt may have succeeded without an answer; the repeated one then gets 409.
-        if _current(pod, writer)["spec"].get("nodeName") != node:
+        return str(_current(pod, partial(request, attempts=1))["spec"].get("nodeName", ""))
+    except ApiError as error:
+        if error.code != 404:
             raise
+        return ""
 
 
-def evict(pod: Ref, condition: Manifest, writer: Writer) -> None:
-    """As kube-scheduler does: set DisruptionTarget, then delete with the pod's own grace period.
+def evict(pod: Ref, condition: Manifest, request: Request, dry_run: bool) -> None:
+    """As kube-scheduler does: set DisruptionTarget, then delete with the pod's own grace period."""
+    if dry_run:
+        _delete(pod, request, dryRun=["All"])  # in the body: the server ignores the query of a DELETE that has one
+        set_status(pod, {"conditions": [condition]}, partial(request, dryRun="All"), also_bound=True)
+    else:
+        set_status(pod, {"conditions": [condition]}, request, also_bound=True)
+        _delete(pod, request)
 
-    A dry run comes first, so that a pod which RBAC or a webhook protects does not keep running with that condition.
-    """
-    _delete(pod, writer, dryRun=["All"])
-    set_status(pod, {"conditions": [condition]}, writer, also_bound=True)
-    _delete(pod, writer)
 
-
-def _delete(pod: Ref, writer: Writer, **options: object) -> None:
+def _delete(pod: Ref, request: Request, **options: object) -> None:
     try:
-        writer.request("DELETE", pod.path, {"preconditions": {"uid": pod.uid}, **options})
+        request("DELETE", pod.path, {"preconditions": {"uid": pod.uid}, **options})
     except ApiError as error:
         if error.code not in (404, 409):  # gone, or replaced
             raise
 
 
-def set_status(ref: Ref, status: Manifest, writer: Writer, *, also_bound: bool = False) -> None:
+def set_status(ref: Ref, status: Manifest, request: Request, *, also_bound: bool = False) -> None:
     """Patch the status. The version guards it, so that a late PodScheduled=False cannot follow the binding."""
 
     def patch(current: Manifest) -> Manifest | None:
         return {"status": status} if also_bound or not current.get("spec", {}).get("nodeName") else None
 
     try:
-        _update(ref, "/status", patch, writer, {"metadata": {"resourceVersion": ref.version}})
+        _update(ref, "/status", patch, request, {"metadata": {"resourceVersion": ref.version}})
     except ApiError as error:
         if error.code != 404:
             raise
 
 
-def create_event(event: Manifest, writer: Writer) -> None:
+def create_event(event: Manifest, request: Request) -> None:
     try:
-        writer.request("POST", collection_path(event["apiVersion"], "events", event["metadata"]["namespace"]), event)
+        request("POST", collection_path(event["apiVersion"], "events", event["metadata"]["namespace"]), event)
     except ApiError as error:
         if error.code != 409:  # an earlier attempt created it
             raise
 
 
-def write_claim(target: Ref, write: ClaimWrite, pod: Ref, writer: Writer) -> Ref:
+def write_claim(target: Ref, write: ClaimWrite, pod: Ref, request: Request) -> Ref:
     """Returns a version of ``target`` that shows the write. Raises ApiError if it shows a rival's instead."""
     if isinstance(write, BindVolume):
-        return Ref.of(_update(target, "", lambda volume: _claim_ref(volume, write), writer))
+        return Ref.of(_update(target, "", lambda volume: _claim_ref(volume, write), request))
     if isinstance(write, ProvisionVolume):
-        return Ref.of(_update(target, "", lambda claim: _selected_node(claim, write), writer))
-    protected = _update(target, "", _finalizer, writer)
-    return Ref.of(_update(target, "/status", lambda claim: _reservation(claim, write, pod), writer, protected))
+        return Ref.of(_update(target, "", lambda claim: _selected_node(claim, write), request))
+    protected = _update(target, "", _finalizer, request)
+    return Ref.of(_update(target, "/status", lambda claim: _reservation(claim, write, pod), request, protected))
 
 
-def deallocate(ref: Ref, decision: DeallocateClaim, writer: Writer) -> None:
+def deallocate(ref: Ref, decision: DeallocateClaim, request: Request) -> None:
     def patch(claim: Manifest) -> Manifest | None:
         status = claim.get("status") or {}
         if {each["uid"] for each in status.get("reservedFor", ())} != set(decision.reserved_for):
             return None
         return {"status": {"allocation": None, "reservedFor": None, "devices": None}}
 
-    _update(ref, "/status", patch, writer)
+    _update(ref, "/status", patch, request)
 
 
 def _claim_ref(volume: Manifest, write: BindVolume) -> Manifest | None:
@@ -120,8 +127,8 @@ def _reservation(claim: Manifest, write: ReserveClaim, pod: Ref) -> Manifest | N
     return None if any(each["uid"] == pod.uid for each in status.get("reservedFor", ())) else {"status": patch}
 
 
-def _current(ref: Ref, writer: Writer) -> Manifest:
-    current = writer.request("GET", ref.path)
+def _current(ref: Ref, request: Request) -> Manifest:
+    current = request("GET", ref.path)
     if current["metadata"]["uid"] != ref.uid:
         raise ApiError(f"{ref.kind} {ref.key.name} was deleted and created again", 404)
     return current
@@ -131,18 +138,18 @@ def _update(
     ref: Ref,
     subresource: str,
     patch_for: Callable[[Manifest], Manifest | None],
-    writer: Writer,
+    request: Request,
     current: Manifest | None = None,
 ) -> Manifest:
     """Read, decide and patch that version; on a conflict, start again. ``current`` saves the first read."""
     for _ in range(_CONFLICTS):
-        current = current or _current(ref, writer)
+        current = current or _current(ref, request)
         patch = patch_for(current)
         if patch is None:
             return current
         patch.setdefault("metadata", {})["resourceVersion"] = current["metadata"]["resourceVersion"]
         try:
-            return writer.request("PATCH", ref.path + subresource, patch)
+            return request("PATCH", ref.path + subresource, patch)
         except ApiError as error:
             if error.code != 409:
                 raise

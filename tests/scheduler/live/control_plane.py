@@ -15,11 +15,15 @@ import yaml
 from gangsched.live.client import ApiError
 from gangsched.live.kubeconfig import connect
 from gangsched.live.resources import collection_path
+from tests.scheduler.live.objects import COSCHEDULING, VOLCANO
 
 DEPLOY = Path(__file__).parents[3] / "deploy"
 PROGRAMS = Path(os.environ.get("GANGSCHED_KUBE_BIN", "")).absolute()
 INSTALLED = "GANGSCHED_KUBE_BIN" in os.environ
 ABSENT = "needs etcd and kube-apiserver in $GANGSCHED_KUBE_BIN (docs/testing.md)"
+PODS, EVENTS = "/api/v1/namespaces/default/pods", "/apis/events.k8s.io/v1/namespaces/default/events"
+LEASES = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases"
+GROUPS = [f"/apis/{api}/namespaces/default/podgroups" for api in (COSCHEDULING, VOLCANO)]
 USERS = {
     "admin": "admin,1,system:masters",
     "gangsched": "system:serviceaccount:kube-system:gangsched,2",
@@ -92,7 +96,7 @@ class ControlPlane:
             f"kube-apiserver --etcd-servers http://127.0.0.1:{self._etcd} --secure-port {self._port} "
             "--bind-address 127.0.0.1 --advertise-address 127.0.0.1 --endpoint-reconciler-type none "
             "--cert-dir certs --tls-cert-file server.crt --tls-private-key-file server.key "
-            "--token-auth-file tokens.csv --anonymous-auth=false --authorization-mode RBAC "
+            "--client-ca-file server.crt --token-auth-file tokens.csv --anonymous-auth=false --authorization-mode RBAC "
             f"--service-cluster-ip-range 192.0.2.0/24 --service-account-issuer {self.url} "
             "--service-account-key-file server.key --service-account-signing-key-file server.key "
             "--kubelet-preferred-address-types InternalIP "
@@ -116,7 +120,16 @@ class ControlPlane:
         return self._program(f"{command} {own}")
 
     def gangsched(self, *args):
-        return self._spawn([sys.executable, "-m", "gangsched", *args, "--kubeconfig", self.kubeconfig("gangsched")])
+        return self.spawn([sys.executable, "-m", "gangsched", *args, "--kubeconfig", self.kubeconfig("gangsched")])
+
+    def kubectl(self, *args):
+        process = self.spawn([PROGRAMS / "kubectl", "--kubeconfig", self.kubeconfig("admin"), *args])
+        assert process.wait(120) == 0, process.log.read_text()
+        return process.log.read_text()
+
+    def empty(self):
+        for path in (PODS, EVENTS, LEASES, *GROUPS, "/api/v1/nodes"):
+            self.delete(path)
 
     def kubeconfig(self, user):
         return str(self.folder / f"{user}.kubeconfig")
@@ -156,11 +169,11 @@ class ControlPlane:
 
     def _program(self, command):
         name, *args = command.split()
-        return self._spawn([PROGRAMS / name, *args])
+        return self.spawn([PROGRAMS / name, *args])
 
-    def _spawn(self, command):
+    def spawn(self, command, **more):
         """The environment names no other cluster, kubeconfig or proxy to fall back to."""
         env = {name: value for name, value in os.environ.items() if name.startswith(("PYTHON", "PATH", "LD_"))}
-        env |= {"HOME": str(self.folder), "KUBECONFIG": self.kubeconfig("guest")}
+        env |= {"HOME": str(self.folder), "KUBECONFIG": self.kubeconfig("guest"), **more}
         self.processes.append(Process(command, self.folder / f"{len(self.processes)}.log", cwd=self.folder, env=env))
         return self.processes[-1]

@@ -24,3 +24,11 @@ def gang(name, pods, api=COSCHEDULING):
 
 def job(name, size, api=COSCHEDULING, **more):
     return gang(name, [pod(f"{name}-{index}", **more) for index in range(size)], api)
+
+
+def crd(api, kind):
+    group, version = api.split("/")
+    schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
+    spec = {"group": group, "scope": "Namespaced", "names": {"kind": kind, "plural": f"{kind.lower()}s"}}
+    spec["versions"] = [{"name": version, "served": True, "storage": True, "schema": schema}]
+    return manifest("apiextensions.k8s.io/v1", "CustomResourceDefinition", f"{kind.lower()}s.{group}", spec=spec)

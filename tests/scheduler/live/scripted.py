@@ -12,12 +12,14 @@ from gangsched import default_config
 from gangsched.documents.patch import apply_merge_patch
 from gangsched.live.client import Client
 from gangsched.live.clock import Clock
-from gangsched.live.host import LiveHost, Setup
+from gangsched.live.host import LiveHost
 from gangsched.live.inbox import Inbox
-from gangsched.live.profile import live_config
+from gangsched.live.pacing import RateLimit
+from gangsched.live.profile import live_config, on_nodes
 from gangsched.live.reflector import Change
 from gangsched.live.resources import Ref
-from gangsched.live.writer import Writer
+from gangsched.live.setup import Setup
+from gangsched.live.writer import Lane, Writer
 from gangsched.traces.events import CLUSTER_WIDE
 
 _versions = count(1)
@@ -72,23 +74,42 @@ class ScriptedClient(Client):
 class SteppedHost(Clock):
     """The test decides when time passes, when writes are sent, and when the watch shows them."""
 
-    def __init__(self, *manifests, config=None, name=None, preempt=False):
+    def __init__(self, *manifests, config=None, name=None, preempt=False, selector=()):
         super().__init__()
         self.seconds, self.events, self.warnings, self.unshown, self.leads = 0, [], [], [], True
         self.server = {Ref.of(each).path: each for each in map(stored, manifests)}
         self.client, self.inbox = ScriptedClient(fallback=self._serve), Inbox()
-        self.writer = Writer(self.client, self.inbox, lambda: self.leads)
-        config = live_config(config or default_config(), name, preempt)
-        setup = Setup(config, self.events.append, self.warnings.append, allow_preemption=preempt)
-        self.host = LiveHost(setup, self.writer, self)
+        self.fault, self.stale, self.lanes, self.bound, self.evicted = None, [], list(Lane), {}, []
+        self.writer = Writer(
+            self.client,
+            self.inbox,
+            lambda: self.leads,
+            RateLimit(1e9, 1000),
+            lambda: any(r.required for r in self.stale),
+        )
+        config = on_nodes(live_config(config or default_config(), name, preempt), selector)
+        setup = Setup(
+            config, self.events.append, self.warnings.append, allow_preemption=preempt, node_selector=selector
+        )
+        self.metric = lambda name, **labels: setup.metrics.registry.get_sample_value(name, labels)
+        self.host = LiveHost(setup, self.writer, self, lambda: self.stale)
         self.host.load(map(changed, self.server.values()))
+        self.first_warnings, self.warnings[:] = self.warnings[:], []
 
     def now(self):
         return self.seconds * 10**9
 
     def _serve(self, request):
         path = request.path.removesuffix("/status")
-        if request.method == "PATCH":
+        if self.fault and (answer := self.fault(request)):
+            return answer
+        if request.dry_run:
+            return {}
+        if path.endswith("/binding"):
+            self.bound[request.body["metadata"]["name"]] = request.body["target"]["name"]
+        elif request.method == "DELETE":
+            self.evicted.append(path.rpartition("/")[2])
+        elif request.method == "PATCH" and path in self.server:
             self.server[path] = stored(self.server[path], **request.body)
             self.unshown.append(changed(self.server[path]))
         return {} if request.method == "POST" else self.server.get(path, 404)
@@ -101,11 +122,23 @@ class SteppedHost(Clock):
         self.server[change.ref.path] = change.manifest
         self.host.apply(change)
 
+    def remove(self, name):
+        self.host.apply(deleted(self.server.pop(Ref.of(self.get(name)).path)))
+
+    def settle(self, seconds=30):
+        """Let time pass and victims go. Returns the bindings that the server has accepted."""
+        for _ in range(seconds // 2):
+            before = len(self.evicted)
+            self.run(2)
+            for name in self.evicted[before:]:
+                self.remove(name)
+        return self.bound
+
     def run(self, seconds=0, watch=True):
         """Returns every binding sent so far."""
         self.seconds += seconds
         self.host.schedule()
-        while self.writer.send_next(0) or (watch and self.unshown):
+        while any(map(self.writer.send_next, self.lanes)) or (watch and self.unshown):
             assert len(self.client.requests) < 500, "the host floods the server"
             self.inbox.run(0)
             while watch and self.unshown:

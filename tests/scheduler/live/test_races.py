@@ -19,7 +19,7 @@ def config(*profiles):
 
 def test_a_binding_whose_answer_is_lost_keeps_its_node():
     live = SteppedHost(*nodes(1), pod("a", cpu=4), pod("b", cpu=4))
-    live.client.answers = [TimeoutError("lost"), 409, stored(live.get("a"), spec={"nodeName": "n1"})]
+    live.client.answers = [TimeoutError("lost"), 503, 409, stored(live.get("a"), spec={"nodeName": "n1"})]
     assert live.run() == live.run(60) == {"a": "n1"}
     assert [each.reason for each in live.events if each.regarding == "default/a"] == ["Scheduled"]
 

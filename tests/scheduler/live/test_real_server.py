@@ -3,7 +3,6 @@
 import json
 from collections import Counter
 
-import pytest
 import yaml
 from click.testing import CliRunner
 
@@ -11,53 +10,23 @@ from gangsched import replay_trace
 from gangsched.cli.main import main
 from gangsched.config.policies import POLICIES
 from tests.claim_manifests import RESOURCE, claim, claim_template, gpus, manifest, pv, pvc, storage_class
-from tests.scheduler.live.control_plane import ABSENT, DEPLOY, INSTALLED, ControlPlane, eventually, path_of
-from tests.scheduler.live.objects import COSCHEDULING, VOLCANO, gang, job, nodes, pod
+from tests.scheduler.live.control_plane import (
+    DEPLOY,
+    EVENTS,
+    GROUPS,
+    LEASES,
+    PODS,
+    eventually,
+    path_of,
+)
+from tests.scheduler.live.objects import VOLCANO, gang, job, pod
 
-pytestmark = pytest.mark.skipif(not INSTALLED, reason=ABSENT)
-
-PODS, EVENTS = "/api/v1/namespaces/default/pods", "/apis/events.k8s.io/v1/namespaces/default/events"
-LEASES = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases"
-GROUPS = [f"/apis/{api}/namespaces/default/podgroups" for api in (COSCHEDULING, VOLCANO)]
 READY = "scheduling pods with"
 
 
-def pod_group_crd(api):
-    group, version = api.split("/")
-    schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
-    spec = {"group": group, "scope": "Namespaced", "names": {"kind": "PodGroup", "plural": "podgroups"}}
-    spec["versions"] = [{"name": version, "served": True, "storage": True, "schema": schema}]
-    return manifest("apiextensions.k8s.io/v1", "CustomResourceDefinition", f"podgroups.{group}", spec=spec)
-
-
-@pytest.fixture(scope="module")
-def servers(tmp_path_factory):
-    plane = ControlPlane(tmp_path_factory.mktemp("cluster"))
-    try:
-        plane.start()
-        plane.create(*nodes(2), pod_group_crd(COSCHEDULING), pod_group_crd(VOLCANO))
-        plane.create(manifest("scheduling.k8s.io/v1", "PriorityClass", "high", value=100))
-        for path in GROUPS:
-            plane.wait_for(path)
-        yield plane
-    finally:
-        plane.close()
-
-
-@pytest.fixture
-def plane(servers):
-    """Two empty nodes."""
-    before = len(servers.processes)
-    yield servers
-    logs = ""
-    for process in servers.processes[before:]:
-        if process is not servers.api_server:
-            process.crash()
-            logs += process.log.read_text()
-            print(process.log.read_text()[-3000:])
-    for path in (PODS, EVENTS, LEASES, *GROUPS):
-        servers.delete(path)
-    assert "Traceback" not in logs
+def warnings(process):
+    """All but the one about the test's untainted nodes."""
+    return [line for line in process.log.read_text().splitlines() if "warning" in line and "have no taint" not in line]
 
 
 def bound(plane, count):
@@ -93,13 +62,13 @@ def test_a_gang_that_fits_is_bound_and_one_that_does_not_waits_whole(plane):
     assert Counter(reason for _, reason in events) == {"Scheduled": 9, "FailedScheduling": 4}
     assert conditions(plane, "waits-3")["PodScheduled"]["status"] == "True"
     assert conditions(plane, "default-scheduler") == conditions(plane, "volcano") == {}
-    assert "warning" not in scheduler.log.read_text()
+    assert warnings(scheduler) == []
 
 
 def test_after_a_kill_a_restart_completes_the_gang_before_a_rival_can_take_its_nodes(plane):
     plane.create(*job("big", 160, cpu="50m"))
     version = plane.admin.get(PODS, limit=1)["metadata"]["resourceVersion"]
-    first = plane.gangsched("schedule", "--lease-seconds", "4")
+    first = plane.gangsched("schedule", "--lease-seconds", "4", "--qps", "50", "--burst", "1")
     next(event for event, _ in plane.admin.watch(PODS, version) if event == "MODIFIED")
     first.crash()
     assert 0 < len(plane.bindings()) < 160
@@ -208,7 +177,7 @@ def test_no_pod_of_a_gang_is_bound_before_all_its_claims_are(plane):
     assert sorted(sorted(user["name"] for user in each["reservedFor"]) for each in statuses) == [["a", "b"], ["c"]]
     assert all(each["metadata"]["finalizers"] == ["resource.kubernetes.io/delete-protection"] for each in claims)
     assert (recorder.stop(), scheduler.stop()) == (0, 0)
-    assert "warning" not in recorder.log.read_text() + scheduler.log.read_text()
+    assert warnings(recorder) == warnings(scheduler) == []
     assert replay_trace(trace, check=True).bindings == {f"default/{name}": "n2" for name in "abc"}
 
 

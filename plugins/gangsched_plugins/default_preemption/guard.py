@@ -1,0 +1,69 @@
+"""Stricter rules than kube-scheduler's, for a host whose evictions delete real pods. Without a guard none applies."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Sequence
+from typing import Protocol
+
+from gangsched_framework.handle import Handle
+from gangsched_framework.interface import PodGroupPostFilterResult
+from gangsched_framework.objects import Pod
+from gangsched_plugins.default_preemption.candidates import Candidate
+from gangsched_plugins.default_preemption.disruption import compile_budgets
+from gangsched_plugins.default_preemption.units import Unit, pods_of
+
+NOT_CACHED = PodGroupPostFilterResult({})
+"""Goes with a guard's refusal. A failure without a result is cached, but a guard's answer changes with time."""
+_OVERDUE = 60 * 10**9
+"""A pod that outlasts its grace period by this long may never go."""
+
+
+class Guard(Protocol):
+    """What the host has learnt from earlier evictions."""
+
+    def protected(self) -> Collection[str]:
+        """The uids of the pods that must not be victims."""
+        ...
+
+    def refusal(self, preemptor_uid: str) -> str:
+        """Why this pod or group may evict nobody now; '' if it may."""
+        ...
+
+
+class VictimRules:
+    """Lives for one attempt. Prefers pods that leave anyway, then low priorities, then pods that break no gang."""
+
+    def __init__(self, guard: Guard, handle: Handle) -> None:
+        self._handle = handle
+        self.protected = guard.protected()
+
+    def allowed(self, units: Iterable[Unit]) -> list[Unit]:
+        return [unit for unit in units if not any(pod.uid in self.protected for pod, _ in unit.pods)]
+
+    def cheapest_first(self, units: Sequence[Unit]) -> list[Unit]:
+        """The units of one gang stay together, and so do those of one node."""
+        violating, _ = compile_budgets(tuple(self._handle.disruption_budgets)).split(units)
+
+        def cost(unit: Unit) -> tuple[object, ...]:
+            pod, node = unit.pods[0]
+            return self._stays([unit]), unit in violating, unit.priority, self._gang(pod), node.row
+
+        return sorted(self.allowed(reversed(units)), key=cost)
+
+    def rank(self, candidate: Candidate) -> tuple[int, ...]:
+        violations, priority, *rest = candidate.rank
+        broken = sum(size for size, _ in set(map(self._gang, pods_of(candidate.victims))))
+        return self._stays(candidate.victims), violations, priority, broken, *rest
+
+    def _stays(self, units: Sequence[Unit]) -> int:
+        """0 if all their pods are terminating, 1 if one runs, 2 if one is stuck terminating."""
+        deadlines, now = (pod.deletion_timestamp for pod in pods_of(units)), self._handle.clock.time
+        return max(1 if deadline is None else 2 * (now > deadline + _OVERDUE) for deadline in deadlines)
+
+    def _gang(self, pod: Pod) -> tuple[int, str]:
+        """The minimum and the root of the gang that needs the pod. A loose pod has 0."""
+        forest = self._handle.forest
+        group = None if pod.group_key is None else forest.group(pod.group_key)
+        if group is None or (group.required <= 1 and not group.parent_name):
+            return 0, ""
+        return group.required, forest.root(group.key) or group.key

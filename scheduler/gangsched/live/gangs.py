@@ -1,0 +1,106 @@
+"""The groups and their members as the server has them, to find the gangs that are bound in part."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from gangsched.manifests.groups import VOLCANO_API
+from gangsched_framework.objects import CompositePodGroup, EntityKey, Group, Pod, PodGroup
+from gangsched_framework.task_minimums import missing_by_task
+
+
+class Gangs:
+    """A tree is incomplete if one of its groups holds nodes below its minimum, while a pod waits for this scheduler."""
+
+    def __init__(self, scheduler_name: str) -> None:
+        self._name = scheduler_name
+        self.groups: dict[EntityKey, Group] = {}
+        self.members: dict[EntityKey, dict[str, Pod]] = {}
+        self._children: dict[EntityKey, dict[EntityKey, Group]] = {}
+        self._bound: set[str] = set()
+        """Uids of the pods whose binding has succeeded. The watch may show that later."""
+        self._changed: dict[EntityKey, None] = {}
+        self._incomplete: dict[EntityKey, None] = {}
+
+    def update(self, old: object, new: object) -> None:
+        if isinstance(old, Pod) and old.group_key:
+            del self.members[old.group_key][old.uid]
+            if not self.members[old.group_key]:
+                del self.members[old.group_key]
+            self._touch(old.group_key)
+        elif isinstance(old, PodGroup | CompositePodGroup):
+            self._touch(old.key)
+            del self.groups[old.key]
+            if old.parent_key:
+                del self._children[old.parent_key][old.key]
+                if not self._children[old.parent_key]:
+                    del self._children[old.parent_key]
+        if isinstance(new, Pod) and new.group_key:
+            self.members.setdefault(new.group_key, {})[new.uid] = new
+            self._touch(new.group_key)
+        elif isinstance(new, PodGroup | CompositePodGroup):
+            self.groups[new.key] = new
+            if new.parent_key:
+                self._children.setdefault(new.parent_key, {})[new.key] = new
+            self._touch(new.key)
+        elif new is None and isinstance(old, Pod):
+            self._bound.discard(old.uid)
+
+    def bound(self, pod: Pod) -> None:
+        if pod.group_key:
+            self._bound.add(pod.uid)
+            self._touch(pod.group_key)
+
+    def incomplete(self) -> list[EntityKey]:
+        """The roots, highest priority first."""
+        for key in self._changed:
+            if self.is_incomplete(key):
+                self._incomplete[key] = None
+            else:
+                self._incomplete.pop(key, None)
+        self._changed.clear()
+        return sorted(self._incomplete, key=lambda key: -self._priority(key))
+
+    def is_incomplete(self, root: EntityKey) -> bool:
+        if root not in self.groups or self.groups[root].parent_key or not self.waiting(root):
+            return False
+        unmet = (key for key in self._tree(root) if not self._is_met(self.groups[key]))
+        pods = (pod for key in unmet for pod in self._pods(key))
+        return any(self._has_node(pod) and not pod.deleting and not pod.terminal for pod in pods)
+
+    def waiting(self, key: EntityKey) -> list[Pod]:
+        """This scheduler's pending pods below a root, or below a PodGroup that is absent."""
+        own = (pod for pod in self._pods(key) if pod.scheduler_name == self._name)
+        return [pod for pod in own if not (self._has_node(pod) or pod.deleting or pod.terminal)]
+
+    def _has_node(self, pod: Pod) -> bool:
+        return bool(pod.node_name) or pod.uid in self._bound
+
+    def _is_met(self, group: Group) -> bool:
+        if isinstance(group, CompositePodGroup):
+            return sum(map(self._is_met, self._children.get(group.key, {}).values())) >= group.required
+        bound = filter(self._has_node, self._pods(group.key))
+        if group.api_group == VOLCANO_API:
+            counted = [pod for pod in bound if pod.terminal or not pod.deleting]
+        else:
+            counted = [pod for pod in bound if not pod.terminal]
+        return len(counted) >= group.required and not missing_by_task(group, counted)
+
+    def _priority(self, root: EntityKey) -> int:
+        return max(self.groups[root].effective_priority, *(pod.priority for pod in self._pods(root)))
+
+    def _tree(self, root: EntityKey) -> list[EntityKey]:
+        keys = [root]
+        for key in keys:
+            keys += self._children.get(key, ())
+        return keys
+
+    def _pods(self, root: EntityKey) -> Iterator[Pod]:
+        return (pod for key in self._tree(root) for pod in self.members.get(key, {}).values())
+
+    def _touch(self, key: EntityKey | None) -> None:
+        seen = set()
+        while key is not None and key not in seen:
+            seen.add(key)
+            self._changed[key] = None
+            key = self.groups[key].parent_key if key in self.groups else None

@@ -1,0 +1,74 @@
+"""Which nodes this scheduler uses, and when a node can no longer take the pods that were placed on it."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Sequence
+
+from gangsched.manifests.names import LABEL_VALUE, require_qualified
+from gangsched_framework.errors import GangschedError
+from gangsched_framework.objects import Node
+from gangsched_framework.pod_spec import Requirement
+from gangsched_framework.resources import Resources
+
+_TERM = re.compile(r"!\s*([\w./-]+)|([\w./-]+)(?:\s*(==?|!=)\s*([\w.-]*)|\s+(in|notin)\s*\(([^()]+)\))?")
+_OPERATORS = {"=": "In", "==": "In", "in": "In", "!=": "NotIn", "notin": "NotIn"}
+
+
+def parse_selector(text: str) -> tuple[Requirement, ...]:
+    """A label selector as ``kubectl -l`` takes it."""
+    requirements = []
+    for term in re.split(r",(?![^(]*\))", text):
+        match = _TERM.fullmatch(term.strip())
+        if match is None:
+            raise GangschedError(f'--node-selector: "{term}" is not a term such as pool=gpu, !spot or "zone in (a,b)"')
+        absent, key, sign, value, word, listed = match.groups()
+        values = (value,) if sign else tuple(map(str.strip, listed.split(","))) if word else ()
+        require_qualified(absent or key, "--node-selector")
+        for each in values:
+            LABEL_VALUE.require(each, "--node-selector")
+        operator = "DoesNotExist" if absent else _OPERATORS.get(sign or word, "Exists")
+        requirements.append(Requirement(absent or key, operator, values))
+    return tuple(requirements)
+
+
+def is_selected(node: Node, selector: Sequence[Requirement]) -> bool:
+    def holds(line: Requirement) -> bool:
+        found = node.labels.get(line.key) in line.values if line.values else line.key in node.labels
+        return found == (line.operator in ("In", "Exists"))
+
+    return all(map(holds, selector))
+
+
+def sharing_warnings(nodes: Iterable[Node], selector: Sequence[Requirement]) -> Iterator[str]:
+    """Only a lasting taint keeps kube-scheduler's pods off a node."""
+    own = [node for node in nodes if is_selected(node, selector)]
+    if selector and not own:
+        yield "no node matches --node-selector, so no pod can be bound"
+    shared = [
+        node.name
+        for node in own
+        if all(each.effect == "PreferNoSchedule" or each.key.startswith("node.kubernetes.io/") for each in node.taints)
+    ]
+    if shared:
+        yield (
+            f"{len(shared)} of {len(own)} nodes, such as {shared[0]}, have no taint and are shared with other "
+            "schedulers, which can book the same room twice; taint dedicated nodes and name them with --node-selector"
+        )
+
+
+def loss(old: Node, new: Node | None) -> str | None:
+    """Why a placement on ``old`` must be decided again, or None."""
+    if new is None:
+        return f"node {old.name} was deleted"
+    if new.unschedulable and not old.unschedulable:
+        return f"node {old.name} was cordoned"
+    if any(taint.effect != "PreferNoSchedule" and taint not in old.taints for taint in new.taints):
+        return f"node {old.name} got a taint"
+    if old.labels != new.labels or negative(new.allocatable.plus(old.allocatable, -1)):
+        return f"node {old.name} changed its labels or lost resources"
+    return None
+
+
+def negative(amounts: Resources) -> list[str]:
+    return [name for name in ("cpu", "memory", "ephemeral-storage", "pods", *amounts.scalars) if amounts.get(name) < 0]

@@ -1,0 +1,38 @@
+"""The options of ``gangsched schedule``, and the little that outlives a term as leader."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Sequence
+
+from attrs import define, field
+
+from gangsched.config import SchedulerConfig
+from gangsched.config.plugin_loading import PluginSource
+from gangsched.engine.model.decisions import RecordEvent
+from gangsched.live.client import Tell
+from gangsched.live.health import Health
+from gangsched.live.metrics import Metrics
+from gangsched_framework.pod_spec import Requirement
+
+
+@define
+class Setup:
+    """``config`` comes from ``live_config``; ``show`` gets each new event."""
+
+    config: SchedulerConfig
+    show: Callable[[RecordEvent], None]
+    tell: Tell
+    plugins: Sequence[PluginSource] = ()
+    allow_preemption: bool = False
+    node_selector: Sequence[Requirement] = ()
+    metrics: Metrics = field(factory=Metrics)
+    health: Health = field(factory=Health)
+    skipped: set[str] = field(factory=set)
+    """Uids of the pods and groups for which a plugin raised."""
+    preemptions: Counter[str] = field(factory=Counter)
+    """How often each pod or group has evicted since it last got a node, by uid."""
+
+    @property
+    def name(self) -> str:
+        return self.config.profiles[0].scheduler_name

@@ -1,0 +1,83 @@
+"""Reports what no cycle would: gangs that stay bound in part, pods that never get a cycle, and unheeded queues."""
+
+from __future__ import annotations
+
+from collections import Counter
+
+from gangsched.api import Engine
+from gangsched.engine.model.decisions import RecordEvent, event_note
+from gangsched.live.binder import Binder
+from gangsched.live.cache import Cache, key_of
+from gangsched.live.resources import Key
+from gangsched.live.setup import Setup
+from gangsched.live.status import StatusWriter
+from gangsched.why.input_notes import unheeded_queues
+from gangsched_framework.objects import QUEUE_NAME, EntityKey, Pod
+
+
+class Stalls:
+    def __init__(self, setup: Setup, engine: Engine, cache: Cache, binder: Binder, status: StatusWriter) -> None:
+        self._setup, self._engine, self._cache, self._binder, self._status = setup, engine, cache, binder, status
+        self._suspects: set[EntityKey] = set()
+        self._stuck: set[EntityKey] = set()
+        self._reported = 0
+        self._checked_queues: dict[str, object] = {}
+
+    def report(self) -> None:
+        """Call this every few seconds."""
+        gangs = self._cache.gangs
+        for key in gangs.members.keys() - gangs.groups.keys():
+            for pod in gangs.waiting(key):
+                self._event(pod, "FailedScheduling", f'podgroup "{pod.group_name}" not found')
+        self._report_incomplete_gangs()
+        self._report_waiting()
+
+    def check_queue(self, pod: Pod) -> None:
+        """Warn if the pod is being bound without regard to its Queue: once for each queue and set of rules."""
+        group = self._cache.gangs.groups.get(pod.group_key) if pod.group_key else None
+        queue = self._cache.objects.get(Key("Queue", (group or pod).annotations.get(QUEUE_NAME, "")))
+        if queue is None:
+            return
+        rules = (queue.state != "Open", queue.capability, queue.guarantee, queue.deserved)
+        if any(rules) and self._checked_queues.get(queue.name) != rules:
+            self._checked_queues[queue.name] = rules
+            for warning in unheeded_queues(self._engine, [queue, pod, *([group] if group else [])]):
+                self._setup.tell(f"warning: {warning}" + (f" (the queue is {queue.state})" if rules[0] else ""))
+
+    def _report_incomplete_gangs(self) -> None:
+        """Every gang is incomplete between its first and last binding, so one must be found stalled twice in a row."""
+        gangs, suspects, stuck = self._cache.gangs, set(), set()
+        for root in gangs.incomplete():
+            for pod in gangs.waiting(root):
+                error = self._binder.last_error(pod.uid)
+                if error is None and pod.uid in self._cache.assumed:
+                    continue
+                suspects.add(root)
+                if root in self._suspects:
+                    cause = "the rest cannot be placed" if error is None else f"a binding fails: {error}"
+                    note = f"{root} holds nodes below its minimum, and {cause}"
+                    self._event(pod, "GangIncomplete", note)
+                    if root not in self._stuck and root not in stuck:
+                        self._setup.tell(f"warning: {note}")
+                    stuck.add(root)
+        self._suspects, self._stuck = suspects, stuck
+        self._setup.metrics.incomplete_gangs.set(len(stuck))
+
+    def _report_waiting(self) -> None:
+        """A job that is held back, by its quorum or its queue, gets no cycle and so no event from one."""
+        state = self._engine.core.queue_state()
+        counts = Counter(active=0, backoff=0, unschedulable=0, gated=sum(map(len, state.incomplete.values())))
+        for queue, entities in (("active", state.active), ("backoff", state.backoff), ("unschedulable", state.parked)):
+            for entity in entities:
+                counts["gated" if entity.gated_by else queue] += sum(map(len, entity.members.values())) or 1
+                if entity.reason and entity.gated_by != "SchedulingGates" and entity.ts < self._reported:
+                    loose = [self._cache.objects[key_of(entity.key)]] if not entity.members else []
+                    for pod in loose or self._cache.gangs.waiting(entity.key):
+                        self._event(pod, "FailedScheduling", entity.reason)
+        self._reported = self._engine.now
+        for queue, count in counts.items():
+            self._setup.metrics.pending.labels(queue).set(count)
+
+    def _event(self, pod: Pod, reason: str, note: str) -> None:
+        event = RecordEvent("Warning", reason, pod.key, event_note(note))
+        self._status.event(self._cache.refs[Key("Pod", pod.key)], event)

@@ -1,0 +1,169 @@
+"""One seed of the fault test: random gangs and faults, with the test as kubelet and as controller."""
+
+import copy
+import json
+import multiprocessing
+import os
+import random
+import re
+import time
+from collections import Counter
+from pathlib import Path
+
+from gangsched.cli.main import main
+from gangsched.live import client, evictor
+from tests.claim_manifests import node
+from tests.scheduler.live.control_plane import PODS
+from tests.scheduler.live.objects import COSCHEDULING, VOLCANO, job, pod
+from tests.scheduler.live.proxy import FaultyProxy
+
+PRIORITIES = {"": 0, "middle": 50, "high": 100}
+_PROCESSES = multiprocessing.get_context("forkserver")  # a restart then costs no imports
+_PROCESSES.set_forkserver_preload([__name__, "gangsched.cli.live", "gangsched.live.serve", "structlog", "pytest"])
+
+
+def _schedule(kubeconfig, log):
+    """The real command, with shorter timers."""
+    client.WATCH_SECONDS, client.WATCH_GRACE, evictor._FIRST_PAUSE = 3, 2, 1
+    for stream in (1, 2):
+        os.dup2(os.open(log, os.O_WRONLY | os.O_APPEND), stream)
+    main(["schedule", "--allow-preemption", "--lease-seconds", "3", "--kubeconfig", kubeconfig])
+
+
+class FaultRun:
+    """A job is a gang, or a loose pod as a gang of one. Pod names are ``JOB-N``, and a node has 4 CPUs."""
+
+    def __init__(self, plane, seed):
+        self.plane, self.random, self._per_request = plane, random.Random(seed), random.Random(seed)
+        self.jobs, self.nodes, self.pods, self._grace = {}, [], {}, {}
+        self.counts, self.disrupted, self.outage, self.kill_at = Counter(), set(), None, None
+        self.victims_of_one_round_each = 0
+        self.proxy = FaultyProxy(plane, self._fault)
+        self.log = plane.folder / f"seed-{seed}.log"
+        self.log.touch()
+        config = json.loads(Path(plane.kubeconfig("admin")).read_text())
+        config["clusters"][0]["cluster"] = {"server": f"http://127.0.0.1:{self.proxy.server_port}"}
+        Path(plane.kubeconfig("proxy")).write_text(json.dumps(config))
+        for _ in range(6):
+            self._add_node()
+        for _ in range(5):
+            self._submit("", self.random.choice([1, 1, 2]))
+        self._start()
+
+    def close(self):
+        self.scheduler.kill()
+        self.scheduler.join()
+        self.proxy.close()
+
+    def disturb(self):
+        """An outage, often a second fault, and a job that runs into them. Old jobs end to make room."""
+        pick = self.random.choice
+        target = pick(["binding", "-1/binding", "DELETE", "/pods/", "/pods/", "status|events", "watch=", "."])
+        self.outage = target, pick([429, 500, 503, "lost"]), 0.2 if target == "." else pick([0.5, 1])
+        match pick(["hang", "hang", "node", "node", "kill", *["none"] * 3]):
+            case "hang":
+                self.proxy.hang(pick(["pods", "nodes", "podgroups"]))
+            case "node":
+                self.plane.delete(f"/api/v1/nodes/{self.nodes.pop(self.random.randrange(len(self.nodes)))}")
+                self.counts["node deletions"] += 1
+                self._add_node()
+            case "kill":
+                self.kill_at = pick(["-1/binding", "DELETE", "status"])
+        if len(self.jobs) > 6:
+            self._finish(pick(list(self.jobs)[2:]))
+        self._submit(pick(list(PRIORITIES)), pick([1, 2, 3]))
+
+    def _finish(self, name):
+        del self.jobs[name]
+        for member in self.plane.items(PODS):
+            if member.startswith(f"{name}-"):
+                self.plane.delete(f"{PODS}/{member}")
+
+    def tend(self):
+        """Restart the scheduler, end grace periods, and replace the pods that were evicted or lost their node."""
+        time.sleep(0.2)
+        if not self.scheduler.is_alive():
+            assert self.scheduler.exitcode in (-9, 2)  # 2: it could not read the cluster at its start
+            self._start()
+        self.pods = self.plane.items(PODS)
+        assert min(self._free().values()) >= 0, f"a node is overcommitted: {self._free()}"
+        for name, each in list(self.pods.items()):
+            if each["spec"].get("nodeName") not in (None, *self.nodes) or "deletionTimestamp" in each["metadata"]:
+                self.disrupted.add(name.split("-")[0])
+                if name not in self._grace:
+                    self._grace[name] = len(self._grace) % 4
+                    self.counts["evictions"] += "deletionTimestamp" in each["metadata"]
+                self._grace[name] -= 1
+                if self._grace[name] < 0:
+                    self.plane.delete(f"{PODS}/{name}")
+        for name, (template, size, _, _) in self.jobs.items():
+            for _ in range(size - len(self._members(name))):
+                self.disrupted.add(name)
+                self.counts["replacements"] += 1
+                new = copy.deepcopy(template)
+                new["metadata"]["name"] = f"{name}-r{self.counts['replacements']}"
+                self.plane.create(new)
+
+    def unsettled(self):
+        """The pods that are leaving, and the jobs that wait although they fit, if need be by preemption."""
+        found, log = [name for name in self.pods if name in self._grace], self.log.read_text()
+        for name, (_, size, cpu, priority) in self.jobs.items():
+            free = self._free(0 if f"/{name} has reached the limit" in log else priority)
+            if 0 < size - self.bound(name) <= sum(amount // cpu for amount in free.values()):
+                found.append(name)
+        return found
+
+    def bound(self, name):
+        return sum("nodeName" in each["spec"] for each in self._members(name))
+
+    def most_preemptions_in_a_row(self):
+        """Of one job without a binding in between, across restarts too."""
+        rounds, most = Counter(), 0
+        for evicts, binds in re.findall(r"default/(\w+)\S* has evicted|Scheduled default/(\w+)", self.log.read_text()):
+            rounds[evicts or binds] = rounds[evicts] + 1 if evicts else 0
+            most = max(most, *rounds.values())
+        return most
+
+    def _members(self, name):
+        return [each for key, each in self.pods.items() if key.startswith(f"{name}-") and key not in self._grace]
+
+    def _free(self, lowest_priority=0):
+        free = dict.fromkeys(self.nodes, 4)
+        for name, each in self.pods.items():
+            _, _, cpu, priority = self.jobs[name.split("-")[0]]
+            if (on := each["spec"].get("nodeName")) in free and priority >= lowest_priority:
+                free[on] -= cpu
+        return free
+
+    def _fault(self, method, path):
+        request, kill_at, outage = f"{method} {path}", self.kill_at, self.outage
+        if kill_at and kill_at in request:
+            self.kill_at = None
+            self.counts["kills"] += 1
+            self.scheduler.kill()
+            return 503
+        if outage and re.search(outage[0], request) and self._per_request.random() < outage[2]:
+            return outage[1]
+
+    def _start(self):
+        process = _PROCESSES.Process(target=_schedule, args=(self.plane.kubeconfig("proxy"), self.log), daemon=True)
+        process.start()
+        self.scheduler = process
+
+    def _add_node(self):
+        self.nodes.append(f"n{len(self.nodes) + self.counts['node deletions']}")
+        self.plane.create(node(self.nodes[-1], "a"))
+
+    def _submit(self, priority, size):
+        name, cpu, api = (
+            f"j{self.counts['jobs']}",
+            self.random.choice([2, 4]),
+            self.random.choice([VOLCANO, COSCHEDULING]),
+        )
+        objects = job(name, size, api, cpu=cpu) if size > 1 else [pod(f"{name}-0", cpu=cpu)]
+        for each in objects[:1] if api == VOLCANO else objects[-size:]:  # Volcano's is on the group alone
+            each["spec"]["priorityClassName"] = priority
+        self.counts["jobs"] += 1
+        self.victims_of_one_round_each += size * cpu // 2 if priority else 0
+        self.jobs[name] = objects[-1], size, cpu, PRIORITIES[priority]
+        self.plane.create(*objects)

@@ -1,0 +1,184 @@
+"""Whole gangs, evictions that serve a start, and no decision from a stale view."""
+
+import pytest
+
+from gangsched import Engine, GangschedError, default_config
+from gangsched.live.evictor import MAX_PREEMPTIONS
+from gangsched.live.nodes import parse_selector
+from gangsched.live.resources import WATCHED
+from gangsched.live.writer import Lane
+from tests.claim_manifests import BASE, claim, gpus, manifest
+from tests.scheduler.live.objects import VOLCANO, gang, job, nodes, pod
+from tests.scheduler.live.scripted import SteppedHost
+
+
+def failing(part, answer, method="POST"):
+    return lambda request: answer if request.method == method and part in request.path else None
+
+
+def running(count, **more):
+    return [pod(f"low-{n}", cpu=4, nodeName=f"n{n}", **more) for n in range(1, count + 1)]
+
+
+def preemptor(size):
+    return job("g", size, cpu=4, priority=9) if size > 1 else [pod("g-0", cpu=4, priority=9)]
+
+
+@pytest.mark.parametrize("answer", [403, 429, 500, TimeoutError()])
+def test_a_partly_bound_gang_keeps_its_node_and_is_reported_while_a_binding_fails(answer):
+    live = SteppedHost(*nodes(2), *job("g", 2, cpu=4))
+    live.fault = failing("g-1/binding", answer)
+    live.run()
+    live.put(pod("rival", cpu=4, priority=9))
+    assert live.settle(120) == {"g-0": "n1"}
+    assert [each.regarding for each in live.events if each.reason == "GangIncomplete"] == ["default/g-1"]
+    assert (
+        live.metric("gangsched_incomplete_gangs") == live.metric("scheduler_pending_pods", queue="unschedulable") == 1
+    )
+    live.fault = None
+    assert live.settle() == {"g-0": "n1", "g-1": "n2"}
+    assert live.metric("gangsched_incomplete_gangs") == 0
+
+
+@pytest.mark.parametrize("policy", ["kube", "fifo", "sjf", "easy", "drf"])
+@pytest.mark.parametrize("loss", ["deleted", "cordoned", "tainted", "filled"])
+def test_a_member_that_loses_its_node_gets_the_next_one_before_any_rival(policy, loss):
+    live = SteppedHost(*nodes(2), *job("g", 2, cpu=4), config=Engine(policy=policy).config)
+    live.fault = failing("g-1/binding", 503)
+    live.run()
+    live.put(pod("rival", cpu=4, priority=9))
+    if loss == "deleted":
+        live.remove("n2")
+    elif loss == "filled":
+        live.put(pod("theirs", nodeName="n2", schedulerName="other"))
+    else:
+        taints = [{"key": "broken", "effect": "NoSchedule"}]
+        live.put(live.get("n2"), spec={"unschedulable": True} if loss == "cordoned" else {"taints": taints})
+    live.fault = None
+    assert live.settle() == {"g-0": "n1"}
+    assert live.metric("gangsched_incomplete_gangs") == 1
+    live.put(nodes(3)[2])
+    assert live.settle() == {"g-0": "n1", "g-1": "n3"}
+
+
+@pytest.mark.parametrize("lost", ["n2", "g-1"])
+def test_a_gang_that_loses_a_node_or_a_pod_before_its_first_binding_binds_nothing(lost):
+    live = SteppedHost(*nodes(2), *job("g", 2, cpu=4))
+    live.host.schedule()
+    live.remove(lost)
+    assert live.settle() == {}
+
+
+@pytest.mark.parametrize("readable, bound", [(True, {"b": "n1"}), (False, {})])
+def test_a_loose_pod_gives_up_its_node_only_when_it_is_known_to_be_unbound(readable, bound):
+    live = SteppedHost(*nodes(1), pod("a", cpu=4), pod("b", cpu=4))
+    live.fault = lambda request: 503 if request.path.endswith(("a/binding", "pods/a")[: 2 - readable]) else None
+    assert live.settle() == bound
+    assert any("a binding failed" in line for line in live.warnings)
+
+
+@pytest.mark.parametrize("size", [1, 2])
+@pytest.mark.parametrize("method", ["DELETE", "PATCH"])
+@pytest.mark.parametrize("spare", [0, 1])
+def test_a_refused_victim_is_planned_around_or_nobody_is_evicted(size, method, spare):
+    live = SteppedHost(*nodes(size + spare), *running(size + spare), *preemptor(size), preempt=True)
+    live.fault = failing(f"low-{size}", 403, method)
+    assert len(live.settle()) == len(live.evicted) == size * spare
+    live.fault = None
+    assert len(live.settle(60)) == len(live.evicted) == size
+
+
+@pytest.mark.parametrize("size", [1, 2])
+def test_nobody_is_evicted_for_a_pod_whose_binding_would_be_refused(size):
+    live = SteppedHost(*nodes(2), *running(2), *preemptor(size), preempt=True)
+    live.fault = failing("g-0/binding", 403)
+    assert (live.settle(), live.evicted) == ({}, [])
+    live.fault = None
+    assert len(live.settle(60)) == size
+
+
+@pytest.mark.parametrize("lost", ["n2", "g-1", "g"])
+def test_a_preemption_that_can_no_longer_start_its_gang_is_cancelled(lost):
+    live = SteppedHost(*nodes(2), *running(2), *preemptor(2), preempt=True)
+    live.host.schedule()
+    live.remove(lost)
+    assert (live.settle(), live.evicted) == ({}, [])
+
+
+@pytest.mark.parametrize("size, free, evicted", [(1, 0, ["low-3"]), (2, 0, ["low-3", "low-4"]), (2, 1, ["low-3"])])
+def test_free_nodes_and_loose_pods_go_before_a_gang(size, free, evicted):
+    low = running(4)
+    live = SteppedHost(*nodes(4 + free), *gang("old", low[:2]), *low[2:], *preemptor(size), preempt=True)
+    assert (len(live.settle()), live.evicted) == (size, evicted)
+
+
+@pytest.mark.parametrize("size", [1, 2])
+def test_a_preemptor_whose_room_is_always_taken_stops_at_the_limit(size):
+    live = SteppedHost(*nodes(size), *running(size), *preemptor(size), preempt=True)
+    for _ in range(10):
+        before = len(live.evicted)
+        live.run(11)
+        for name in live.evicted[before:]:
+            live.remove(name)
+            live.put(pod(name, cpu=4, nodeName=f"n{name[-1]}"))
+    assert len(live.evicted) == size * MAX_PREEMPTIONS
+    assert live.metric("gangsched_preemption_limit_reached_total") == 1
+    assert any("limit" in line for line in live.warnings)
+    assert "nominatedNodeName" not in live.get("g-0")["status"]
+
+
+def test_a_group_that_is_seen_before_its_priority_class_still_gets_that_priority():
+    group, member = job("old", 1, VOLCANO, cpu=4, nodeName="n1")
+    group["spec"]["priorityClassName"] = "late"
+    late = manifest("scheduling.k8s.io/v1", "PriorityClass", "late", value=10)
+    live = SteppedHost(*nodes(1), group, member, late, *preemptor(1), preempt=True)
+    assert (live.settle(), live.evicted) == ({}, [])
+
+
+def test_bindings_go_on_while_no_event_or_condition_is_answered():
+    live = SteppedHost(*nodes(1), *job("waits", 9))
+    live.lanes = [Lane.BINDING]
+    live.run()
+    live.put(pod("a"))
+    assert live.settle() == {"a": "n1"}
+
+
+@pytest.mark.parametrize("kind, bound", [("Node", []), ("ResourceClaim", ["plain"])])
+def test_nothing_is_bound_from_a_stale_view(kind, bound):
+    live = SteppedHost(*BASE, gpus("n1", 0), claim("x"), pod("a", claims=["x"]), pod("plain"))
+    live.stale = [each for each in WATCHED if each.kind == kind]
+    assert list(live.settle()) == bound
+    live.stale = []
+    assert len(live.settle()) == 2
+
+
+@pytest.mark.parametrize(
+    "selector, used",
+    [("p=a", "1"), ("p == b", "2"), ("p!=a", "23"), ("p", "12"), ("!p", "3"), ("p in (a, b),p notin (a)", "2")],
+)
+def test_the_node_selector_limits_bindings_and_the_warning_about_shared_nodes(selector, used):
+    pool = nodes(3)
+    for node, label in zip(pool, "ab", strict=False):
+        node["metadata"]["labels"]["p"] = label
+    pool[1]["spec"] = {"taints": [{"key": "dedicated", "effect": "NoSchedule"}]}
+    pods = [pod(name, cpu=4, tolerations=[{"operator": "Exists"}]) for name in "abc"]
+    live = SteppedHost(*pool, *pods, selector=parse_selector(selector))
+    assert sorted(live.settle().values()) == [f"n{n}" for n in used]
+    assert bool(live.first_warnings) == (used != "2")
+
+
+@pytest.mark.parametrize("selector", ["", "a=b,", "a: b", "a in ()", "a=b=c", "-a=b"])
+def test_a_bad_node_selector_is_refused(selector):
+    with pytest.raises(GangschedError, match="--node-selector"):
+        parse_selector(selector)
+
+
+@pytest.mark.parametrize("policy", [None, "drf", "proportion", "hdrf", "easy"])
+@pytest.mark.parametrize("rule", [{"status": {"state": "Closed"}}, {"spec": {"capability": {"cpu": "1"}}}])
+def test_a_queue_is_heeded_or_warned_about(policy, rule):
+    objects = job("g", 2, VOLCANO)
+    objects[0]["spec"]["queue"] = "team"
+    config = Engine(policy=policy).config if policy else default_config()
+    live = SteppedHost(*nodes(1), manifest(VOLCANO, "Queue", "team", **rule), *objects, config=config)
+    assert bool(live.settle()) == any("Queue/team" in line for line in live.warnings)
+    assert live.events

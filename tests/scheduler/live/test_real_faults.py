@@ -1,0 +1,38 @@
+"""Gangs and preemption under kills, 429s, 5xx, lost answers, hung watches and node deletions.
+
+A seed fixes the jobs and the order of the faults, but not their timing. ``GANGSCHED_FAULT_SEEDS=50`` runs more.
+"""
+
+import os
+import time
+from contextlib import ExitStack, closing
+
+import pytest
+
+from gangsched.live.evictor import MAX_PREEMPTIONS
+from tests.scheduler.live.control_plane import eventually
+from tests.scheduler.live.faults import FaultRun
+
+
+@pytest.mark.parametrize("seed", range(int(os.environ.get("GANGSCHED_FAULT_SEEDS", "3"))))
+def test_once_the_faults_stop_every_gang_that_fits_is_whole(servers, seed):
+    with ExitStack() as stack:
+        stack.callback(servers.empty)
+        run = stack.enter_context(closing(FaultRun(servers, seed)))
+        eventually(lambda: "scheduling pods with" in run.log.read_text())
+        for _ in range(10):
+            run.disturb()
+            for _ in range(4):
+                run.tend()  # also asserts that no node is overcommitted
+        run.outage = run.kill_at = None
+        deadline, calm = time.monotonic() + 90, 0
+        while calm < 5:
+            run.tend()
+            calm = 0 if run.unsettled() else calm + 1
+            assert time.monotonic() < deadline, f"{run.unsettled()} did not settle; see {run.log}"
+    print(f"seed {seed}: {dict(run.counts + run.proxy.injected)}, in a row: {run.most_preemptions_in_a_row()}")
+    assert "Traceback" not in run.log.read_text()
+    assert run.most_preemptions_in_a_row() <= MAX_PREEMPTIONS
+    assert run.counts["evictions"] <= MAX_PREEMPTIONS * run.victims_of_one_round_each
+    in_part = {name for name, (_, size, *_) in run.jobs.items() if 0 < run.bound(name) < size}
+    assert in_part <= run.disrupted or run.counts["node deletions"] or run.counts["kills"]
