@@ -88,7 +88,7 @@ class NetworkTopologyAware(InTreePlugin):
         if of.hypernode is None and need:
             if (need, evicting) not in self._roomy:
                 room = np.maximum(self._usage.allocatable if evicting else self._usage.future_idle, 0)
-                self._roomy[need, evicting] = (np.array(need, np.float64) <= room.T).all(axis=1).tolist()
+                self._roomy[need, evicting] = np.logical_and.reduce(np.array(need, np.float64) <= room.T, 1).tolist()
             roomy = self._roomy[need, evicting]
             gradients = [kept for row in gradients if (kept := [each for each in row if roomy[each.index]])]
         return capped(gradients[::-1], self.args[_MOST_DOMAINS]) if evicting else gradients

@@ -40,7 +40,8 @@ class ResourceStrategyFit(InTreePlugin):
     def __init__(self, args: Mapping[str, Any], handle: Handle) -> None:
         super().__init__(args, handle)
         self._weight: int = self.args[_WEIGHT] if self.args[_WEIGHT] >= 0 else self.defaults[_WEIGHT]
-        sra, kept = (each if each.get("enable") else {} for each in (self.args["sra"], self.args["proportional"]))
+        sra = self.args["sra"] if self.args["sra"].get("enable") else {}
+        kept = self.args["proportional"] if self.args["proportional"].get("enable") else {}
         self._scarce_weight: int = sra.get("weight", 0)
         self._scarce = {name: _factor(sra, "resourceWeight", name) for name in names_in(sra.get("resources", ""))}
         self._proportions = {

@@ -110,9 +110,10 @@ class VolcanoReader:
         return tuple(options.values())
 
     def _plugin(self, raw: object, path: ValuePath) -> PluginOption | None:
-        name = self._typed(self._typed(raw, path, dict).get("name"), (*path, "name"), str)
+        entry = self._typed(raw, path, dict)
+        name = self._typed(entry.get("name"), (*path, "name"), str)
         if name in self._plugins or not name:
-            entry = self._fields(raw, path, ("name", "arguments", *_SWITCHES))
+            self._fields(raw, path, ("name", "arguments", *_SWITCHES))
         if name not in self._plugins:
             known = (*self._plugins, *_MISSING_PLUGINS)
             if not self._lenient:

@@ -71,12 +71,10 @@ def scores_before_trials(
     takes a second one only after a task found no node while other tasks, which may differ, were left.
     """
     alone = len(hypernodes) < 2
-    scores: list[float]
     if isinstance(of, SubJobInfo):
         if not alone and any(task.node_name for task in of.tasks):
             return None
-        scores = session.hypernode_scores(of, hypernodes).tolist()
-        return scores
+        return list(session.hypernode_scores(of, hypernodes).tolist())
     if alone:
         return [0.0] * len(hypernodes)
     pending = [task.pod for task in of.tasks if task.status == PENDING]
@@ -85,7 +83,7 @@ def scores_before_trials(
     if of.group.sub_groups or not one_turn or [each for each in hypernodes if each.children]:
         return None
     sub_job, nodes = of.sub_jobs[0], [session.node(task.node_name) for task in of.tasks if task.node_name]
-    scores = session.hypernode_scores(sub_job, hypernodes).tolist()
+    scores: list[float] = session.hypernode_scores(sub_job, hypernodes).tolist()
     if holding := {each for node in nodes if node for each in session.topology.holders[node.row]}:
         for at, each in enumerate(hypernodes):
             if each in holding:

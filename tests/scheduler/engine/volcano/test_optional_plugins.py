@@ -1,0 +1,93 @@
+"""nodegroup, resourcequota, resource-strategy-fit and vendors' plugins. The answers are model-labelled."""
+
+import pytest
+
+from gangsched import Engine
+from gangsched_framework.errors import GangschedError, GangschedWarning
+from gangsched_framework.testing import make_node, make_pod
+from tests.scheduler.engine.volcano.racks import (
+    after,
+    manifest,
+    queue,
+    racks,
+    racks_of,
+    vcjob,
+    warned,
+)
+
+REQUIRED, PREFERRED = (f"{word}DuringSchedulingIgnoredDuringExecution" for word in ("required", "preferred"))
+GPU = "nvidia.com/gpu"
+
+
+def with_plugin(name, **entry):
+    return {"actions": "enqueue, allocate", "tiers": [{"plugins": [{"name": "gang"}, {"name": name, **entry}]}]}
+
+
+@pytest.mark.parametrize(
+    ("affinity", "anti", "limits", "expected"),
+    [
+        ({}, {}, "", ""),
+        ({PREFERRED: ["c", "b"]}, {}, "", "ccb"),
+        ({REQUIRED: ["a", "b"]}, {REQUIRED: ["a"], PREFERRED: ["c"]}, "", "bcc"),
+        ({REQUIRED: ["c"]}, {}, '{"c": {"cpu": "1"}}', "c"),
+        ({REQUIRED: ["c"]}, {}, "[", ""),
+    ],
+)
+def test_a_queue_runs_on_the_node_groups_of_its_parent(affinity, anti, limits, expected):
+    parent, own = (
+        queue("p", affinity={"nodeGroupAffinity": affinity, "nodeGroupAntiAffinity": anti}),
+        queue("q", parent="p"),
+    )
+    own["metadata"]["annotations"] = {"volcano.sh/nodegroup-resource-limits": limits}
+    config = with_plugin("nodegroup", enableHierarchy=True, arguments={"enablePreferredOrder": True})
+    engine = after([*racks(a=1, b=1, c=2), parent, own, vcjob(4, queue="q", minAvailable=1)], config=config)
+    assert racks_of(engine) == expected
+    assert bool(warned(engine)) == (REQUIRED not in affinity)
+
+
+@pytest.mark.parametrize("hard", [{"cpu": 3}, {"requests.cpu": 3}, {"limits.cpu": 6}, {"count/pods": 3}])
+def test_a_quota_admits_the_second_job_when_the_first_has_gone(hard):
+    quota = manifest("v1", "ResourceQuota", "q", spec={"hard": hard})
+    jobs = [vcjob(2, name="first"), vcjob(2)]
+    engine = after([*racks(a=4), quota, *jobs], config=with_plugin("resourcequota"))
+    assert (racks_of(engine, "first"), racks_of(engine)) == ("aa", "")
+    assert [each.cause.reason for each in engine.core.volcano.diagnose().values()] == ["ResourceQuota"]
+    engine.delete(jobs[0])
+    engine.run()
+    assert racks_of(engine) == "aa"
+
+
+@pytest.mark.parametrize(
+    ("arguments", "gpus", "expected"),
+    [
+        ({}, 0, "large"),
+        ({"resources": {"cpu": {"type": "MostAllocated"}}}, 0, "plain"),
+        ({"resources": {"nvidia.com/*": {"type": "MostAllocated"}, "nv*": {}}}, 1, "small"),
+        ({"sra": {"enable": True, "resources": GPU, "weight": 10}}, 0, "plain"),
+        ({"proportional": {"enable": True, "resources": GPU, "resourceProportion": {f"{GPU}.cpu": 2}}}, 0, "small"),
+    ],
+)
+def test_resource_strategies(arguments, gpus, expected):
+    sizes = {"large": (16, 8), "plain": (4, 0), "small": (8, 2)}
+    nodes = [make_node(n).capacity(cpu=c, memory="64Gi", pods=9, **{GPU: g}).obj() for n, (c, g) in sizes.items()]
+    pod = make_pod("p").scheduler("volcano").requests(cpu=1, **{GPU: gpus}).obj()
+    engine = after([*nodes, pod], config=with_plugin("resource-strategy-fit", arguments=arguments))
+    assert engine.bindings == {"default/p": expected}
+
+
+def test_a_misspelt_strategy_draws_a_warning():
+    with pytest.warns(GangschedWarning, match='did you mean "MostAllocated"'):
+        Engine(with_plugin("resource-strategy-fit", arguments={"resources": {"cpu": {"type": "MostAlocated"}}}))
+
+
+@pytest.mark.parametrize("name", ["volcano-npu_v6.0.0_linux-x86_64", "cce-gpu-topology-priority", "xgpu", "tdm"])
+def test_a_vendors_plugin_is_named_as_not_modelled(name):
+    config = with_plugin(name, enableVendorSwitch=True) | {"configurations": [{"name": "init-params"}]}
+    with pytest.warns(GangschedWarning, match="goes on without it"):
+        assert Engine(config).config.volcano.not_modelled == (f"plugin {name}",)
+
+
+@pytest.mark.parametrize("name", ["networktopologyaware", "node-group", "PDB", "devicesahre"])
+def test_a_near_miss_is_an_error(name):
+    with pytest.raises(GangschedError, match="did you mean"):
+        Engine(with_plugin(name))

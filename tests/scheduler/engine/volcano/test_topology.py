@@ -1,0 +1,99 @@
+"""HyperNodes and subgroups. The answers are model-labelled from Volcano's source."""
+
+import re
+from pathlib import Path
+
+import pytest
+import yaml
+
+from tests.scheduler.cli.command import gangsched, gangsched_json
+from tests.scheduler.engine.volcano.racks import (
+    POD,
+    RACK,
+    TIERS,
+    after,
+    hypernode,
+    manifest,
+    pairs,
+    racks,
+    racks_of,
+    vcjob,
+    warned,
+)
+
+ROOT = Path(__file__).resolve().parents[4]
+
+
+@pytest.mark.parametrize(
+    ("submitted", "expected"),
+    [
+        (vcjob(2, RACK), "bb"),
+        (vcjob(3, {"highestTierName": "rack"}), "aaa"),
+        (vcjob(5, RACK), ""),
+        (vcjob(4, {"highestTierAllowed": 2}), "cccc"),
+        (vcjob(5, {"mode": "soft"}), "aaabb"),
+        (vcjob(5, RACK, minAvailable=2), ""),
+        (vcjob(4, RACK, minAvailable=2), "cccc"),
+        (vcjob(4, partitions=pairs(2)), "bbaa"),
+        (vcjob(4, RACK, partitions=pairs(2)), "cccc"),
+        (vcjob(10, partitions=pairs(5, 1)), "bbaacccc"),
+        (vcjob(10, partitions=pairs(5, 5, None)), ""),
+    ],
+)
+def test_a_job_takes_the_fullest_hypernode_of_the_lowest_tier(submitted, expected):
+    assert racks_of(after([*racks(a=3, b=2, c=4), submitted])) == expected
+
+
+def test_a_running_job_grows_only_in_its_rack_and_follows_the_hypernode():
+    engine = after([*racks(a=2, b=3), vcjob(2, RACK)], [vcjob(3, RACK, minAvailable=2)])
+    assert racks_of(engine) == "aa"
+    engine.apply(hypernode("b", 1, "b0"), hypernode("a", 1, {"regexMatch": {"pattern": r"^a[[:digit:]]\z|b2"}}))
+    engine.run()
+    assert engine.bindings["default/j-w-2"] == "b2"
+
+
+def test_the_annotations_of_a_deployment_keep_it_in_one_rack():
+    meta = {"labels": {"a": "b"}, "annotations": {"volcano.sh/network-topology-highest-tier": "1"}}
+    template = {"metadata": meta, "spec": {**POD, "schedulerName": "volcano"}}
+    spec = {"replicas": 2, "selector": {"matchLabels": {"a": "b"}}, "template": template}
+    assert racks_of(after([*racks(a=1, b=2), manifest("apps/v1", "Deployment", "j", spec=spec)])) == "bb"
+
+
+@pytest.mark.parametrize(
+    ("topology", "tiers", "fix"),
+    [
+        ({"highestTierName": "rak"}, TIERS, 'did you mean "rack"?'),
+        ({"mode": "hard"}, TIERS, "it names no tier"),
+        ({"highestTierAllowed": 3}, TIERS, "the highest tier is 2"),
+        (RACK, ("gang",), "network-topology-aware is not enabled"),
+    ],
+)
+def test_a_constraint_that_does_nothing_draws_a_warning(topology, tiers, fix):
+    engine = after([*racks(a=1, b=1), vcjob(2, topology)], tiers=tiers)
+    assert racks_of(engine) == "ab"
+    assert fix in warned(engine.fork())
+
+
+@pytest.mark.parametrize(
+    ("broken", "text", "code_of_dump"),
+    [
+        (hypernode("x", 3, "x", kind="HyperNode"), "cycle, x > x", 1),
+        (hypernode("x", 2, "a", kind="HyperNode"), "a is a member of both spine and x", 1),
+        (hypernode("x", 1, {"regexMatch": {"pattern": "a("}}), "members[0].selector.regexMatch.pattern", 0),
+        (hypernode("x", 1, {"regexMatch": {"pattern": "(?!a)"}}), "(?! is not supported", 0),
+        (hypernode("x", 1, {"labelMatch": {}}), "an empty selector", 0),
+        (hypernode("x", 1, {"labelMatch": {"matchExpressions": [{"key": "k", "operator": "Is"}]}}), "operator", 0),
+    ],
+)
+def test_a_broken_hypernode_is_an_error_in_a_file_and_a_warning_in_a_dump(broken, text, code_of_dump):
+    served = {**broken, "metadata": {"name": "x", "uid": "1", "resourceVersion": "1"}}
+    for each, code in ((broken, 2), (served, code_of_dump)):
+        result = gangsched("run", "-f", "-", stdin=yaml.safe_dump_all([*racks(a=2), vcjob(2, RACK), each]))
+        assert (result.exit_code, text in result.stderr) == (code, True)
+
+
+def test_both_commands_of_the_manual_place_the_job_alike(monkeypatch):
+    monkeypatch.chdir(ROOT / "examples/volcano/racks")
+    commands = re.findall(r"gangsched (run .*(?:composite|partitions).*)", (ROOT / "docs/volcano.md").read_text())
+    placed = [sorted(gangsched_json(*command.split())["bindings"].items()) for command in commands]
+    assert [[node[0] for _, node in each] for each in placed] == [list("bbcc")] * 2
