@@ -4,13 +4,9 @@ from __future__ import annotations
 
 import sys
 import time
-from typing import TYPE_CHECKING
 
 from gangsched.documents.columns import duration, grouped
 from gangsched_framework.errors import on_one_line
-
-if TYPE_CHECKING:
-    from gangsched.replay.player import Player
 
 _PERIOD = 1.0
 _LOOKS = 64
@@ -26,11 +22,11 @@ class Progress:
         self._due = time.monotonic() + _PERIOD
         self._instants = 0
 
-    def __call__(self, player: Player) -> None:
+    def __call__(self, now: int, events: int, cycles: int) -> None:
         self._instants += 1
         if self._instants % _LOOKS or time.monotonic() < self._due:
             return
-        text = f"{duration(player.ledger.now)}: {grouped(player.events)} events, {grouped(player.tries)} cycles"
+        text = f"{duration(now)}: {grouped(events)} events, {grouped(cycles)} cycles"
         self._update(text)
 
     def reading(self, source: str, objects: int, part: float) -> None:

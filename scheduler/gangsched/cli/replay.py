@@ -34,7 +34,6 @@ from gangsched.manifests import InputError
 from gangsched.replay.check import CheckFailed
 from gangsched.replay.evictions import Fate
 from gangsched.replay.explained import Explained
-from gangsched.replay.player import Player
 from gangsched.replay.run import nanoseconds, replay_trace
 from gangsched.replay.text import replay_text
 from gangsched.replay.waits import WaitWatch
@@ -139,6 +138,7 @@ class Grouped(Reporting):
 @report_option
 @click.option("--lenient", is_flag=True, help="Skip and count bad lines instead of stopping at the first.")
 @click.option("--check", is_flag=True, help="Check every binding: no node over-committed, no gang below its minimum.")
+@click.option("--full-engine", is_flag=True, help="Never take the faster job-level path. The results are the same.")
 @click.option("--pod-per-gpu", is_flag=True, help="Job tables: one pod for each GPU.")
 @click.option(
     "--evicted",
@@ -189,7 +189,7 @@ def replay(
     TRACE is a table of jobs (CSV with submit, duration and gpus), the output of sacct -P, SWF, a public GPU trace or
     a native trace. Give - to read standard input.
 
-    The exit code is 0 even if jobs stay pending, 1 if --check fails or all workloads were skipped, and 2 for bad input.
+    Exit code 0 even if jobs stay pending, 1 if --check fails or all workloads were skipped, and 2 for bad input.
 
     \b
     Example:
@@ -199,7 +199,6 @@ def replay(
     explained: list[Explained] = []
 
     def start(engine: Engine) -> None:
-        warn(engine.config.warnings)
         if traced:
             show_cycles(engine, on_stderr=output == "json")
         if explain is not None:
@@ -208,14 +207,10 @@ def replay(
     asked |= {"feature_gates": gates, "group_scheduling": parse_choices(groups), "tracing": traced, "logging": verbose}
     asked["operator_gangs"] = asked.pop("gangs")
     progress, watch = Progress(), WaitWatch(why)
-
-    def instant(player: Player) -> None:
-        progress(player)
-        watch(player)
-
+    asked |= {"on_progress": progress, "on_note": lambda line: print_text(line, err=True)}
+    asked |= {"on_start": start if traced or explain else None, "on_instant": watch if why else None}
     try:
         with calm_collector():
-            asked |= {"on_start": start, "on_instant": instant if why else progress}
             played = replay_trace(**asked) if report is None else replay_and_report(asked, report, progress)
     except CheckFailed as problem:
         click.echo(f"check failed: {problem}", err=True)

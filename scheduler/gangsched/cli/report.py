@@ -52,7 +52,9 @@ def replay_and_report(asked: dict[str, Any], path: str, progress: Progress) -> R
         progress.end()
         run = Run.of(asked["policy"] or "+".join(listed(asked["config"])) or "kube", asked, replay)
         print_text("finding the causes of the longest waits", err=True)
-        run.causes = causes_of_longest_waits(run, {**options.keywords(), "on_start": None})
+        run.causes = causes_of_longest_waits(
+            run, {**options.keywords(), "on_start": None, "on_note": None, "on_progress": None}
+        )
     write_report(Comparison([run]), path)
     return replay
 

@@ -1,4 +1,4 @@
-"""What a run decided: a hash over the decisions that change state, and a log of outcomes (architecture.md §4)."""
+"""What a run decided: a hash over the decisions that change state, and a log of outcomes."""
 
 from __future__ import annotations
 
@@ -43,20 +43,20 @@ class DecisionHash:
     def add(self, time: int, decision: Decision) -> None:
         """Chain a decision if it changes state."""
         if isinstance(decision, Bind):
-            self._chain(f"{time} bind {decision.pod} {decision.node}")
+            self.chain(f"{time} bind {decision.pod} {decision.node}")
         elif isinstance(decision, Nominate):
-            self._chain(f"{time} nominate {decision.pod} {decision.node or '-'}")
+            self.chain(f"{time} nominate {decision.pod} {decision.node or '-'}")
         elif isinstance(decision, Evict):
-            self._chain(f"{time} evict {decision.pod} {decision.by}")
+            self.chain(f"{time} evict {decision.pod} {decision.by}")
         elif isinstance(decision, SetCondition):
             if decision.nominated_node is not None:
-                self._chain(f"{time} nominate {decision.pod} {decision.nominated_node or '-'}")
+                self.chain(f"{time} nominate {decision.pod} {decision.nominated_node or '-'}")
             if decision.condition is not None:
                 self._condition(time, key_of_pod(decision.pod), decision.condition)
         elif isinstance(decision, SetGroupCondition):
             self._condition(time, decision.group, decision.condition)
         elif isinstance(decision, SetGroupPhase):
-            self._chain(f"{time} phase {decision.group} {decision.phase}")
+            self.chain(f"{time} phase {decision.group} {decision.phase}")
 
     def forget(self, key: EntityKey) -> None:
         """The object is gone; a new one of its name starts without conditions."""
@@ -66,9 +66,9 @@ class DecisionHash:
         shown = self._conditions.setdefault(key, {})
         if shown.get(new.type) != (new.status, new.reason):
             shown[new.type] = (new.status, new.reason)
-            self._chain(f"{time} condition {key} {new.type}={new.status} {new.reason}")
+            self.chain(f"{time} condition {key} {new.type}={new.status} {new.reason}")
 
-    def _chain(self, line: str) -> None:
+    def chain(self, line: str) -> None:
         self._digest = hashlib.sha256(self._digest + line.encode()).digest()
         self.count += 1
 
@@ -96,25 +96,19 @@ class OutcomeLog:
 
     def add(self, report: CycleReport) -> None:
         for each in report.per_job():
-            self._add(each)
+            self.add_outcome(each.entity, each.cycle, each.attempt, each.time, _outcome(each))
 
-    def _add(self, report: CycleReport) -> None:
-        outcome = _outcome(report)
-        known = self._open.get(report.entity)
+    def add_outcome(self, entity: EntityKey, cycle: int, attempt: int, time: int, outcome: dict[str, Any]) -> None:
+        known = self._open.get(entity)
         if known is not None and known.outcome == outcome:
             known.count += 1
-            known.last = report.time
+            known.last = time
             return
-        self.end(report.entity)
-        head = {
-            "entity": report.entity,
-            "cycle": report.cycle,
-            "attempt": report.attempt,
-            "first": seconds(report.time),
-        }
-        self._open[report.entity] = _Open(outcome, head, report.time)
+        self.end(entity)
+        head = {"entity": entity, "cycle": cycle, "attempt": attempt, "first": seconds(time)}
+        self._open[entity] = _Open(outcome, head, time)
         if outcome["outcome"] == "Success":
-            self.end(report.entity)
+            self.end(entity)
 
     def repeat(self, entity: EntityKey, count: int, last: int) -> None:
         """The entity's present outcome was repeated ``count`` times more, last at ``last``."""

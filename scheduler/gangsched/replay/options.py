@@ -90,6 +90,8 @@ class ReplayOptions:
     """How long an evicted pod keeps running."""
     check: bool = False
     """Verify that no node is overcommitted and no gang starts below its minimum."""
+    full_engine: bool = False
+    """Replay on the engine even if the faster job-level path applies. The results are the same."""
 
     out: File | None = None
     """Write a run folder here."""
@@ -97,6 +99,8 @@ class ReplayOptions:
     """Print no notes on stderr."""
     on_note: Callable[[str], object] | None = None
     """Gets each note and warning, in place of stderr."""
+    on_progress: Callable[[int, int, int], object] | None = None
+    """Gets the time in nanoseconds, and the numbers of events and cycles so far, after each instant."""
     on_start: Callable[[Engine], None] | None = None
     """Gets the engine before the first event."""
     on_instant: Callable[[Player], None] | None = None
@@ -158,9 +162,11 @@ class ReplayKeywords(TypedDict, total=False):
     restart_cost: Time
     grace: Time
     check: bool
+    full_engine: bool
     out: File | None
     quiet: bool
     on_note: Callable[[str], object] | None
+    on_progress: Callable[[int, int, int], object] | None
     on_start: Callable[[Engine], None] | None
     on_instant: Callable[[Player], None] | None
 

@@ -14,12 +14,15 @@ from attrs import evolve
 from gangsched.api import Engine, plugin_registry
 from gangsched.config import FeatureGates, SchedulerConfig, describe, load_config
 from gangsched.config.plugin_loading import plugin_sources
+from gangsched.engine.inspection import Inspector
 from gangsched.manifests import InputError
 from gangsched.manifests.sources import manifests_in
 from gangsched.replay import result_tables as tables
 from gangsched.replay.decision_log import OutcomeLog
 from gangsched.replay.evictions import Fate, default_fate
 from gangsched.replay.folder import CsvTable, RunFolder
+from gangsched.replay.job_level.allow_list import PRESETS, why_engine
+from gangsched.replay.job_level.player import JobPlayer
 from gangsched.replay.notes import Notes
 from gangsched.replay.options import File as File
 from gangsched.replay.options import (
@@ -33,7 +36,7 @@ from gangsched.replay.player import Player
 from gangsched.replay.recorded import for_engine
 from gangsched.replay.share_log import ShareLog
 from gangsched.replay.share_series import ShareSeries
-from gangsched.replay.summary import ReplaySummary, summarise
+from gangsched.replay.summary import ReplaySummary, summarise, summarise_records
 from gangsched.replay.text import replay_text
 from gangsched.traces.cluster import cluster_nodes, cluster_queues
 from gangsched.traces.complaints import Complaints
@@ -47,6 +50,9 @@ from gangsched.traces.times import seconds
 from gangsched_framework.errors import ConfigurationError
 from gangsched_framework.objects import Node, Queue
 from gangsched_framework.volcano.tiers import VOLCANO
+
+LONG_REPLAY = 5000
+"""From this many jobs on, a note says why a table is replayed on the engine."""
 
 _ENGINE_OPTIONS = ("policy", "retry", "plugins", "node_order", "group_scheduling", "tracing", "logging", "idle")
 
@@ -113,23 +119,16 @@ def replay_trace(
     present = _cluster(source, engine, options.nodes, options.queues, options.policy, complaints.tell)
     if options.on_start is not None:
         options.on_start(engine)
-    series = ShareSeries(engine) if options.queues is not None or engine.shares_fairly else None
     with ExitStack() as stack:
         folder = None if options.out is None else stack.enter_context(closing(RunFolder(options.out)))
-        player = Player(
-            engine,
-            source.header,
-            complaints,
-            check=options.check,
-            until=_until(options),
-            log=None if folder is None else OutcomeLog(folder.decisions),
-            watch=_each(options.on_instant, series),
-            evicted=_fate(options, engine),
-            restart_cost=nanoseconds(options.restart_cost, "restart_cost"),
-            grace=nanoseconds(options.grace, "grace"),
-            declare_queues=series is not None and isinstance(source, TableTrace),
-        )
-        replay = Replay(_play(player, source, present, options.policy, series), None if series is None else series.log)
+        log = None if folder is None else OutcomeLog(folder.decisions)
+        notes = Notes(engine, source.decoder, present)
+        if isinstance(source, TableTrace) and _takes_job_level(options, engine, source, present):
+            replay = _play_jobs(options, engine, source, present, complaints, log)
+        else:
+            replay = _play_events(options, engine, source, present, complaints, log, notes)
+        for line in notes.lines():
+            complaints.tell(line)
         if folder is not None:
             _publish(folder, replay, engine, source, _recorded(options, engine, complaints.path))
     return replay
@@ -152,20 +151,69 @@ def _open(options: ReplayOptions, complaints: Complaints) -> EventSource:
     return source
 
 
-def _play(
-    player: Player, source: EventSource, present: list[Node | Queue], policy: str | None, series: ShareSeries | None
-) -> ReplaySummary:
-    notes = Notes(player.engine, source.decoder, present)
-    notes.watch_retries(player.complaints.tell)
-    result = player.play(notes.watching(for_engine(source, player.engine, policy)), present)
-    for line in notes.lines():
-        player.complaints.tell(line)
-    figures = (
-        summarise(result, series, source.reader.left_out, source.extra_columns)
-        if isinstance(source, TableTrace)
-        else summarise(result, series)
+def _takes_job_level(options: ReplayOptions, engine: Engine, table: TableTrace, present: list[Node | Queue]) -> bool:
+    if options.full_engine:
+        return False
+    reason = why_engine(options, engine, table, present)
+    expected = options.policy in PRESETS or (options.policy is None and engine.config.retry == "on-release")
+    if reason and expected and len(table.jobs()) >= LONG_REPLAY:
+        options.note(f"note: this replay takes the full engine, which is several times slower, because of {reason}")
+    return not reason
+
+
+def _measures_shares(options: ReplayOptions, engine: Engine) -> bool:
+    return options.queues is not None or engine.shares_fairly
+
+
+def _play_jobs(
+    options: ReplayOptions,
+    engine: Engine,
+    table: TableTrace,
+    present: list[Node | Queue],
+    complaints: Complaints,
+    log: OutcomeLog | None,
+) -> Replay:
+    player = JobPlayer(engine, table, present, until=_until(options), shares=_measures_shares(options, engine), log=log)
+    records, shares = player.play(complaints, options.on_progress), None if player.queues is None else player.queues.log
+    return Replay(summarise_records(records, shares, table.reader.left_out), shares)
+
+
+def _play_events(
+    options: ReplayOptions,
+    engine: Engine,
+    source: EventSource,
+    present: list[Node | Queue],
+    complaints: Complaints,
+    log: OutcomeLog | None,
+    notes: Notes,
+) -> Replay:
+    series = ShareSeries(engine) if _measures_shares(options, engine) else None
+
+    def watch(player: Player) -> None:
+        if options.on_progress is not None:
+            options.on_progress(player.ledger.now, player.events, player.tries)
+        for watcher in (options.on_instant, series):
+            if watcher is not None:
+                watcher(player)
+
+    player = Player(
+        engine,
+        source.header,
+        complaints,
+        check=options.check,
+        until=_until(options),
+        log=log,
+        watch=watch,
+        evicted=_fate(options, engine),
+        restart_cost=nanoseconds(options.restart_cost, "restart_cost"),
+        grace=nanoseconds(options.grace, "grace"),
+        declare_queues=series is not None and isinstance(source, TableTrace),
     )
-    return evolve(figures, skipped=tuple(source.decoder.context.skipped_workloads.values()))
+    notes.watch_retries(complaints.tell)
+    result = player.play(notes.watching(for_engine(source, engine, options.policy)), present)
+    of_table = (source.reader.left_out, source.extra_columns) if isinstance(source, TableTrace) else (None, ())
+    skipped = tuple(source.decoder.context.skipped_workloads.values())
+    return Replay(evolve(summarise(result, series, *of_table), skipped=skipped), None if series is None else series.log)
 
 
 def _vary(source: EventSource, variation: Variation) -> None:
@@ -203,20 +251,11 @@ def _cluster(
     cluster = cluster_nodes(nodes, source, tell)
     if isinstance(source, TableTrace):
         kube = engine.config.volcano is None or policy not in (None, VOLCANO)
-        source.run_on(cluster, engine.core.frameworks if kube else [VOLCANO])
-        framework = engine.core.frameworks[source.scheduler] if kube else None
+        source.run_on(cluster, Inspector(engine.core).profiles if kube else [VOLCANO])
+        framework = Inspector(engine.core).profiles[source.scheduler] if kube else None
         if framework is not None and any(getattr(each, "shares_gpus", False) for each in framework.filter_plugins):
             source.shares_gpus, cluster = True, list(map(with_shared_gpus, cluster))
     return [*cluster_queues(queues, decoder), *cluster]
-
-
-def _each(*watchers: Callable[[Player], None] | None) -> Callable[[Player], None]:
-    def watch(player: Player) -> None:
-        for watcher in watchers:
-            if watcher is not None:
-                watcher(player)
-
-    return watch
 
 
 # --- the run folder ---------------------------------------------------------------------------------------------------

@@ -1,0 +1,117 @@
+"""Decides, before the first job, whether a replay may run at job level. Whatever is not listed takes the engine."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Any
+
+from attrs import evolve, fields
+
+from gangsched.api import Engine
+from gangsched.config import FeatureGates, SchedulerConfig, default_config
+from gangsched.config.policies import with_policy
+from gangsched.engine.inspection import Inspector
+from gangsched.replay.job_level.plain_key import reads_only_plain_fields
+from gangsched.replay.options import ReplayOptions
+from gangsched.replay.share_series import only_weighted
+from gangsched.traces.tables.trace import TableTrace
+from gangsched_framework.durations import LATEST
+from gangsched_framework.gpus import GPU
+from gangsched_framework.objects import Node, Queue
+
+PRESETS = ("fifo", "strict-fifo", "sjf", "easy", "drf")
+
+OPTIONS = frozenset(
+    {
+        # These only shape the jobs, nodes and configuration, which are checked themselves.
+        *("trace", "format", "columns", "pod_per_gpu", "operator_gangs", "load", "seed", "resample", "lenient"),
+        *("nodes", "queues", "policy", "retry", "config", "plugins", "feature_gates", "group_scheduling"),
+        # These have no effect where nothing is evicted.
+        *("evicted", "grace", "restart_cost"),
+        *("until", "out", "quiet", "on_note", "on_progress"),
+    }
+)
+FIELDS = {
+    "job": "line row number submit duration time_limit size name queue priority recorded_wait extra",
+    "size": "gpus milli_cpu memory pods minimum gpu_milli gpu_models partitions distinct_nodes",
+    "node": "name uid labels annotations creation_timestamp allocatable written_allocatable unschedulable taints "
+    "images conditions declared_features",
+    "queue": "name uid labels annotations creation_timestamp weight priority parent reclaimable",
+}
+"""The fields that may differ from their defaults. A column of a table reaches a replay only through a job or size."""
+
+_FLAGS = {"check": "--check", "tracing": "--trace", "logging": "--verbose"}
+_FLAGS |= {"on_start": "--explain or on_start", "on_instant": "--why or on_instant"}
+_LARGEST = 1 << 55
+"""Scores multiply amounts by 100, in 64 bits."""
+
+
+def why_engine(options: ReplayOptions, engine: Engine, trace: TableTrace, present: Sequence[Node | Queue]) -> str:
+    """The first thing that needs the engine, in words; '' if there is none."""
+    unknown = (_FLAGS.get(name, f"the option {name}") for name in options.keywords() if name not in OPTIONS)
+    checks = _of_config(engine), unknown, _of_cluster(present), _of_jobs(trace)
+    return next((reason for check in checks for reason in check), "")
+
+
+def _of_config(engine: Engine) -> Iterator[str]:
+    """It must equal that of a preset, apart from a static sort key."""
+    config, registry = engine.config, engine.registry
+    framework = next(iter(Inspector(engine.core).profiles.values()))
+    sort = framework.profile.points["queueSort"][0].name if framework.fair_order is None else ""
+    if config.retry != "on-release":
+        yield "--retry backoff"
+    default = default_config(FeatureGates.BASE)
+    presets = [with_policy(default, name, None, registry) for name in PRESETS]
+    known = {name for preset in presets for name in preset.profiles[0].plugin_names()}
+    for name in framework.profile.plugin_names():
+        if name != sort and (name not in known or registry.is_third_party(name)):
+            yield f"the plugin {name}"
+    if _essence(config, bool(sort)) not in [_essence(preset, bool(sort)) for preset in presets]:
+        yield "a configuration that differs from the presets"
+    if sort and not reads_only_plain_fields(registry.class_of(sort), framework.plugins[sort]):
+        yield f"the sort key of {sort}, which may read more than a job's plain fields"
+
+
+def _essence(config: SchedulerConfig, without_sort: bool) -> SchedulerConfig:
+    profiles = []
+    for profile in config.profiles:
+        points = {point: refs for point, refs in profile.points.items() if point != "queueSort" or not without_sort}
+        args = {ref.name: profile.args.get(ref.name, {}) for refs in points.values() for ref in refs}
+        profiles.append(evolve(profile, scheduler_name="", points=points, args=args))
+    return evolve(config, profiles=tuple(profiles), origins={}, warnings=())
+
+
+def _of_cluster(present: Sequence[Node | Queue]) -> Iterator[str]:
+    nodes, queues = (
+        [obj for obj in present if isinstance(obj, Node)],
+        [obj for obj in present if isinstance(obj, Queue)],
+    )
+    if not nodes or len({(type(obj), obj.name) for obj in present}) < len(present):
+        yield "a cluster without nodes, or with a name used twice"
+    yield from (f"the {name} of a node" for name in _unknown_fields("node", nodes))
+    yield from (f"the {name} of a queue" for name in _unknown_fields("queue", queues))
+    yield from (f"the weight of queue {queue.name}" for queue in queues if not only_weighted(queue))
+    for node in nodes:
+        has = node.allocatable
+        if any(taint.effect not in ("NoSchedule", "NoExecute") for taint in node.taints):
+            yield f"a taint of node {node.name}"
+        if not all(0 <= amount < _LARGEST for amount in (has.milli_cpu, has.memory, has.pods, has.get(GPU))):
+            yield f"the size of node {node.name}"
+
+
+def _of_jobs(trace: TableTrace) -> Iterator[str]:
+    jobs = trace.jobs()
+    sizes = list({id(job.size): job.size for job in jobs}.values())
+    yield from (f"the column {name}" for name in (*_unknown_fields("job", jobs), *_unknown_fields("size", sizes)))
+    for size in sizes:
+        if size.minimum and (gang := trace.gang_of(size)).minimum < len(gang.specs):
+            yield "a job whose minimum is below its number of pods"
+        if max(size.milli_cpu, size.memory) >= _LARGEST:
+            yield "the size of a job"
+    if any((job.duration or 0) > LATEST or (job.time_limit or 0) > LATEST for job in jobs):
+        yield "the duration of a job"
+
+
+def _unknown_fields(kind: str, values: Sequence[Any]) -> Iterable[str]:
+    unknown = [each for each in fields(type(values[0])) if each.name not in FIELDS[kind].split()] if values else []
+    return [each.name for each in unknown if any(getattr(value, each.name) != each.default for value in values)]

@@ -1,0 +1,120 @@
+"""``strict-fifo`` and ``easy``: the first waiting job is protected from those behind it."""
+
+from __future__ import annotations
+
+from bisect import bisect_left, insort
+from collections.abc import Callable, Sequence
+from heapq import heappop, heappush
+
+from gangsched.replay.job_level.backlog import Backlog
+from gangsched.replay.job_level.cluster import Cluster
+from gangsched.replay.job_level.jobs import Job
+from gangsched.replay.job_level.reservation import End, Reservation
+from gangsched.replay.job_level.scheduler import JobScheduler
+from gangsched.replay.job_level.shapes import Family
+from gangsched_framework.durations import FOREVER
+
+
+class BackfillScheduler(JobScheduler):
+    """With ``easy``, a job may pass the first one if it does not delay it. Otherwise none passes."""
+
+    def __init__(
+        self, cluster: Cluster, ranked: Sequence[Job], on_attempt: Callable[[Job, int], None], easy: bool
+    ) -> None:
+        super().__init__(cluster, ranked, on_attempt)
+        self._easy, self._backlog = easy, Backlog(backfills=easy)
+        self._fits_empty = {shape: cluster.fits(shape) for shape in dict.fromkeys([job.shape for job in ranked])}
+        self._blocking: list[int] = []
+        """A heap of the ranks of the jobs that may block. Like ``_untried``, it drops outdated ones at its top."""
+        self._arrived: dict[Job, None] = {}
+        """Untried jobs that are not in the backlog. Only the search for a job to backfill needs them there."""
+        self._running = 0
+        self._expected_ends: list[End] = []
+        self._reservation: Reservation | None = None
+
+    def arrive(self, job: Job) -> None:
+        heappush(self._untried, job.rank)
+        self._arrived[job] = None
+        if self._fits_empty[job.shape]:
+            job.may_block = True
+            heappush(self._blocking, job.rank)
+
+    def finish(self, job: Job) -> None:
+        super().finish(job)
+        self._running -= 1
+        if self._easy and job.placed is not None:
+            if (expected := job.placed + job.time_limit) < FOREVER:
+                del self._expected_ends[bisect_left(self._expected_ends, (expected, job.rank, job))]
+            if self.now < expected:
+                self._reservation = None
+
+    def run(self) -> None:
+        while True:
+            first, reservation = self._first(), None
+            if job := self._next_in_order(FOREVER if first is None else first.rank + 1):
+                self._reservation = None
+            elif first is not None and self._easy and (job := self._next_passing()):
+                if self._reserve().time < min(FOREVER, self.now + job.time_limit):
+                    reservation = self._reservation
+            else:
+                return
+            if job in self._arrived:
+                del self._arrived[job]
+            else:
+                self._backlog.remove(job)
+            self._attempt(job, reservation)
+
+    def held_behind(self, job: Job) -> Job | None:
+        first = self._first()
+        if first is None or job.rank <= first.rank or job in self._rejected:
+            return None
+        return first  # or else ``run`` would have tried it
+
+    def _first(self) -> Job | None:
+        blocking = self._blocking
+        while blocking and not self._ranked[blocking[0]].may_block:
+            heappop(blocking)
+        return self._ranked[blocking[0]] if blocking else None
+
+    def _next_in_order(self, before: int) -> Job | None:
+        untried = self._untried
+        while untried and self._ranked[untried[0]].attempts:
+            heappop(untried)
+        if untried and untried[0] < before:
+            return self._backlog.first(untried[0], self._limit_by_space) or self._ranked[untried[0]]
+        return self._backlog.first(before, self._limit_by_space)
+
+    def _next_passing(self) -> Job | None:
+        while self._arrived:
+            self._backlog.add(self._arrived.popitem()[0])
+        if self._reservation is not None and not self._reservation.holds(
+            self._ranked[self._blocking[0]].shape, self.now
+        ):
+            self._reservation = None
+        return self._backlog.first(FOREVER, self._limit_to_pass)
+
+    def _limit_to_pass(self, family: Family) -> int:
+        if self._limit_by_space(family) < 0:
+            return -1
+        reservation = self._reserve()
+        unlimited = reservation.time == FOREVER or reservation.may_fit_beside(family)
+        return FOREVER if unlimited else reservation.time - self.now
+
+    def _reserve(self) -> Reservation:
+        if self._reservation is None:
+            first = self._ranked[self._blocking[0]]
+            self._reservation = Reservation(first.shape, self._cluster, self._expected_ends, self.now)
+        return self._reservation
+
+    def _reject(self, job: Job, assumed: list[int]) -> None:
+        super()._reject(job, assumed)
+        self._reservation = None
+        if not self._running:  # waiting cannot help a job that fails on the empty cluster
+            job.may_block = False
+
+    def _start(self, job: Job) -> None:
+        super()._start(job)
+        job.may_block = False
+        self._running += 1
+        if self._easy and self.now + job.time_limit < FOREVER:
+            insort(self._expected_ends, (self.now + job.time_limit, job.rank, job))

@@ -1,0 +1,191 @@
+"""The free space of the nodes.
+
+Nodes with equal capacity and free space share one ``State``, which answers for all of them. When there are too many
+states for that, numpy answers over all nodes at once.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from functools import lru_cache
+
+import numpy as np
+from attrs import define
+from numpy.typing import NDArray
+
+from gangsched.replay.job_level.shapes import Family, Nodes, PodKind
+from gangsched_framework.gpus import GPU
+from gangsched_framework.interface import MAX_NODE_SCORE
+from gangsched_framework.resources import CPU, Resources
+from gangsched_plugins.node_resources_fit.strategies import Share, mean_use
+
+FEW_STATES = 32
+_CACHED = 1 << 14
+
+
+@define(eq=False, weakref_slot=False)
+class State:
+    """What is free on a node, and its capacity of what is scored. ``scored_cpu`` may fall below 0."""
+
+    cpu: int
+    memory: int
+    gpus: int
+    pods: int
+    scored_cpu: int
+    all_cpu: int
+    all_gpus: int
+
+
+_state = lru_cache(_CACHED)(State)
+
+
+@lru_cache(_CACHED)
+def after(old: State, kind: PodKind, count: int) -> State:
+    """The state with ``count`` more such pods."""
+    return _state(
+        old.cpu - count * kind.cpu,
+        old.memory - count * kind.memory,
+        old.gpus - count * kind.gpus,
+        old.pods - count * kind.pods,
+        old.scored_cpu - count * kind.scored_cpu,
+        old.all_cpu,
+        old.all_gpus,
+    )
+
+
+@lru_cache(_CACHED)
+def slots(state: State, kind: PodKind) -> int:
+    """How many such pods fit."""
+    count = kind.most
+    for has, asks in (
+        (state.gpus, kind.gpus),
+        (state.cpu, kind.cpu),
+        (state.memory, kind.memory),
+        (state.pods, kind.pods),
+    ):
+        if asks and has < asks * count:
+            count = has // asks
+    return max(count, 0)
+
+
+@lru_cache(_CACHED)
+def _score(state: State, kind: PodKind, cpu_weight: int, gpu_weight: int) -> int:
+    """NodeResourcesFit's MostAllocated, which leaves out the GPUs for a pod that asks for none."""
+    cpu = Share(CPU, kind.scored_cpu, cpu_weight), state.all_cpu - state.scored_cpu, state.all_cpu
+    gpus = Share(GPU, kind.gpus, gpu_weight), state.all_gpus - state.gpus, state.all_gpus
+    return mean_use((cpu, gpus) if kind.gpus else (cpu,))
+
+
+def lowest(nodes: Nodes) -> int:
+    """The first node of a set; -1 if it is empty."""
+    return (nodes & -nodes).bit_length() - 1
+
+
+class Space:
+    """The state of each node, and the nodes in each state."""
+
+    def __init__(self, nodes: list[State], states: dict[State, Nodes]) -> None:
+        self.nodes, self.states = nodes, states
+        self._changed: set[int] = set()
+
+    def take(self, node: int, kind: PodKind, count: int) -> None:
+        """Put pods on a node, or take them off if ``count`` is negative."""
+        states, bit, old = self.states, 1 << node, self.nodes[node]
+        new = self.nodes[node] = after(old, kind, count)
+        if others := states.pop(old) ^ bit:
+            states[old] = others
+        states[new] = states.get(new, 0) | bit
+        self._changed.add(node)
+
+
+class Cluster(Space):
+    """``weights`` are those of the scoring strategy."""
+
+    def __init__(self, capacities: Sequence[Resources], weights: Mapping[str, int]) -> None:
+        amounts = [(has.milli_cpu, has.memory, has.get(GPU), has.pods, has.milli_cpu) for has in capacities]
+        super().__init__([_state(*each, each[0], each[2]) for each in amounts], {})
+        for node, state in enumerate(self.nodes):
+            self.states[state] = self.states.get(state, 0) | 1 << node
+        self._weights = weights[CPU], weights[GPU]
+        self._capacity = np.array(amounts, np.int64).T.copy()
+        self._free = self._capacity.copy()
+
+    def fits(self, family: Family) -> bool:
+        for kind, count in family.needs:  # noqa: SIM110  (a generator would cost more than the check)
+            if self.slots(kind) < count:
+                return False
+        return True
+
+    def slots(self, kind: PodKind) -> int:
+        """How many such pods fit on all nodes together."""
+        if len(self.states) > FEW_STATES:
+            rows = self._rows(kind, kind.nodes)
+            counts = np.full(len(rows), kind.most)
+            for at, asked in enumerate((kind.cpu, kind.memory, kind.gpus, kind.pods) if len(rows) else ()):
+                if asked:
+                    counts = np.minimum(counts, self._free[at].take(rows) // asked)
+            return int(counts.sum())
+        total, cpu, gpus = 0, kind.cpu, kind.gpus
+        for state, nodes in self.states.items():
+            if state.gpus >= gpus and state.cpu >= cpu:
+                total += slots(state, kind) * (nodes & kind.nodes).bit_count()
+        return total
+
+    def best(self, kind: PodKind, allowed: Nodes) -> int:
+        """The first allowed node with the highest score; -1 if none has space."""
+        if len(self.states) > FEW_STATES:
+            return self._best_of(self._rows(kind, allowed), kind)
+        top = winners = 0
+        cpu, memory, gpus, (cpu_weight, gpu_weight) = kind.cpu, kind.memory, kind.gpus, self._weights
+        for state, nodes in self.states.items():
+            if state.gpus >= gpus and state.cpu >= cpu and state.memory >= memory and state.pods and nodes & allowed:
+                if (score := _score(state, kind, cpu_weight, gpu_weight)) >= top:
+                    top, winners = score, nodes if score > top else winners | nodes
+        return lowest(winners & allowed)
+
+    def with_space(self, kind: PodKind, allowed: Nodes) -> Iterable[State]:
+        """The states of the allowed nodes on which such a pod fits."""
+        if len(self.states) > FEW_STATES:
+            return dict.fromkeys(map(self.nodes.__getitem__, self._rows(kind, allowed).tolist()))
+        return [state for state, nodes in self.states.items() if nodes & allowed and slots(state, kind)]
+
+    def shortages(self, kind: PodKind, among: Nodes) -> tuple[int, ...]:
+        """How many of these nodes lack the CPU, the memory, the GPUs and the slot for such a pod."""
+        if len(self.states) > FEW_STATES:
+            return tuple((self._lacking(kind) & _mask(among, len(self.nodes))).sum(axis=1).tolist())
+        cpu = memory = gpus = pods = 0
+        for state, nodes in self.states.items():
+            count = (nodes & among).bit_count()
+            cpu += count if state.cpu < kind.cpu else 0
+            memory += count if state.memory < kind.memory else 0
+            gpus += count if state.gpus < kind.gpus else 0
+            pods += 0 if state.pods else count
+        return cpu, memory, gpus, pods
+
+    # --- over all nodes at once ---------------------------------------------------------------------------------------
+
+    def _lacking(self, kind: PodKind) -> NDArray[np.bool_]:
+        while self._changed:
+            state = self.nodes[node := self._changed.pop()]
+            self._free[:, node] = state.cpu, state.memory, state.gpus, state.pods, state.scored_cpu
+        return self._free[:4] < np.array((kind.cpu, kind.memory, kind.gpus, kind.pods))[:, None]
+
+    def _rows(self, kind: PodKind, allowed: Nodes) -> NDArray[np.intp]:
+        return np.flatnonzero(_mask(allowed, len(self.nodes)) & ~self._lacking(kind).any(axis=0))
+
+    def _best_of(self, rows: NDArray[np.intp], kind: PodKind) -> int:
+        if len(rows) < 2:
+            return int(rows[0]) if len(rows) else -1
+        total = weights = np.zeros(len(rows), np.int64)
+        for at, asked, weight in zip((4, 2), (kind.scored_cpu, kind.gpus), self._weights, strict=True):
+            if asked:
+                capacity, left = self._capacity[at].take(rows), np.maximum(self._free[at].take(rows) - asked, 0)
+                total = total + (capacity - left) * MAX_NODE_SCORE // np.maximum(capacity, 1) * weight
+                weights = weights + (capacity > 0) * weight
+        return int(rows[(total // np.maximum(weights, 1)).argmax()])
+
+
+@lru_cache(64)
+def _mask(nodes: Nodes, count: int) -> NDArray[np.bool_]:
+    packed = np.frombuffer(nodes.to_bytes(count // 8 + 1, "little", signed=True), np.uint8)
+    return np.unpackbits(packed, count=count, bitorder="little").view(np.bool_)

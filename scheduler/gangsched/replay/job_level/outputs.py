@@ -1,0 +1,108 @@
+"""Words the attempts and jobs of a job-level replay as the engine's decisions, refusals and pods."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+from attrs import frozen
+
+from gangsched.replay.decision_log import DecisionHash, OutcomeLog
+from gangsched.replay.job_level.jobs import Job, Refusal
+from gangsched.replay.job_level.shapes import Shape
+from gangsched.replay.records import NeverPlaced, PodRun
+from gangsched_framework.gpus import GPU
+from gangsched_framework.objects import EntityKey
+from gangsched_framework.pod_spec import SAME_JOB
+from gangsched_plugins import names
+from gangsched_plugins.backfill.easy import EasyBackfill
+
+_SHORTAGES = ("Insufficient cpu", "Insufficient memory", f"Insufficient {GPU}", "Too many pods")
+
+
+class Decisions:
+    """Counts, hashes and logs the attempts. ``nodes`` are the names of the nodes."""
+
+    def __init__(self, nodes: Sequence[str], log: OutcomeLog | None) -> None:
+        self.cycles = 0
+        self.hash = DecisionHash()
+        self._nodes, self._log = nodes, log
+
+    def add(self, job: Job, now: int) -> None:
+        self.cycles += 1
+        key, chain, time = job.key, self.hash.chain, str(now)
+        if job.refusal is None:
+            for number, node in zip(job.shape.numbers, job.nodes, strict=True):
+                chain(f"{time} bind {key}-{number} {self._nodes[node]}")
+            chain(f"{time} condition podgroup/{key} PodGroupInitiallyScheduled=True Scheduled")
+        elif job.attempts == 1:
+            for number in job.shape.numbers:
+                chain(f"{time} condition pod/{key}-{number} PodScheduled=False Unschedulable")
+            chain(f"{time} condition podgroup/{key} PodGroupInitiallyScheduled=False Unschedulable")
+        if self._log is not None:
+            self._log.add_outcome(EntityKey(f"podgroup/{key}"), self.cycles, job.attempts, now, self._outcome(job))
+
+    def why(self, job: Job, first: Job | None, backfill: str) -> str:
+        """Why a job was never placed. The ``backfill`` plugin may keep it behind the ``first`` job."""
+        if first is not None:
+            return f"passed over: {backfill} keeps it behind podgroup/{first.key}"
+        assert job.refusal is not None
+        reasons = sorted(f"{count} {reason}" for _, reason, count in self._reasons(job.shape, job.refusal))
+        text = ", ".join(reasons) if job.refusal.unreserved else EasyBackfill.refusal.message
+        return f"0/{len(self._nodes)} nodes are available: {text}."
+
+    def _outcome(self, job: Job) -> dict[str, Any]:
+        pods, refusal = [f"{job.key}-{number}" for number in job.shape.numbers], job.refusal
+        if refusal is None:
+            return {
+                "outcome": "Success",
+                "pods": {pod: self._nodes[at] for pod, at in zip(pods, job.nodes, strict=True)},
+            }
+        plugins = {plugin for plugin, _, _ in self._reasons(job.shape, refusal)}
+        plugins |= {names.EASY_BACKFILL} if refusal.unreserved >= 0 else set()
+        verdicts: dict[str, Any] = {pod: {"code": "Unschedulable"} for pod in pods}
+        verdicts[pods[refusal.placed]]["plugins"] = sorted(plugins)
+        return {"outcome": "Unschedulable", "pods": verdicts}
+
+    def _reasons(self, shape: Shape, refusal: Refusal) -> list[tuple[str, str, int]]:
+        """Each plugin and reason, with the number of nodes that gave it."""
+        searched = refusal.unreserved
+        reserved = 0 if searched < 0 else len(self._nodes) - searched.bit_count()
+        reasons = [
+            (names.EASY_BACKFILL, f"node(s) didn't satisfy plugin(s) [{names.EASY_BACKFILL}]", reserved),
+            *((status.plugin, status.message, (nodes & searched).bit_count()) for status, nodes in shape.refused),
+            (names.NODE_PORTS, SAME_JOB, (refusal.own & searched).bit_count()),
+            *((names.NODE_RESOURCES_FIT, *each) for each in zip(_SHORTAGES, refusal.shortages, strict=True)),
+        ]
+        return [each for each in reasons if each[2]]
+
+
+@frozen
+class JobPods:
+    """Implements ``records.Pods``. The pods of a job start and end together."""
+
+    _jobs: Sequence[Job]
+    _nodes: Sequence[str]
+
+    def runs(self) -> Iterator[PodRun]:
+        for job in self._jobs:
+            key, times = job.key, (job.created, job.placed, job.finished, None)
+            for number, at in sorted(zip(job.shape.numbers, range(job.pods), strict=True)):
+                node = self._nodes[job.nodes[at]] if job.nodes else None
+                yield PodRun(
+                    f"{key}-{number}", key, node, *times, job.own_queue, key, job.shape.kinds[at].gpus, job.why
+                )
+
+    def bindings(self) -> dict[str, str]:
+        return {
+            f"{job.key}-{number}": self._nodes[node]
+            for job in self._jobs
+            for number, node in sorted(zip(job.shape.numbers, job.nodes, strict=False))
+        }
+
+    def counts(self) -> tuple[int, int, int]:
+        finished = sum([job.pods for job in self._jobs if job.finished is not None])
+        return sum([job.pods for job in self._jobs]), sum([len(job.nodes) for job in self._jobs]), finished
+
+    def never_placed(self) -> tuple[NeverPlaced, ...]:
+        return ()

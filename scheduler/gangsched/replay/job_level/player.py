@@ -1,0 +1,149 @@
+"""Plays the jobs of a table on the virtual clock, as ``replay.player`` plays events."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Mapping, Sequence
+from heapq import heappop
+from math import inf
+from operator import attrgetter
+
+from gangsched.api import Engine
+from gangsched.engine.inspection import Inspector
+from gangsched.replay.decision_log import OutcomeLog
+from gangsched.replay.job_level.backfill import BackfillScheduler
+from gangsched.replay.job_level.cluster import Cluster
+from gangsched.replay.job_level.jobs import Job, in_queue_order, take_jobs
+from gangsched.replay.job_level.outputs import Decisions, JobPods
+from gangsched.replay.job_level.queues import FairScheduler, Queues
+from gangsched.replay.job_level.scheduler import JobScheduler
+from gangsched.replay.job_level.shapes import Shape, Shapes
+from gangsched.replay.ledger import Integrals, amounts
+from gangsched.replay.records import Records
+from gangsched.traces.complaints import Complaints
+from gangsched.traces.tables.trace import TableTrace
+from gangsched_framework.fair_order import TenantSortPlugin
+from gangsched_framework.framework import Framework
+from gangsched_framework.objects import Node, Queue
+from gangsched_plugins import names
+
+
+class JobPlayer:
+    """Plays one table. The ``engine`` gets only the nodes and queues, and lends its plugins."""
+
+    def __init__(
+        self,
+        engine: Engine,
+        trace: TableTrace,
+        present: Sequence[Node | Queue],
+        *,
+        until: int | None,
+        shares: bool,
+        log: OutcomeLog | None,
+    ) -> None:
+        for obj in present:
+            engine.core.add(obj)
+        core = Inspector(engine.core)
+        framework, nodes = core.profiles[trace.scheduler], core.node_infos()
+        self._trace, self._until, self._log = trace, until, log
+        self._names, self._capacities = [node.name for node in nodes], [node.allocatable for node in nodes]
+        self._jobs = take_jobs(trace, Shapes(framework, nodes), inf if until is None else until)
+        self.queues = Queues(engine.share_watch().accounts, self._jobs) if shares else None
+        self._declared = {None, *core.queues}
+        self._decisions = Decisions(self._names, log)
+        self._backfill = next((ref.name for ref in framework.profile.points.get("backfill", ())), "")
+        self._scheduler = self._scheduler_for(framework)
+        self._coming = self._jobs[::-1]
+        self._events = 0
+
+    def _scheduler_for(self, framework: Framework) -> JobScheduler:
+        scored = framework.profile.args[names.NODE_RESOURCES_FIT]["scoringStrategy"]["resources"]
+        cluster = Cluster(self._capacities, {each["name"]: each["weight"] for each in scored})
+        # Under drf, waiting jobs hold nothing, so their own shares are equal and arrival decides.
+        sort_key = framework.sort_key if framework.fair_order is None else attrgetter("arrival")
+        ranked = in_queue_order(self._jobs, sort_key, self._trace.extra_columns)
+        on_attempt = self._decisions.add if self.queues is None else self._on_attempt
+        if self.queues is not None and isinstance(drf := framework.plugins.get(names.QUEUE_DRF), TenantSortPlugin):
+            tenants = self.queues.tenants
+            return FairScheduler(cluster, ranked, on_attempt, lambda name: drf.tenant_key(tenants[name]))
+        if self._backfill:
+            return BackfillScheduler(cluster, ranked, on_attempt, easy=self._backfill == names.EASY_BACKFILL)
+        return JobScheduler(cluster, ranked, on_attempt)
+
+    def play(self, complaints: Complaints, progress: Callable[[int, int, int], object] | None) -> Records:
+        coming, departures, until, now = self._coming, self._scheduler.departures, self._until, 0
+        while coming or (departures and (until is None or departures[0][0] <= until)):
+            departs = departures and not (coming and coming[-1].created < departures[0][0])
+            now = departures[0][0] if departs else coming[-1].created
+            self._instant(now)
+            if progress is not None:
+                progress(now, self._events, self._decisions.cycles)
+        if until is not None and now < until and (departures or self._trace.jobs()):
+            self._instant(now := until)
+        if self._log is not None:
+            self._log.close()
+        return self._records(now, complaints)
+
+    def _instant(self, now: int) -> None:
+        scheduler, coming, departures, queues = self._scheduler, self._coming, self._scheduler.departures, self.queues
+        scheduler.now = now
+        while departures and departures[0][0] == now:
+            scheduler.finish(job := heappop(departures)[2])
+            if queues is not None:
+                queues.finish(job)
+        while coming and coming[-1].created == now:
+            scheduler.arrive(job := coming.pop())
+            self._events += 1 + job.pods
+            if queues is not None:
+                queues.arrive(job)
+                if job.own_queue not in self._declared:  # the engine gets a new Queue, which counts as a release
+                    self._declared.add(job.own_queue)
+                    scheduler.release()
+        scheduler.run()
+        if queues is not None:
+            queues.end_instant(now)
+
+    def _on_attempt(self, job: Job, now: int) -> None:
+        self._decisions.add(job, now)
+        if self.queues is not None and job.placed is not None:
+            self.queues.start(job, now)
+
+    def _records(self, end: int, complaints: Complaints) -> Records:
+        jobs, decisions = self._jobs, self._decisions
+        for job in jobs:
+            if job.placed is None:
+                job.why = decisions.why(job, self._scheduler.held_behind(job), self._backfill)
+        capacity: Counter[str] = Counter()
+        for each in self._capacities:
+            capacity.update(amounts(each))
+        arrived = jobs[-1].created if jobs else 0
+        return Records(
+            path="job-level",
+            header=self._trace.header,
+            jobs=jobs,
+            extra_columns=self._trace.extra_columns,
+            pods=JobPods(jobs, self._names),
+            capacity=capacity,
+            whole=_integrals(jobs, capacity, end),
+            busy=_integrals(jobs, capacity, arrived),
+            arrived=arrived,
+            end=end,
+            events=self._events,
+            skipped=complaints.skipped,
+            first_skipped=complaints.first,
+            cycles=decisions.cycles,
+            decisions=decisions.hash.count,
+            decisions_hash=decisions.hash.hex,
+        )
+
+
+def _integrals(jobs: Sequence[Job], capacity: Mapping[str, int], time: int) -> Integrals:
+    ran: dict[Shape, int] = {}
+    for job in jobs:
+        if job.placed is not None and job.placed < time:
+            end = time if job.finished is None or job.finished > time else job.finished
+            ran[job.shape] = ran.get(job.shape, 0) + end - job.placed
+    served: Counter[str] = Counter()
+    for shape, span in ran.items():
+        served.update({name: amount * span for name, amount in amounts(shape.requests).items()})
+    return Integrals(time, {name: amount * time for name, amount in capacity.items()}, served)

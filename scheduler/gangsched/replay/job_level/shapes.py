@@ -1,0 +1,144 @@
+"""What jobs ask of the nodes. The engine's own code derives it from the pods of one job of each size."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import reduce
+from itertools import groupby
+from operator import or_
+
+from attrs import define
+
+from gangsched_framework.backfill import JobShape, Request, request_of
+from gangsched_framework.cycle_state import CycleState
+from gangsched_framework.framework import Framework
+from gangsched_framework.gpus import GPU
+from gangsched_framework.objects import Pod
+from gangsched_framework.resources import CPU, MEMORY, PODS, Resources
+from gangsched_framework.state.node_info import NodeInfo
+from gangsched_framework.status import Status
+from gangsched_plugins import names
+
+Nodes = int
+"""A set of nodes. Bit i is the i-th node in name order."""
+
+_ANY_NUMBER = 1 << 31
+_FAMILY = 6
+"""The most members of one family."""
+_NODE_RULES = (names.NODE_UNSCHEDULABLE, names.TAINT_TOLERATION, names.NODE_AFFINITY)
+
+
+@define(eq=False, weakref_slot=False)
+class PodKind:
+    """A request, the ``nodes`` that accept it, and the ``most`` such pods that one job may have on a node.
+
+    ``scored_cpu`` is what scores count: a pod that asks for no CPU counts as a small one.
+    """
+
+    cpu: int
+    memory: int
+    gpus: int
+    pods: int
+    scored_cpu: int
+    nodes: Nodes
+    most: int
+
+
+@define(eq=False, weakref_slot=False)
+class Family:
+    """Jobs that cannot start unless there is space for each of ``needs``, a number of pods of a kind.
+
+    ``cpu`` and ``gpus`` must then be free in the whole cluster, which is quicker to check.
+    """
+
+    needs: Sequence[tuple[PodKind, int]]
+    cpu: int
+    gpus: int
+    parent: Family | None = None
+
+
+@define(eq=False, weakref_slot=False, kw_only=True)
+class Shape(Family):
+    """The jobs of one size. ``kinds`` and ``numbers`` list the pods in the order of their names (0, 1, 10, 2), in which
+    the engine tries them. ``refused`` holds the nodes that accept none of them, by reason."""
+
+    kinds: Sequence[PodKind]
+    numbers: Sequence[int]
+    requests: Resources
+    refused: Sequence[tuple[Status, Nodes]]
+
+
+class Shapes:
+    """Makes the shapes of one replay."""
+
+    def __init__(self, framework: Framework, nodes: Sequence[NodeInfo]) -> None:
+        self._nodes = nodes
+        self._rules = [plugin for plugin in framework.filter_plugins if plugin.name in _NODE_RULES]
+        self._pools: dict[object, tuple[Nodes, list[tuple[Status, Nodes]]]] = {}
+        self._kinds: dict[tuple[int, ...], PodKind] = {}
+
+    def of(self, pods: Sequence[Pod]) -> Shape:
+        spec = pods[0].spec
+        nodes, refused = self._pools.get(spec.node_affinity) or self._pools.setdefault(
+            spec.node_affinity, self._pool(pods[0])
+        )
+
+        def kind(request: Request, scored_cpu: int) -> PodKind:
+            amounts = dict.fromkeys((CPU, MEMORY, GPU, PODS), 0) | dict(request)
+            key = (*amounts.values(), scored_cpu, nodes, 1 if spec.host_ports else _ANY_NUMBER)
+            return self._kinds.get(key) or self._kinds.setdefault(key, PodKind(*key))
+
+        kinds: list[PodKind] = []
+        requests = Resources(pods=len(pods))
+        for own, equal in groupby(pod.spec for pod in pods):
+            count = len(list(equal))
+            kinds += [kind(request_of(own.requests.requested), own.requests.score_milli_cpu)] * count
+            requests = requests.plus(own.requests.requested, count)
+        shape, numbers = JobShape.of(pods, len(pods), 0), sorted(range(len(pods)), key=str)
+        needs = [(kind(need.request, need.spec.requests.score_milli_cpu), need.count) for need in shape.needs]
+        cpu, gpus = max(each.cpu * count for each, count in needs), max(each.gpus * count for each, count in needs)
+        return Shape(
+            needs, cpu, gpus, kinds=[kinds[at] for at in numbers], numbers=numbers, requests=requests, refused=refused
+        )
+
+    def _pool(self, pod: Pod) -> tuple[Nodes, list[tuple[Status, Nodes]]]:
+        state, accepted = CycleState(), 0
+        refused: dict[str, tuple[Status, Nodes]] = {}
+        for row, node in enumerate(self._nodes):
+            for plugin in self._rules:
+                if (status := plugin.filter(state, pod, node)) is not None:
+                    refused[status.message] = status, refused.get(status.message, (status, 0))[1] | 1 << row
+                    break
+            else:
+                accepted |= 1 << row
+        return accepted, list(refused.values())
+
+
+def arrange(shapes: Sequence[Family]) -> Family:
+    """Arrange shapes in a tree of families, and return its root. If a family lacks space, so do all its members."""
+    if len(shapes) == 1:
+        return shapes[0]
+    members = (
+        shapes if len(shapes) <= _FAMILY else [arrange(part) for half in _halves(shapes) for part in _halves(half)]
+    )
+    kinds, counts = zip(*(member.needs[0] for member in members), strict=True)
+    cpu, memory, gpus = map(min, zip(*((kind.cpu, kind.memory, kind.gpus) for kind in kinds), strict=True))
+    nodes = reduce(or_, (kind.nodes for kind in kinds))
+    least = PodKind(cpu, memory, gpus, 1, cpu, nodes, max(kind.most for kind in kinds))
+    family = Family([(least, min(counts))], min(each.cpu for each in members), min(each.gpus for each in members))
+    for member in members:
+        member.parent = family
+    return family
+
+
+def _halves(shapes: Sequence[Family]) -> list[Sequence[Family]]:
+    """Split by pool, else by GPUs, else by whatever differs by the largest factor."""
+    needs = [shape.needs[0] for shape in shapes]
+    pools, gpus, *others = zip(
+        *[(kind.nodes, kind.gpus, count, kind.cpu, kind.memory) for kind, count in needs], strict=True
+    )
+    for values in (pools, gpus, *sorted(others, key=lambda values: (min(values) + 1) / (max(values) + 1))):
+        if len(distinct := sorted(set(values))) > 1:
+            middle, pairs = distinct[len(distinct) // 2], list(zip(shapes, values, strict=True))
+            return [[each for each, own in pairs if own < middle], [each for each, own in pairs if own >= middle]]
+    return [half for half in (shapes[::2], shapes[1::2]) if half]

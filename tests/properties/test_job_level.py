@@ -1,0 +1,118 @@
+"""The job-level path equals the engine on random tables, nodes and options. GANGSCHED_SEEDS=A:B runs other seeds."""
+
+import os
+import random
+from math import log10
+
+import pytest
+from attrs import evolve
+
+from gangsched import replay_trace
+from gangsched.replay import share_log
+from gangsched.replay.job_level import cluster
+from gangsched.replay.job_level.allow_list import PRESETS
+from gangsched.traces.tables.pools import GPU_MODEL, partition_label
+from gangsched.traces.tables.reader import JobReader
+from gangsched_framework.objects import Node, Queue, Taint
+from gangsched_framework.resources import Resources
+
+
+class Mixed:
+    weight = 3
+
+    def sort_key(self, job):
+        size = job.requests.get("nvidia.com/gpu") + job.requests.get("pods") + job.requests.milli_cpu
+        return -job.priority, job.sequence % self.weight, log10(job.time_limit + 1) * size, -job.timestamp
+
+
+class Deadline:
+    def sort_key(self, job):
+        return float(job.columns.get("deadline", "inf")) + len(job.key) * int(job.key[-1])
+
+
+def random_nodes(draw):
+    kinds = [
+        Resources(
+            draw.choice([0, 8000, 16_000, 16_000, 32_000, 96_000, 96_000, 96_000]),
+            draw.choice([16, 64, 256]) << 30,
+            pods=draw.choice([2, 5, 110, 110]),
+            scalars=draw.choice([{}, *({"nvidia.com/gpu": count} for count in (2, 4, 8, 8, 8, 16))]),
+        )
+        for _ in range(draw.randint(1, 3))
+    ]
+    return [
+        Node(
+            f"n{number}",
+            labels={GPU_MODEL: draw.choice("AAB"), partition_label(draw.choice("ppq")): "true"},
+            allocatable=draw.choice(kinds),
+            unschedulable=draw.random() < 0.04,
+            taints=(Taint("own", effect="NoSchedule"),) if draw.random() < 0.04 else (),
+        )
+        for number in draw.sample(range(30), draw.choice([1, 2, 3, 5, 8, 13]))
+    ]
+
+
+def random_rows(draw):
+    columns = {
+        "cpus": lambda: draw.choice([0, 1, 4, 12, 40, draw.randrange(100, 20_000) / 1000]),
+        "memory": lambda: f"{draw.choice([0, 1, 8, 30, 70])}Gi",
+        "time_limit": lambda: draw.choice([None, 5, 20, 20, 60, 300]),
+        "queue": lambda: draw.choice(["a", "b", "c", "default", None]),
+        "priority": lambda: draw.choice([None, 0, 1, 5]),
+        "gpu_model": lambda: draw.choice([None, None, "A", "B", "A|B"]),
+        "partition": lambda: draw.choice(["p", "p", "q", "p,q"]),
+        "name": lambda: draw.choice([None, "train", "=eval"]),
+        "deadline": lambda: draw.choice([None, 10, 50, 90]),
+        "wait": lambda: draw.choice([None, 0, 7]),
+    }
+    columns = {name: cell for name, cell in columns.items() if draw.random() < 0.5}
+    split, gap, now = draw.choice(["", "pods", "nodes"]), draw.choice([1, 5, 20]), draw.choice([0, 3])
+    sizes = draw.choice([[0], [1, 1, 2, 4, 8], [0, 1, 1, 2, 3, 4, 8, 12, 16, 20, 90]])
+    rows = []
+    for _ in range(draw.randint(1, 50)):
+        now += draw.choice([0, 0, 0.5, gap])
+        row = {"submit": now, "duration": draw.choice([0, 5, 10, 20, 20, 45, 200]), "gpus": draw.choice(sizes)}
+        row |= {split: min(draw.choice([1, 1, 2, 3, 4, 11]), row["gpus"] or 11)} if split else {}
+        rows.append(row | {name: cell() for name, cell in columns.items()})
+    draw.shuffle(rows)
+    return rows
+
+
+def random_options(draw):
+    policy = draw.choice([*PRESETS, "easy", "easy"])
+    return {
+        "policy": policy,
+        "plugins": [] if policy == "drf" else draw.choice([[], [], [], [Mixed], [Deadline]]),
+        "queues": draw.choice([None, [], [Queue("a", weight=3, priority=1), Queue("default", weight=2, parent="a")]]),
+        "until": draw.choice([None, None, None, 1, 20, 33, 70, 5000]),
+        "pod_per_gpu": draw.random() < 0.1,
+        "load": draw.choice([1, 1, 1.7]),
+        "seed": draw.choice([None, None, None, 5]),
+    }
+
+
+def outputs(rows, nodes, folder, path, **options):
+    notes = []
+    run = replay_trace(rows, nodes, out=folder, on_note=notes.append, full_engine=path == "engine", **options)
+    assert run.summary.pop("path") == path
+    files = {file.name: file.read_text().replace(f'"path": "{path}"', "") for file in sorted(folder.iterdir())}
+    tables = {name: getattr(run, name) for name in ("jobs", "pods", "queues", "shares", "summary")}
+    return {**files, **tables, "bindings": list(run.bindings.items()), "text": repr(run), "notes": notes}
+
+
+@pytest.mark.parametrize("seed", range(*map(int, os.environ.get("GANGSCHED_SEEDS", "0:80").split(":"))))
+def test_every_output_equals_the_engines(seed, tmp_path, monkeypatch):
+    draw = random.Random(seed)
+    rows, nodes, options = random_rows(draw), random_nodes(draw), random_options(draw)
+    if draw.random() < 0.3:  # as in the formats that record a window of time, some jobs never end
+        read = JobReader.read
+        monkeypatch.setattr(
+            JobReader, "read", lambda own: [job if job.row % 7 else evolve(job, duration=None) for job in read(own)]
+        )
+    monkeypatch.setattr(os, "fsync", lambda _: None)
+    monkeypatch.setattr(share_log, "MOST_SAMPLES", draw.choice([8, 2000]))
+    expected = outputs(rows, nodes, tmp_path / "engine", "engine", **options)
+    monkeypatch.setattr(cluster, "FEW_STATES", draw.choice([0, 3, 32]))
+    monkeypatch.setattr(share_log, "_BATCH_CELLS", draw.choice([1, 20, 8192]))
+    for name, output in outputs(rows, nodes, tmp_path / "jobs", "job-level", **options).items():
+        assert output == expected[name], name
