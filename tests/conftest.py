@@ -4,7 +4,11 @@ import gc
 import os
 
 import pytest
+from attrs import evolve
 from hypothesis import settings
+
+from gangsched.replay import run
+from gangsched.replay.notes import Notes
 
 # A busy machine is no failure: what costs too much is counted in steps or processor time, never by the clock.
 settings.register_profile("quick", deadline=None, max_examples=20)
@@ -24,4 +28,24 @@ def bytecode_cache_for_subprocesses(tmp_path_factory):
             of_all_workers = base.parent if "PYTEST_XDIST_WORKER" in os.environ else base
             patch.delenv("PYTHONDONTWRITEBYTECODE")
             patch.setenv("PYTHONPYCACHEPREFIX", str(of_all_workers / "bytecode"))
+        yield
+
+
+@pytest.fixture(autouse=True)
+def tables_are_replayed_both_ways():
+    """Repeat each short job-level replay of any test on the engine, so that the test holds for both paths."""
+    play_jobs = run._play_jobs
+
+    def both_ways(options, engine, table, present, complaints, log):
+        jobs, twin = table.jobs().copy(), engine.fork()
+        fast = play_jobs(options, engine, table, present, complaints, log)
+        if len(jobs) < 1000:
+            table.jobs()[:], notes = jobs, Notes(twin, table.decoder, present)
+            slow = run._play_events(evolve(options, on_progress=None), twin, table, present, complaints, None, notes)
+            assert fast.summary == slow.summary | {"path": "job-level"}
+            assert (fast.jobs, fast.pods, fast.shares) == (slow.jobs, slow.pods, slow.shares)
+        return fast
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(run, "_play_jobs", both_ways)
         yield

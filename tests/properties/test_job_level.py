@@ -17,6 +17,11 @@ from gangsched_framework.objects import Node, Queue, Taint
 from gangsched_framework.resources import Resources
 
 
+@pytest.fixture
+def tables_are_replayed_both_ways():
+    """Off here, where the test itself compares more."""
+
+
 class Mixed:
     weight = 3
 

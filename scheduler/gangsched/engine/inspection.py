@@ -31,6 +31,11 @@ class Inspector:
         self.forest = world.forest
         self.profiles: Mapping[str, Framework] = core.frameworks
 
+    @property
+    def version(self) -> int:
+        """Changes whenever the cluster does."""
+        return self._core.world.version
+
     def node_of(self, pod: Pod) -> str:
         """The node that the pod is bound to or assumed on, or ''."""
         return pod.node_name or self._core.world.assumed_node(pod)

@@ -15,7 +15,7 @@ from gangsched.documents.writing import write_whole
 from gangsched.experiments.causes import causes_of_longest_waits
 from gangsched.experiments.difference import difference_lines, first_difference
 from gangsched.experiments.finding import finding
-from gangsched.experiments.inputs import rereadable
+from gangsched.experiments.inputs import rereadable, with_own_plugins
 from gangsched.experiments.metrics import (
     DEFINITIONS,
     METRICS,
@@ -243,14 +243,14 @@ def _replay_one(name: str, options: ReplayOptions, causes: bool) -> tuple[Run, l
     replay, notes = replay_with_shares(options)
     run = Run.of(name, {}, replay)
     if causes:
-        run.causes = causes_of_longest_waits(run, options.keywords())
+        run.causes = causes_of_longest_waits(run, with_own_plugins(options).keywords())
     return run, notes
 
 
 def replay_with_shares(options: ReplayOptions) -> tuple[Replay, list[str]]:
     """Replay, and measure the queues' shares under any policy. Returns what ``replay`` prints on stderr, too."""
     notes: list[str] = []
-    replay = replay_trace(options=options, queues=options.queues or [], on_note=notes.append)
+    replay = replay_trace(options=with_own_plugins(options), queues=options.queues or [], on_note=notes.append)
     trace = replay.summary["trace"]
     skipped = [f"skipped lines: {trace['skipped']:,}; the first: {trace['first_skipped']}"] if trace["skipped"] else []
     return replay, notes + skipped

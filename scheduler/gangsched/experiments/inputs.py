@@ -11,6 +11,7 @@ import tempfile
 import zlib
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, nullcontext, suppress
+from copy import deepcopy
 from functools import cache
 from importlib.util import find_spec
 from modulefinder import ModuleFinder
@@ -19,13 +20,13 @@ from typing import Any
 
 from attrs import evolve, frozen
 
-from gangsched.config.plugin_loading import plugin_registry, plugin_sources
+from gangsched.config.plugin_loading import is_instance, plugin_registry, plugin_sources
 from gangsched.documents.errors import found
 from gangsched.experiments.policies import Options, listed
 from gangsched.manifests.sources import STDIN, manifests_in, standard_input
 from gangsched.replay.options import TIMES, ReplayOptions, nanoseconds
 from gangsched.traces.nodes import nodes_of
-from gangsched_framework.errors import InputError, unreadable
+from gangsched_framework.errors import GangschedError, InputError, unreadable
 
 LARGEST_FILE = 2**30
 _FILE_OPTIONS = ("trace", "nodes", "queues", "config")
@@ -65,6 +66,15 @@ def rereadable(runs: Sequence[ReplayOptions]) -> Iterator[list[ReplayOptions]]:
         yield [_map_files(options, copy) for options in runs]
 
 
+def with_own_plugins(options: ReplayOptions) -> ReplayOptions:
+    """The options with a copy of each plugin instance, so that no run starts from what another has left in it."""
+    try:
+        return evolve(options, plugins=deepcopy(plugin_sources(options.plugins)))
+    except (TypeError, ValueError, RuntimeError) as problem:
+        text = f"each run needs its own copy of a plugin instance, but copying failed ({problem})"
+        raise GangschedError(f"plugins: {text}; pass the class, or define __deepcopy__") from problem
+
+
 @frozen
 class Packed:
     """The arguments of one replay as JSON, with its files named by their content. ``origins`` is for messages."""
@@ -73,11 +83,14 @@ class Packed:
     files: tuple[str, ...]
     origins: dict[str, str]
     code: str
+    instances: dict[int, object]
+    """Plugin instances by their position. Their state is not in ``key``, so such a run must not be cached."""
 
     @property
     def key(self) -> str:
         """Equal for runs that must give equal results, wherever their files lie."""
-        return _digest(f"{self.code} {self.options}".encode())
+        instances = [(at, id(each)) for at, each in self.instances.items()]
+        return _digest(f"{self.code} {self.options} {instances}".encode())
 
     @contextmanager
     def unpacked(self, blobs: Sequence[bytes]) -> Iterator[tuple[ReplayOptions, str]]:
@@ -87,7 +100,10 @@ class Packed:
                 Path(folder, name).parent.mkdir(parents=True, exist_ok=True)
                 Path(folder, name).write_bytes(zlib.decompress(blob))
             try:
-                yield ReplayOptions(**json.loads(self.options.replace(_HERE, json.dumps(f"{folder}/")[1:-1]))), folder
+                keywords = json.loads(self.options.replace(_HERE, json.dumps(f"{folder}/")[1:-1]))
+                for at, instance in self.instances.items():
+                    keywords["plugins"].insert(at, instance)
+                yield ReplayOptions(**keywords), folder
             finally:  # a Dask worker lives on, and the next sweep may bring other modules of the same names
                 sys.path[:] = [entry for entry in sys.path if not str(entry).startswith(folder)]
                 for name, module in list(sys.modules.items()):
@@ -118,11 +134,13 @@ class Packer:
             return _HERE + name
 
         sent = _map_files(options, packed).keywords()
-        plugins = [_plugin_text(each).rpartition(":") for each in plugin_sources(options.plugins)]
+        sources = plugin_sources(options.plugins)
+        instances = {at: each for at, each in enumerate(sources) if is_instance(each)}
+        plugins = [_plugin_text(each).rpartition(":") for each in sources if isinstance(each, str | type)]
         sent["plugins"] = [f"{packed('plugins', at) if at.endswith('.py') else at}:{cls}" for at, _, cls in plugins]
         sent |= {name: f"{nanoseconds(sent[name], name)}ns" for name in TIMES if sent.get(name) is not None}
         text = json.dumps(sent, sort_keys=True, default=_refuse)
-        return Packed(text, tuple(files), origins, self._code(*installed_plugins(sent["plugins"])))
+        return Packed(text, tuple(files), origins, self._code(*installed_plugins(sent["plugins"])), instances)
 
     def _bundle(self, path: str, option: str) -> tuple[str, list[str]]:
         if path not in self._bundles:
@@ -139,7 +157,7 @@ class Packer:
 
 def installed_plugins(plugins: object) -> list[str]:
     """The plugins of packed options that are named by their module, which a worker must have installed."""
-    return [each for each in listed(plugins) if not each.rpartition(":")[0].endswith(".py")]
+    return [each for each in listed(plugins) if isinstance(each, str) and not each.rpartition(":")[0].endswith(".py")]
 
 
 def code_digest(*plugins: str) -> str:

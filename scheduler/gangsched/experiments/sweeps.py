@@ -157,7 +157,8 @@ def sweep(
                 results[key] = {"notes": [], "row": {"error": error, "decisions_hash": None}}
             else:
                 results[key] = outcome
-                store.write(key, outcome)
+                if not todo[index][1].instances:
+                    store.write(key, outcome)
             progress.ended(run, results[key])
     return Sweep([run | results[each.key]["row"] for run, each in zip(grid, packed, strict=True)], reused)
 

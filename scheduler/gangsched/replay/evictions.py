@@ -8,6 +8,7 @@ from typing import Literal
 from attrs import define, evolve, field, frozen
 
 from gangsched.api import Engine
+from gangsched.engine.inspection import Inspector
 from gangsched.engine.model.decisions import Evict
 from gangsched.replay.departures import Departures
 from gangsched.replay.ledger import Ledger, PodRecord
@@ -95,7 +96,7 @@ class Evictions:
         core = self.engine.core
         pod = core.pod(evict.pod)
         assert pod is not None  # decided in this very instant
-        priority = _priority(pod, core.world.forest)
+        priority = _priority(pod, Inspector(core).forest)
         record, repeated = self.ledger.pods[pod.key], None
         if self.fate == "resume":  # a restart that is cut short costs only the time spent on it
             repeated = self.restart_cost + min(0, self._progress_in_run(record, core.now + self.grace))

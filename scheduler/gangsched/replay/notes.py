@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 
 from gangsched.api import Engine
+from gangsched.engine.inspection import Inspector
 from gangsched.engine.model.report import CycleReport
 from gangsched.engine.slow_paths import unrepeatable
 from gangsched.manifests import Decoder
@@ -29,7 +30,8 @@ class Notes:
     def watch_retries(self, tell: Callable[[str], None]) -> None:
         """Name the plugins that make retries run, once, when those begin to add up."""
         engine = self._engine
-        names = {name for each in engine.core.frameworks.values() for name in unrepeatable(each, engine.registry)}
+        profiles = Inspector(engine.core).profiles.values()
+        names = {name for each in profiles for name in unrepeatable(each, engine.registry)}
 
         def on_report(report: CycleReport) -> None:
             if names and report.attempt >= _MANY_ATTEMPTS:

@@ -8,6 +8,7 @@ from attrs import define, field, frozen
 
 from gangsched.api import Engine
 from gangsched.documents.errors import InputError
+from gangsched.engine.inspection import Inspector
 from gangsched.engine.model.decisions import Bind, Evict
 from gangsched.engine.model.report import CycleReport, GroupVerdict, PodVerdict, SkippedRetries
 from gangsched.host.updates import merged, updated_group, updated_node, updated_pod
@@ -70,11 +71,11 @@ class ReplayResult:
 class Player:
     """Plays one trace on one fresh engine; ``play`` once.
 
-    One instant (architecture.md §4): pods that succeed and victims whose ``grace`` (ns) is over by ``namespace/name``,
+    One instant: pods that succeed and victims whose ``grace`` (ns) is over by ``namespace/name``,
     then the trace's events of that time in file order, then the flushes that are due, then cycles until nothing is
     ready. ``evicted`` says what becomes of victims. ``until`` ends the replay after that time.
     ``watch`` is told after each instant. ``declare_queues``: a queue comes into being when it is first named. Raises
-    InputError for a bad trace, CheckFailed when ``check`` finds a promise broken.
+    InputError for a bad trace, CheckFailed when ``check`` finds a wrong binding.
     """
 
     engine: Engine
@@ -94,6 +95,7 @@ class Player:
     before_instant: Callable[[int], None] | None = field(default=None, kw_only=True)
     """Told the next time before the clock moves."""
     restart_cost: int = field(default=0, kw_only=True)
+    _core: Inspector = field(init=False)
     _stream: Iterator[TraceEvent] = field(init=False)
     _next_event: TraceEvent | None = None
     _end: int = 0
@@ -109,6 +111,7 @@ class Player:
         self._evictions = Evictions(
             self.engine, self.ledger, self._departures, self.evicted, self.grace, restart_cost=self.restart_cost
         )
+        self._core = Inspector(self.engine.core)
         self.engine.host.evict = self._evictions.carry_out
         self.engine.on_report.append(self._on_report)
         self.engine.on_skipped.append(self._on_skipped)
@@ -187,7 +190,7 @@ class Player:
             gang = self.ledger.pod_finished(key)
             if gang is not None and tidied(gang.group):
                 self._clear_away(gang)
-            elif self.engine.core.volcano is not None or (gang is not None and gang.group.api_group == VOLCANO_API):
+            elif self._core.volcano_config is not None or (gang is not None and gang.group.api_group == VOLCANO_API):
                 # Volcano counts succeeded pods towards a gang's minimum.
                 self.engine.core.add(record.pod.bound_to(record.node, _SUCCEEDED))
 
@@ -290,7 +293,7 @@ class Player:
                 self._expect(new.key)
         elif isinstance(new, PodGroup | CompositePodGroup):
             check_group(identity, new)
-            new = updated_group(core.world.forest.group(new.key) or new, new)
+            new = updated_group(self._core.forest.group(new.key) or new, new)
             self.ledger.group_updated(new)
         elif isinstance(new, Node) and isinstance(known, Node):
             new = updated_node(known, new)

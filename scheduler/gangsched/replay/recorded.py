@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from attrs import evolve
 
 from gangsched.api import Engine
+from gangsched.engine.inspection import Inspector
 from gangsched.manifests.groups import COSCHEDULING_API
 from gangsched.traces.events import EventSource, Identity, TraceEvent
 from gangsched_framework.objects import Pod, PodGroup
@@ -27,7 +28,7 @@ def _routed(events: Iterator[TraceEvent], engine: Engine, policy: str | None) ->
     """
     sessions = engine.config.volcano is not None and policy in (None, VOLCANO)
     scheduler = VOLCANO if sessions else engine.config.profiles[0].scheduler_name
-    served = {scheduler} if sessions else {*engine.core.frameworks, *(() if policy else (VOLCANO,))}
+    served = {scheduler} if sessions else {*Inspector(engine.core).profiles, *(() if policy else (VOLCANO,))}
     for event in events:
         if isinstance(event.obj, Pod) and event.obj.scheduler_name not in served:
             event = evolve(event, obj=evolve(event.obj, scheduler_name=scheduler))

@@ -39,8 +39,8 @@ DEFINITIONS = {
     "allocatable GPUs, from time 0 to the last thing that happened; resources named */gpu count",
     "gpu_utilisation_until_last_arrival": "the same up to the last event of the trace, without the tail in which "
     "the cluster empties",
-    "main_resource": "gpu if any job asks for GPUs, else cpu, else memory. main_utilisation is defined for it as "
-    "gpu_utilisation is for GPUs",
+    "main_resource": "what the jobs ask for: cpu if over ten times as many ask for CPUs as for GPUs, else gpu, else "
+    "memory. main_utilisation is defined for it as gpu_utilisation is for GPUs",
     "path": "engine, or job-level if the replay kept one record for each job and no pods; the results are equal",
     "preemption": "cycles: those that evicted somebody. victims: evictions of pods, by priority of what was evicted "
     "(the group that decided, else the pod). finished: victims that succeeded within the grace period. "
@@ -224,9 +224,8 @@ def _slowdowns(jobs: Sequence[JobRecord]) -> Iterator[float]:
 
 
 def _main_resource(records: Records) -> str | None:
-    if any(job.gpus for job in records.jobs):
-        return "gpu"
-    return CPU if any(job.milli_cpu for job in records.jobs) else MEMORY if records.whole.served.get(MEMORY) else None
+    gpus, cpus = sum([job.gpus > 0 for job in records.jobs]), sum([job.milli_cpu > 0 for job in records.jobs])
+    return CPU if cpus > 10 * gpus else "gpu" if gpus else MEMORY if records.whole.served.get(MEMORY) else None
 
 
 def _gpu_share(integrals: Integrals) -> float | None:

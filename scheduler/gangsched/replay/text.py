@@ -30,7 +30,8 @@ def replay_text(summary: ReplaySummary) -> str:
         ("completion", *_spread(summary.completion)),
         ("bounded slowdown", *_ratios(summary.bounded_slowdown)),
     ]
-    asked = [name for name in _TITLES if name == (summary.main_resource or "gpu") or name in summary.utilisation]
+    used = (name for name in _TITLES if summary.utilisation_of(name)[0])
+    asked = dict.fromkeys([summary.main_resource or "gpu", *used])
     facts = [
         ("virtual time", f"{duration(result.end)} (last arrival at {duration(result.arrived)})"),
         ("cycles", grouped(result.cycles)),

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from gangsched.engine.inspection import Inspector
 from gangsched.replay.ledger import GangRecord, PodRecord
 from gangsched.replay.player import ReplayResult
 from gangsched_framework.objects import Pod
@@ -12,11 +13,9 @@ class Reasons:
     """The reason is what holds it in the queue at the end, else its last refusal, else why it was never tried."""
 
     def __init__(self, result: ReplayResult) -> None:
-        core = result.evictions.engine.core
-        self._profiles = [*core.frameworks, *([] if core.volcano is None else [VOLCANO])]
-        self._held: dict[str, str] = {}
-        if core.volcano is not None:
-            self._held = {key: found.message for key, found in core.volcano.diagnose().items()}
+        core = Inspector(result.evictions.engine.core)
+        self._profiles = [*core.profiles, *([] if core.volcano_config is None else [VOLCANO])]
+        self._held: dict[str, str] = {key: found.message for key, found in core.session_diagnoses().items()}
         for entity in result.waiting.active:
             if entity.reason:
                 self._held.update(dict.fromkeys((entity.key, *entity.members), f"passed over: {entity.reason}"))

@@ -9,6 +9,7 @@ from typing import Any
 
 from attrs import define, field
 
+from gangsched.engine.inspection import Inspector
 from gangsched.replay.player import Player
 from gangsched.traces.annotations import source_of
 from gangsched.traces.times import seconds
@@ -71,7 +72,7 @@ class WaitWatch:
         for wait in self._open:
             wait.end, wait.outcome = now, _outcome(player, wait.job)
         self._open = [wait for wait in self._open if wait.outcome == "still waiting"]
-        version = player.events, player.engine.core.world.version
+        version = player.events, Inspector(player.engine.core).version
         if self._open and version != self._version and now >= self._due:
             self._version, self._due = version, now + self._every
             cluster = Cluster(player.engine)
@@ -84,7 +85,7 @@ class WaitWatch:
             wait.end = end
 
     def _find_arrivals(self, player: Player) -> None:
-        gangs, pods, forest = player.ledger.gangs, player.ledger.pods, player.engine.core.world.forest
+        gangs, pods, forest = player.ledger.gangs, player.ledger.pods, Inspector(player.engine.core).forest
         new: list[Pod | Group] = [each.pod for each in islice(reversed(pods.values()), len(pods) - self._pods)]
         for gang in islice(reversed(gangs.values()), len(gangs) - self._gangs):
             new += forest.climb(gang.group.key, 4) or [gang.group]
@@ -103,7 +104,7 @@ def _is_named(text: str, obj: Pod | Group, names: list[Name]) -> bool:
 
 
 def _outcome(player: Player, key: EntityKey) -> str:
-    ledger, forest = player.ledger, player.engine.core.world.forest
+    ledger, forest = player.ledger, Inspector(player.engine.core).forest
     if key.kind == POD:
         record = ledger.pods[key.full_name]
         started, exists = record.bound is not None or record.restarts > 0, record.gone is None
@@ -116,7 +117,7 @@ def _outcome(player: Player, key: EntityKey) -> str:
 
 def _note_cause(cluster: Cluster, wait: Wait) -> None:
     jobs, key = cluster.jobs, wait.job
-    job = jobs.of_pod(cluster.core.world.pods[key.full_name]) if key.kind == POD else jobs.of_group(key)
+    job = jobs.of_pod(Inspector(cluster.core).pods[key.full_name]) if key.kind == POD else jobs.of_group(key)
     goal = jobs.goal(job, key)
     if goal.pending or goal.group:
         finding = diagnose(cluster, goal)

@@ -71,3 +71,22 @@ def test_compare_leaves_stderr_alone(jobs):
     streams = []
     compare(jobs, "1x8gpu", on_start=lambda _: streams.append(sys.stderr))
     assert streams == [sys.stderr]
+
+
+class NewestFirstAtFirst:
+    def __init__(self, calls):
+        self.calls = calls
+
+    def sort_key(self, job):
+        self.calls -= 1
+        return -job.arrival if self.calls > 0 else job.arrival
+
+
+def test_each_run_gets_its_own_copy_of_a_plugin_instance(jobs, tmp_path):
+    agent = NewestFirstAtFirst(7)
+    policies = {"a": {"plugins": [agent]}, "b": {"plugins": [agent]}, "c": {"plugins": [NewestFirstAtFirst(0)]}}
+    given = {"nodes": "1x8gpu", "policy": "fifo", "policies": policies}
+    for rows in (compare(jobs, **given).table, sweep(jobs, cache=tmp_path / "cache", **given).runs):
+        assert [row["wait_max"] for row in rows] == [109, 109, 598]
+    assert agent.calls == 7
+    assert not list((tmp_path / "cache").iterdir())

@@ -164,3 +164,25 @@ def test_a_result_with_shares_crosses_a_process_pool(policy):
     copy = pickle.loads(pickle.dumps(run))
     assert run.shares
     assert (copy.summary, copy.jobs, copy.shares) == (run.summary, run.jobs, run.shares)
+
+
+def test_a_cpu_log_shows_recorded_waits_slowdown_and_its_other_columns(tmp_path):
+    header = ["submit", "start", "end", "cpus", "user", "why"]
+    rows = [header, [0, 30, 130, 4, "ann", "test"], [10, 200, 205, 2.5, None, "=1"]]
+    run = replay_trace(rows, "1xcpu=4", policy="fifo", out=tmp_path)
+    assert run.summary["recorded"]["waiting_seconds"] == {
+        "count": 2,
+        "mean": 110,
+        "p50": 30,
+        "p90": 190,
+        "p99": 190,
+        "max": 190,
+    }
+    assert run.summary["bounded_slowdown"] == {"count": 2, "mean": 5.25, "p50": 1, "p90": 9.5, "p99": 9.5, "max": 9.5}
+    assert (run.summary["main_resource"], run.summary["main_utilisation"]) == ("cpu", round(412.5 / 420, 6))
+    shown = [[job[name] for name in ("cpus", "recorded_wait", "user", "why", "trace_why")] for job in run.jobs]
+    assert shown == [[4, 30, "ann", None, "test"], [2.5, 190, None, None, "=1"]]
+    assert (tmp_path / "groups.csv").read_text().endswith(",2.5,190,,'=1\n")
+    assert "recorded waiting   1m 50s" in repr(run)
+    assert "CPU utilisation   98.2% (100.0% until the last arrival)" in repr(run)
+    assert "recorded" not in replay_trace(rows, "1xcpu=4", load=2).summary

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from typing import Any
 
 from attrs import evolve, fields
@@ -112,6 +112,6 @@ def _of_jobs(trace: TableTrace) -> Iterator[str]:
         yield "the duration of a job"
 
 
-def _unknown_fields(kind: str, values: Sequence[Any]) -> Iterable[str]:
+def _unknown_fields(kind: str, values: Sequence[Any]) -> list[str]:
     unknown = [each for each in fields(type(values[0])) if each.name not in FIELDS[kind].split()] if values else []
     return [each.name for each in unknown if any(getattr(value, each.name) != each.default for value in values)]

@@ -29,6 +29,7 @@ class BackfillScheduler(JobScheduler):
         self._arrived: dict[Job, None] = {}
         """Untried jobs that are not in the backlog. Only the search for a job to backfill needs them there."""
         self._running = 0
+        self._any_set_aside = False
         self._expected_ends: list[End] = []
         self._reservation: Reservation | None = None
 
@@ -51,9 +52,9 @@ class BackfillScheduler(JobScheduler):
     def run(self) -> None:
         while True:
             first, reservation = self._first(), None
-            if job := self._next_in_order(FOREVER if first is None else first.rank + 1):
+            if job := self._next_in_order(first):
                 self._reservation = None
-            elif first is not None and self._easy and (job := self._next_passing()):
+            elif first is not None and self._easy and (job := self._next_passing(first)):
                 if self._reserve().time < min(FOREVER, self.now + job.time_limit):
                     reservation = self._reservation
             else:
@@ -62,6 +63,7 @@ class BackfillScheduler(JobScheduler):
                 del self._arrived[job]
             else:
                 self._backlog.remove(job)
+            self._backlog_is_stuck = False
             self._attempt(job, reservation)
 
     def held_behind(self, job: Job) -> Job | None:
@@ -76,29 +78,34 @@ class BackfillScheduler(JobScheduler):
             heappop(blocking)
         return self._ranked[blocking[0]] if blocking else None
 
-    def _next_in_order(self, before: int) -> Job | None:
-        untried = self._untried
+    def _next_in_order(self, first: Job | None) -> Job | None:
+        """The first waiting job, or one ahead of it that blocks nobody, if it is to be tried."""
+        untried, before = self._untried, FOREVER if first is None else first.rank + 1
         while untried and self._ranked[untried[0]].attempts:
             heappop(untried)
-        if untried and untried[0] < before:
-            return self._backlog.first(untried[0], self._limit_by_space) or self._ranked[untried[0]]
-        return self._backlog.first(before, self._limit_by_space)
+        new = self._ranked[untried[0]] if untried and untried[0] < before else None
+        if self._any_set_aside:
+            return self._backlog.first(before if new is None else new.rank, self._limit_by_space) or new
+        if new is None and first is not None and first not in self._rejected and self._limit_by_space(first.shape) > 0:
+            return first
+        return new
 
-    def _next_passing(self) -> Job | None:
+    def _next_passing(self, first: Job) -> Job | None:
+        """If the last search failed and the reservation holds, only a job that has arrived since can pass."""
+        if self._reservation is not None and not self._reservation.holds(first.shape, self.now):
+            self._reservation, self._backlog_is_stuck = None, False
+        search, self._backlog_is_stuck = not self._backlog_is_stuck, True
         while self._arrived:
-            self._backlog.add(self._arrived.popitem()[0])
-        if self._reservation is not None and not self._reservation.holds(
-            self._ranked[self._blocking[0]].shape, self.now
-        ):
-            self._reservation = None
-        return self._backlog.first(FOREVER, self._limit_to_pass)
+            self._backlog.add(job := self._arrived.popitem()[0])
+            search = search or self._limit_to_pass(job.shape, job.time_limit) >= job.time_limit
+        return self._backlog.first(FOREVER, self._limit_to_pass) if search else None
 
-    def _limit_to_pass(self, family: Family) -> int:
+    def _limit_to_pass(self, family: Family, wanted: int) -> int:
         if self._limit_by_space(family) < 0:
             return -1
-        reservation = self._reserve()
-        unlimited = reservation.time == FOREVER or reservation.may_fit_beside(family)
-        return FOREVER if unlimited else reservation.time - self.now
+        reservation = self._reservation or self._reserve()
+        limit = FOREVER if reservation.time == FOREVER else reservation.time - self.now
+        return FOREVER if limit < wanted and reservation.may_fit_beside(family) else limit
 
     def _reserve(self) -> Reservation:
         if self._reservation is None:
@@ -110,6 +117,7 @@ class BackfillScheduler(JobScheduler):
         super()._reject(job, assumed)
         self._reservation = None
         if not self._running:  # waiting cannot help a job that fails on the empty cluster
+            self._any_set_aside |= job.may_block
             job.may_block = False
 
     def _start(self, job: Job) -> None:

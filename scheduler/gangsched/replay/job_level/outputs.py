@@ -94,11 +94,13 @@ class JobPods:
                 )
 
     def bindings(self) -> dict[str, str]:
-        return {
-            f"{job.key}-{number}": self._nodes[node]
-            for job in self._jobs
-            for number, node in sorted(zip(job.shape.numbers, job.nodes, strict=False))
-        }
+        bindings = {}
+        for job in self._jobs:
+            # Up to ten pods, the order of their names is that of their numbers.
+            pods = enumerate(job.nodes) if job.pods <= 10 else sorted(zip(job.shape.numbers, job.nodes, strict=False))
+            for number, node in pods:
+                bindings[f"{job.key}-{number}"] = self._nodes[node]
+        return bindings
 
     def counts(self) -> tuple[int, int, int]:
         finished = sum([job.pods for job in self._jobs if job.finished is not None])

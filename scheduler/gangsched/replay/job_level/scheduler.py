@@ -74,7 +74,7 @@ class JobScheduler:
     def _wait(self, job: Job) -> None:
         self._backlog.add(job)
 
-    def _limit_by_space(self, family: Family) -> int:
+    def _limit_by_space(self, family: Family, _wanted: int = 0) -> int:
         if family.gpus > self._free_gpus or family.cpu > self._free_cpu or family in self._without_space:
             return -1
         if self._cluster.fits(family):

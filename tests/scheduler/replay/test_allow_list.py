@@ -1,0 +1,132 @@
+"""Which path a replay takes: whatever the allow-list does not know goes to the engine."""
+
+import math
+import random
+
+import pytest
+
+from gangsched import compare, replay_trace
+from gangsched.config.policies import POLICIES
+from gangsched.replay import run
+from gangsched.replay.job_level import allow_list
+from gangsched_framework.objects import Node, Queue, Taint
+from gangsched_framework.resources import Resources
+from tests.scheduler.cli.command import gangsched_json
+
+ROWS = [{"submit": time, "duration": 10, "gpus": 8, "queue": "a", "user": "u"} for time in range(3)]
+CONFIG = {"apiVersion": "kubescheduler.config.k8s.io/v1", "kind": "KubeSchedulerConfiguration"}
+SPREAD = {"name": "NodeResourcesFit", "args": {"scoringStrategy": {"type": "LeastAllocated"}}}
+WEIGHTS, SEEN = {"u": 2}, {}
+
+
+def path(trace=ROWS, **options):
+    return replay_trace(trace, **{"nodes": "1x8gpu", "policy": "easy", "quiet": True, **options}).summary["path"]
+
+
+@pytest.mark.parametrize("policy", [None, *POLICIES])
+def test_only_the_classic_presets_run_at_job_level(policy):
+    assert path(policy=policy) == ("job-level" if policy in ("fifo", "strict-fifo", "sjf", "easy", "drf") else "engine")
+
+
+class Scorer:
+    def score(self, state, pod, node):
+        return 0
+
+
+@pytest.mark.parametrize(
+    "options",
+    [
+        {"full_engine": True},
+        {"check": True},
+        {"idle": False},
+        {"node_order": "upstream"},
+        {"on_instant": lambda player: None},
+        {"policy": "fifo", "retry": "backoff"},
+        {"plugins": [Scorer]},
+        {"plugins": ["GPUSharing"]},
+        {"group_scheduling": {"preCheck": False}},
+        {"feature_gates": {"CompositePodGroup": False}},
+        {"config": CONFIG | {"percentageOfNodesToScore": 50}},
+        {"config": CONFIG | {"profiles": [{"pluginConfig": [SPREAD]}]}},
+        {
+            "config": CONFIG
+            | {"profiles": [{"pluginConfig": [{"name": "EasyBackfill", "args": {"shortestFirst": True}}]}]}
+        },
+        {"queues": [Queue("a", state="Closed")]},
+        {"queues": [Queue("a", guarantee={"cpu": 1})]},
+        {"queues": [Queue("a", weight=0)]},
+        {"nodes": []},
+        {"nodes": [Node("n", taints=(Taint("t", effect="PreferNoSchedule"),))]},
+        {"nodes": [Node("n", allocatable=Resources(2**60))]},
+        {"trace": [ROWS[0] | {"pods": 2, "minimum": 1}]},
+    ],
+)
+def test_anything_else_takes_the_engine(options):
+    assert path(**options) == "engine"
+
+
+@pytest.mark.parametrize(("name", "value"), [("until", 5), ("load", 2), ("grace", 1), ("queues", [])])
+def test_an_option_that_is_not_listed_takes_the_engine(name, value, monkeypatch):
+    assert path(**{name: value}) == "job-level"
+    monkeypatch.setattr(allow_list, "OPTIONS", allow_list.OPTIONS - {name})
+    assert (path(), path(**{name: value})) == ("job-level", "engine")
+
+
+@pytest.mark.parametrize(
+    ("kind", "field", "column"),
+    [("job", "recorded_wait", "wait"), ("size", "partitions", "partition"), ("size", "distinct_nodes", "nodes")],
+)
+def test_a_column_that_is_not_listed_takes_the_engine(kind, field, column, monkeypatch):
+    rows = [row | {column: 2} for row in ROWS]
+    assert path(rows) == "job-level"
+    monkeypatch.setitem(allow_list.FIELDS, kind, allow_list.FIELDS[kind].replace(field, ""))
+    assert (path(), path(rows)) == ("job-level", "engine")
+
+
+class Order:
+    def __init__(self, args, handle):
+        self.handle, self.calls, self.factor = handle, 0, 2
+
+    def area(self, job):
+        return math.sqrt(job.time_limit) * job.requests.get("nvidia.com/gpu") * self.factor
+
+    def count(self, job):
+        self.calls += 1
+        return self.calls
+
+
+@pytest.mark.parametrize(
+    ("key", "expected"),
+    [
+        (lambda self, job: (self.area(job), job.arrival), "job-level"),
+        (lambda self, job: WEIGHTS.get(job.columns["user"].lower(), 1), "job-level"),
+        (lambda self, job: len(job.pods), "engine"),
+        (lambda self, job: job.attempts, "engine"),
+        (lambda self, job: job.arrival and self.handle.clock.time, "engine"),
+        (lambda self, job: self.count(job), "engine"),
+        (lambda self, job: random.random(), "engine"),
+        (lambda self, job: SEEN.setdefault(job.key, len(SEEN)), "engine"),
+    ],
+)
+def test_a_sort_key_runs_at_job_level_if_it_reads_only_plain_fields(key, expected):
+    assert path(plugins=[type("Mine", (Order,), {"sort_key": key})]) == expected
+
+
+def test_a_long_replay_says_what_made_it_slow(monkeypatch):
+    def notes(**options):
+        lines = []
+        path(on_note=lines.append, **options)
+        return [line.rpartition("because of ")[2] for line in lines if "full engine" in line]
+
+    assert notes(check=True) == []
+    monkeypatch.setattr(run, "LONG_REPLAY", len(ROWS))
+    assert notes(check=True) == ["--check"]
+    assert notes(plugins=[Scorer]) == ["the plugin Scorer"]
+    assert notes() == notes(full_engine=True) == notes(policy="kube") == []
+
+
+def test_the_commands_take_the_job_level_path(tmp_path):
+    (table := tmp_path / "jobs.csv").write_text("submit,duration,gpus\n0,10,8\n")
+    words = "replay", str(table), "--policy", "drf"
+    assert [gangsched_json(*words, *more)["path"] for more in ((), ("--full-engine",))] == ["job-level", "engine"]
+    assert [each.summary["path"] for each in compare(table, policies=["sjf", "kube"]).runs] == ["job-level", "engine"]
