@@ -108,6 +108,8 @@ class FilterColumn:
     reason: Callable[[int], int] | None = None
     facts: Callable[[int], Any] | None = None
     resources: ResourceFit | None = None
+    one_per_node: Status | None = None
+    """Set if the filter rejects, with this status, exactly the nodes that hold another pod of the same job."""
 
 
 @value(eq=False)

@@ -54,6 +54,7 @@ class NodePorts:
         wanted = pod.spec.host_ports
         if not wanted:
             return SILENT
+        numbers = {port for _, _, port in wanted}
 
         def test(row: int) -> bool:
             used = table.ports.get(row)
@@ -61,8 +62,10 @@ class NodePorts:
 
         def mask() -> NDArray[np.bool_]:
             passes = np.ones(len(table.names), np.bool_)
-            for row in table.ports:
-                passes[row] = test(row)
+            for row, used in table.ports.items():
+                for _, _, port in used:
+                    if port in numbers:
+                        passes[row] = test(row)
             return passes
 
         def refusals(rows: Rows) -> Refusals:
@@ -74,7 +77,8 @@ class NodePorts:
         def beside(row: int, others: Sequence[Pod]) -> bool:
             return test(row) and not any(_conflict(wanted, other.spec.host_ports) for other in others)
 
-        return Columns(FilterColumn(mask, refusals, test, room=room, beside=beside))
+        apart = _SAME_JOB if all(protocol == JOB_PORT for _, protocol, _ in wanted) else None
+        return Columns(FilterColumn(mask, refusals, test, room=room, beside=beside, one_per_node=apart))
 
     def events_to_register(self) -> Iterable[ClusterEventWithHint]:
         """A pod that leaves and had a wanted port, and any new node."""

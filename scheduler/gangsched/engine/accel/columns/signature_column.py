@@ -346,7 +346,10 @@ class SignatureColumn:
             if sum(len(r) for _, r in refused) == len(left):
                 break
             if refused:
-                left = np.setdiff1d(left, np.concatenate([r for _, r in refused]), assume_unique=True)
+                passes = np.ones(len(self._totals), np.bool_)
+                for _, rows in refused:
+                    passes[rows] = False
+                left = left[passes[left]]
         return GroupedRefusals(self._table.names, groups)
 
     def total(self, row: int) -> int:

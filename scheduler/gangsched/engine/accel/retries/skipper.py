@@ -49,6 +49,7 @@ class RetrySkipper:
         self.skipped = 0
         self._may_count = count_slots
         self._counting = False
+        self._last: Shortage | None = None
         self._world = world
         self._queue = queue
         self._memo = memo
@@ -87,7 +88,9 @@ class RetrySkipper:
         """The failure as a lack of slots, if counting them can tell how later retries end."""
         if not self._counting or not self._memo.holds(self._memo.grounds(framework), key):
             return None
-        return Shortage.of(self._memo, key, failure)
+        if self._last is None or self._last.failure is not failure:  # a cycle asks before and after it requeues
+            self._last = Shortage.of(self._memo, key, failure)
+        return self._last
 
     def _file(self, framework: Framework, tree: Tree, shortage: Shortage | None) -> TreeClass:
         """Find or make the tree's class, and note it. The caller starts the timer."""
@@ -98,7 +101,7 @@ class RetrySkipper:
         else:
             cluster = self._world.table.classes, self._world.listed, key.versions
             priorities = key.priority, tree.entity.priority
-            identity = key.profile, priorities, tenant, cluster, shortage.node_filters, shortage.fit.names
+            identity = key.profile, priorities, tenant, cluster, shortage.family(self._world.table)
         cls = self._classes.get(identity)
         if cls is None:
             kind = EqualTrees if shortage is None else GangsWithoutSlots

@@ -6,13 +6,12 @@ the number of slots decides which pods of the gang fail, and the free resources 
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Hashable, Sequence
 
 import numpy as np
 from attrs import define, evolve, frozen
 from numpy.typing import NDArray
 
-from gangsched.engine.accel.columns.signature_column import SignatureColumn
 from gangsched.engine.accel.retries.memo import Memo, MemoKey
 from gangsched.engine.model.results import Failure, Refusal
 from gangsched_framework.columns import FilterColumn, ResourceFit
@@ -30,13 +29,15 @@ _NODES_AT_ONCE = 64  # bounds the memory of one step, which is resources x sizes
 class Shortage:
     """The failure of a gang that had ``slots`` for some identical pods, and lacked the resources for the next one.
 
-    ``node_filters`` run before ``fit`` and read only the Node object.
+    ``node_filters`` run before ``fit`` and read only the Node object. ``one_per_node`` is the status of a filter
+    between them that keeps the pods apart.
     """
 
     failure: Refusal
     slots: int
     fit: ResourceFit
     node_filters: tuple[FilterColumn, ...]
+    one_per_node: Status | None
 
     @classmethod
     def of(cls, memo: Memo, key: MemoKey, failure: Refusal) -> Shortage | None:
@@ -47,17 +48,29 @@ class Shortage:
         if not rejected or len(set(key.columns[: rejected[-1] + 1])) > 1:
             return None
         column = memo.columns.numbered(key.columns[0])
-        if column is None or (fit := _resource_fit(column)) is None:
+        if column is None or not column.filters or column.guarded or not column.local:
             return None
-        return cls(failure, rejected[0], fit, tuple(column.filters[:-1]))
+        *filters, last = column.filters
+        apart = filters.pop().one_per_node if filters and filters[-1].one_per_node is not None else None
+        if last.resources is None or any(each.test is not None for each in filters):
+            return None
+        if apart is not None and not column.filters[-2].mask().all():
+            return None
+        return cls(failure, rejected[0], last.resources, tuple(filters), apart)
 
+    def filter_nodes(self, table: NodeTable) -> tuple[Rows, list[tuple[Status, Rows]]]:
+        """The rows that pass the node filters, and the others by status."""
+        rows: Rows = np.arange(len(table.names))
+        rejected: list[tuple[Status, Rows]] = []
+        for column in self.node_filters:
+            rejected += column.refusals(rows)
+            rows = rows[column.mask()[rows]]
+        return rows, rejected
 
-def _resource_fit(column: SignatureColumn) -> ResourceFit | None:
-    """The column's last filter, if that compares resources and no other depends on pods."""
-    filters = column.filters
-    if not filters or column.guarded or not column.local or any(each.test is not None for each in filters[:-1]):
-        return None
-    return filters[-1].resources
+    def family(self, table: NodeTable) -> Hashable:
+        """Equal for shortages that can share their ``SlotCounts``."""
+        rejected = [(s.code, s.reasons, s.plugin, rows.tobytes()) for s, rows in self.filter_nodes(table)[1]]
+        return self.fit.names, self.one_per_node, *rejected
 
 
 @define(eq=False)
@@ -70,7 +83,7 @@ class Size:
 
 
 class SlotCounts:
-    """The slots of sizes that share their node filters and resource names. Valid until a Node changes.
+    """The slots of the sizes of one ``Shortage.family``. Valid until a Node changes.
 
     ``gained`` holds, by ``Size.index``, how many slots a size has won or lost since its gangs failed.
     """
@@ -79,12 +92,8 @@ class SlotCounts:
         self._table = table
         self._resources = first.fit.names
         self.node_names = table.names
-        self.rows: Rows = np.arange(len(table.names))
-        """The rows that pass the node filters."""
-        self.filtered: list[tuple[Status, Rows]] = []
-        for column in first.node_filters:
-            self.filtered += column.refusals(self.rows)
-            self.rows = self.rows[column.mask()[self.rows]]
+        self._most = _MAX_SLOTS if first.one_per_node is None else 1
+        self.rows, self.filtered = first.filter_nodes(table)
         self.allocatable = np.array([table.column(name)[1] for name in self._resources], np.int64)[:, self.rows]
         self.free = FreeResources(self, self._read())
         self.gained: NDArray[np.int64] = np.zeros(0, np.int64)
@@ -122,7 +131,9 @@ class SlotCounts:
         changed = np.logical_or.reduce(old != new).nonzero()[0]
         for start in range(0, len(changed), _NODES_AT_ONCE):
             nodes = changed[start : start + _NODES_AT_ONCE]
-            more = _slots(new.take(nodes, 1), self._asked) - _slots(old.take(nodes, 1), self._asked)
+            more = _slots(new.take(nodes, 1), self._asked, self._most) - _slots(
+                old.take(nodes, 1), self._asked, self._most
+            )
             self.gained += np.add.reduce(more)
         if len(changed):
             self.free = FreeResources(self, new)
@@ -143,10 +154,15 @@ class FreeResources:
     def failure(self, shortage: Shortage) -> Refusal:
         """How a gang that still had ``shortage.slots`` would have failed at that time."""
         counts, free, pods = self.counts, self.amounts, shortage.failure.pods
-        if shortage.slots:
-            asked = _as_column(shortage.fit.amounts)
-            free = free - asked * _slots(free, asked).T
-        rejected = [*counts.filtered, *shortage.fit.refusals(counts.rows, free, counts.allocatable)]
+        rows, allocatable, rejected = counts.rows, counts.allocatable, list(counts.filtered)
+        asked = _as_column(shortage.fit.amounts)
+        if shortage.one_per_node is not None:
+            full = _slots(free, asked, 1)[:, 0] == 0
+            rejected.append((shortage.one_per_node, rows[~full]))
+            rows, free, allocatable = rows[full], free[:, full], allocatable[:, full]
+        elif shortage.slots:
+            free = free - asked * _slots(free, asked, _MAX_SLOTS).T
+        rejected += shortage.fit.refusals(rows, free, allocatable)
         nodes = GroupedRefusals(counts.node_names, rejected)
         error = FitError(len(counts.node_names), nodes, unschedulable_plugins=nodes.plugins())
         new = Failure(unschedulable(error.message), pods[shortage.slots].nominate, error)
@@ -157,7 +173,7 @@ def _as_column(amounts: Sequence[int]) -> Amounts:
     return np.array(amounts, np.int64)[:, None]
 
 
-def _slots(free: Amounts, asked: Amounts) -> NDArray[np.int64]:
-    """How many pods each node (a row) can take of each size (a column)."""
-    slots: NDArray[np.int64] = np.minimum.reduce(free[:, :, None] // asked[:, None, :], initial=_MAX_SLOTS)
+def _slots(free: Amounts, asked: Amounts, most: int) -> NDArray[np.int64]:
+    """How many pods each node (a row) can take of each size (a column), up to ``most``."""
+    slots: NDArray[np.int64] = np.minimum.reduce(free[:, :, None] // asked[:, None, :], initial=most)
     return slots

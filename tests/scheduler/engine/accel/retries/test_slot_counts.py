@@ -11,9 +11,12 @@ from gangsched import Engine
 from gangsched.engine.accel.retries import skipper
 from gangsched.engine.accel.retries.memo import Memo
 from gangsched.engine.accel.retries.slot_counts import FreeResources
+from gangsched.engine.model.conditions import pod_condition
+from gangsched.engine.placing import commit
 from gangsched.replay.decision_log import OutcomeLog
+from gangsched_framework.pod_spec import SAME_JOB
 from gangsched_framework.testing import make_node, make_pod, make_pod_group
-from tests.properties.test_idle_retries import compare
+from tests.properties.test_idle_retries import compare, play
 from tests.scheduler.engine.accel.retries.test_skipper import ORDERS, SECOND
 
 GPU = "nvidia.com/gpu"
@@ -88,6 +91,28 @@ def test_gangs_of_many_sizes_end_as_if_every_retry_ran(always, monkeypatch, orde
 @pytest.mark.parametrize("seeds", [range(6), pytest.param(range(6, 90), marks=pytest.mark.slow)], ids=["few", "many"])
 def test_native_traces_end_as_if_every_retry_ran(always, tmp_path, seeds):
     compare(tmp_path, seeds)
+
+
+@pytest.mark.parametrize("first_job", ["0,9999,3,1", "0,10,9,9"], ids=["all start", "one never starts"])
+def test_jobs_on_distinct_nodes_end_as_if_every_retry_ran(always, monkeypatch, tmp_path, first_job):
+    rng, table, written = Random(1), tmp_path / "jobs.csv", {True: set(), False: set()}
+    jobs = [(at * 3, rng.randint(20, 60), rng.randint(1, 5), rng.randint(2, 4)) for at in range(16)]
+    rows = [f"{submit},{duration},{gpus * nodes},{nodes}" for submit, duration, gpus, nodes in jobs]
+    table.write_text("\n".join(["submit,duration,gpus,nodes", first_job, *rows]))
+    messages, results = calls_of(monkeypatch, FreeResources, "failure"), {}
+    for idle, module in ((True, skipper), (False, commit)):
+
+        def noting(pod, status, now, seen=written[idle]):
+            seen.add((now, status.message))
+            return pod_condition(pod, status, now)
+
+        monkeypatch.setattr(module, "pod_condition", noting)
+        results[idle], _ = play(str(table), idle=idle, nodes="4x8gpu")
+
+    assert results[True] == results[False]
+    assert len(messages) > 10
+    assert any(SAME_JOB in message for _, message in written[True])
+    assert written[True] <= written[False]
 
 
 def test_an_event_does_not_visit_every_waiting_size(monkeypatch):
