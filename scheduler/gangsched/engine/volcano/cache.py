@@ -57,6 +57,22 @@ class SessionCache:
     def drop(self) -> None:
         self._valid = False
 
+    def add_queue(self, queue: Queue) -> None:
+        """A Queue comes or changes. A new one without amounts names no new resource, so the jobs stay as they are."""
+        if (
+            not self._valid
+            or queue.name in self._cluster.queues
+            or queue.capability
+            or queue.guarantee
+            or queue.deserved
+        ):
+            self.drop()
+            return
+        zero = self._reader.nothing
+        queues = {**self._cluster.queues, queue.name: QueueInfo(queue.name, queue, zero, zero, zero, zero, zero)}
+        self._cluster.queues = dict(sorted(queues.items()))  # a new mapping tells the plugins to read the queues again
+        self.stale.update(dict.fromkeys(self.left_out))
+
     def refresh(self) -> ClusterInfo:
         """The cluster as it is now. The node table must be settled."""
         if not self._valid:

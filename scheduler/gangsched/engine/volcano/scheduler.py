@@ -72,7 +72,10 @@ class VolcanoScheduler:
             if deleted:
                 self.records.finished.pop(obj.key, None)
         elif isinstance(obj, Queue | PriorityClass | HyperNode):
-            self._cache.drop()
+            if isinstance(obj, Queue) and not deleted:
+                self._cache.add_queue(obj)
+            else:
+                self._cache.drop()
             self._queues_changed = True
 
     def _observe_pod(self, pod: Pod, deleted: bool) -> None:

@@ -2,6 +2,8 @@
 
 The checks rest on the in-tree plugins: during enqueue and allocate, queues and nodes only fill up, so a request that
 does not fit now will not fit later in the same action.
+
+When many different requests wait, similar jobs share a group, which is checked with their cpu and memory rounded down.
 """
 
 from __future__ import annotations
@@ -13,10 +15,14 @@ from attrs import define, evolve, field
 from gangsched.engine.accel.sessions.node_amounts import Floats, Needs, NodeAmounts, slots
 from gangsched.engine.accel.sessions.reclaim_bound import reachable
 from gangsched.engine.accel.sessions.sorted_jobs import SortedJobs
+from gangsched.engine.volcano.search import slots_in
 from gangsched_framework.accounting.vectors import times
 from gangsched_framework.volcano import JobInfo, QueueInfo, Session, TaskInfo
 from gangsched_framework.volcano.infos import PENDING
 from gangsched_framework.volcano.tiers import VolcanoConfig
+
+FEW_GROUPS = 16
+"""Up to this many different requests, each has a group of its own."""
 
 
 @define(eq=False)
@@ -24,7 +30,8 @@ class _Group:
     """Jobs of one queue with the same pending requests, of which they must place ``needed`` to keep any.
 
     ``shapes`` holds a task and a count for each distinct request. ``least`` is a task that requests a lower bound of
-    what ``needed`` tasks request together; None if allocate has too few tasks to place.
+    what ``needed`` tasks request together; None if allocate has too few tasks to place. A ``rounded`` group has one
+    shape, and its jobs ask for at least that.
     """
 
     key: Hashable
@@ -33,6 +40,7 @@ class _Group:
     shapes: list[tuple[TaskInfo, int]]
     least: TaskInfo | None
     best_effort: bool
+    rounded: bool
     jobs: dict[JobInfo, None] = field(factory=dict)
     order: SortedJobs = field(factory=SortedJobs)
 
@@ -49,6 +57,7 @@ class Backlog:
         self._groups: dict[QueueInfo, dict[Hashable, _Group]] = {}
         self._equal: dict[Hashable, dict[_Group, None]] = {}  # the groups of all queues, by key
         self._group_of: dict[JobInfo, _Group] = {}
+        self._exact_needs: dict[JobInfo, Needs] = {}  # of the jobs in rounded groups
 
     def add(self, job: JobInfo) -> None:
         shapes: dict[Needs, list[TaskInfo]] = {}
@@ -58,13 +67,18 @@ class Backlog:
         if self._whole_gangs and not self._by_age:
             needed = max(1, job.min_available - job.counts.ready - job.counts.best_effort)
         counts = tuple([(needs, len(tasks)) for needs, tasks in shapes.items()])
-        key = (needed, counts) if admitted else (0, job.min_resources)
+        key: Hashable = (needed, counts) if admitted else (0, job.min_resources)
+        counted = [(tasks[0], len(tasks)) for tasks in shapes.values() if not tasks[0].best_effort]
+        rounded = len(self._equal) >= FEW_GROUPS and len(counted) == len(shapes) == 1 and key not in self._equal
+        if rounded:
+            ((task, count),) = counted
+            self._exact_needs[job], smaller = task.needs, _rounded_down(task)
+            key, counted = (needed, smaller.needs, count), [(smaller, count)]
         groups = self._groups.setdefault(job.queue, {})
         group = groups.get(key)
         if group is None:
-            counted = [(tasks[0], len(tasks)) for tasks in shapes.values() if not tasks[0].best_effort]
             least = _least(counted, needed)
-            group = groups[key] = _Group(key, admitted, needed, counted, least, len(counted) < len(shapes))
+            group = groups[key] = _Group(key, admitted, needed, counted, least, len(counted) < len(shapes), rounded)
             self._equal.setdefault(key, {})[group] = None
         group.jobs[job] = None
         group.order.add(job)
@@ -72,6 +86,7 @@ class Backlog:
 
     def remove(self, job: JobInfo) -> None:
         group = self._group_of.pop(job)
+        self._exact_needs.pop(job, None)
         del group.jobs[job]
         group.order.remove(job)
         if not group.jobs:
@@ -121,9 +136,29 @@ class Backlog:
                 continue
             if not self._one_by_one:
                 found.update(group.jobs)
-            elif (first := self._take(group.order.unchanged(self._session))) is not None:
+            elif (first := self._take(self._in_order(group))) is not None:
                 found[first] = None
         return found
+
+    def _in_order(self, group: _Group) -> Iterator[JobInfo]:
+        jobs = group.order.unchanged(self._session)
+        return self._with_slots(group, jobs) if group.rounded else jobs
+
+    def _with_slots(self, group: _Group, jobs: Iterator[JobInfo]) -> Iterator[JobInfo]:
+        """Those jobs of a rounded group for whose own requests the nodes have enough slots."""
+        for job in jobs:
+            if self._has_slots(group, self._exact_needs[job]):
+                yield job
+            elif not self._has_slots(group, group.shapes[0][0].needs):
+                return
+
+    def _has_slots(self, group: _Group, needs: Needs) -> bool:
+        left = group.needed
+        for available in self._amounts.covering(self._session, group.shapes[0][0].needs):
+            left -= slots_in(available, needs)
+            if left <= 0:
+                return True
+        return False
 
     def next_job(self, job: JobInfo) -> JobInfo | None:
         """allocate sees one job of a group at a time, so it never visits the rest of a group that is ruled out."""
@@ -143,9 +178,11 @@ class Backlog:
         if group in self._ruled_out:
             return True
         blocked = self._blocked(job.queue, group)
-        if blocked and self._session.action == "allocate":
+        if self._session.action != "allocate":
+            return blocked
+        if blocked:
             self._ruled_out.add(group)
-        return blocked
+        return blocked or (group.rounded and not self._has_slots(group, self._exact_needs[job]))
 
     def _anybody_may_reclaim(self) -> bool:
         if self._may_reclaim is None:
@@ -194,6 +231,12 @@ class Backlog:
         if count is None:
             count = self._slots[task.needs] = self._amounts.free_slots(self._session, task.needs)
         return count
+
+
+def _rounded_down(task: TaskInfo) -> TaskInfo:
+    """The task with its cpu and memory, the first two resources, rounded down to powers of two."""
+    request = (*[1 << amount.bit_length() >> 1 for amount in task.request[:2]], *task.request[2:])
+    return evolve(task, request=request, needs=tuple([(at, min(amount, request[at])) for at, amount in task.needs]))
 
 
 def _least(shapes: list[tuple[TaskInfo, int]], needed: int) -> TaskInfo | None:

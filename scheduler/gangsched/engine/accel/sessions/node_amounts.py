@@ -29,10 +29,15 @@ class NodeAmounts:
     def __init__(self, table: NodeTable) -> None:
         self._rows = table.row_cursor()
         self._slots: dict[Needs, int] = {}
+        self._covering: dict[Needs, list[list[float]]] = {}
+        self._most: list[float] | None = None
 
     def refresh(self, session: Session) -> None:
         nodes = session.nodes
         rows = self._rows.read()
+        if rows == []:
+            return
+        self._covering, self._most = {}, None
         if rows is None or len(rows) > _FEW_ROWS or len(self._slots) > _MAX_COUNTS:
             self._slots = {}
         if rows is None:
@@ -50,8 +55,17 @@ class NodeAmounts:
         """``slots`` of ``future_idle``, kept up to date node by node."""
         self.refresh(session)
         if needs not in self._slots:
-            self._slots[needs] = slots(self.future_idle, needs)
+            if self._most is None:
+                self._most = self.future_idle.max(axis=1, initial=0).tolist()
+            self._slots[needs] = slots_in(self._most, needs) and slots(self.future_idle, needs)
         return self._slots[needs]
+
+    def covering(self, session: Session, needs: Needs) -> list[list[float]]:
+        """``future_idle`` of each node that has a slot for these needs."""
+        self.refresh(session)
+        if needs not in self._covering:
+            self._covering[needs] = self.future_idle[:, covers(self.future_idle, needs)].T.tolist()
+        return self._covering[needs]
 
 
 def covers(available: Floats, needs: Needs) -> Mask:
