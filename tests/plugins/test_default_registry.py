@@ -30,9 +30,25 @@ def facts() -> dict[str, Any]:
     return recorded
 
 
-FAIR_SHARE = {names.PRIORITY, names.GANG, names.DRF, names.HDRF, names.PROPORTION, names.CAPACITY, names.QUEUE_DRF}
+FAIR_SHARE = {
+    names.PRIORITY,
+    names.GANG,
+    names.DRF,
+    names.HDRF,
+    names.PROPORTION,
+    names.CAPACITY,
+    names.QUEUE_DRF,
+    names.DECAYED_USAGE,
+}
 """Tiers of a dynamic queueSort: kube-scheduler has none."""
-BATCH = {names.ARRIVAL_SORT, names.DURATION_SORT, names.NO_BACKFILL, names.EASY_BACKFILL}
+BATCH = {
+    names.ARRIVAL_SORT,
+    names.DURATION_SORT,
+    names.NO_BACKFILL,
+    names.EASY_BACKFILL,
+    names.CONSERVATIVE_BACKFILL,
+    names.REMAINING_TIME_PREEMPTION,
+}
 """What the policy presets enable: kube-scheduler has none of these either."""
 
 
