@@ -185,6 +185,10 @@ class PodSpec:
     """In-line disks that only one pod of a node may write: the disk's identity, and whether it is read-only."""
     resource_claim_names: tuple[str, ...] | None = None
     """The ResourceClaims that the entries or the pod's status name. None: each claim has the name of its entry."""
+    restart_policy: str = ""
+    """As written; empty if it is not set."""
+    active_deadline: int | None = None
+    """``activeDeadlineSeconds``."""
 
     # Found at once: a cached property would make every look at a spec five times as dear, in every cycle.
     requests: PodRequests = field(init=False, repr=False, default=Factory(requests_of_spec, takes_self=True))

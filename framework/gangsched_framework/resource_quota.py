@@ -33,13 +33,14 @@ class ResourceQuota:
     used_elsewhere: Mapping[str, int] | None = None
 
     def covers(self, pod: Pod) -> bool:
-        """Whether the pod counts. It is taken to have no deadline and no affinity across namespaces."""
+        """Whether the pod counts. It is taken to have no affinity across namespaces."""
         if pod.namespace != self.namespace or pod.terminal:
             return False
         if not self.scopes:
             return True
         requested = pod.incoming.requested
-        facts = {"NotTerminating": "", "NotBestEffort" if requested.milli_cpu or requested.memory else "BestEffort": ""}
+        lifetime = "NotTerminating" if pod.spec.active_deadline is None else "Terminating"
+        facts = {lifetime: "", "NotBestEffort" if requested.milli_cpu or requested.memory else "BestEffort": ""}
         if pod.priority_class_name:
             facts["PriorityClass"] = pod.priority_class_name
         return LabelSelector((), self.scopes).matches(facts)

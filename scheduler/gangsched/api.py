@@ -185,6 +185,8 @@ class Engine:
             report = report.with_decisions(late + self.host.carry_out(report.decisions))
         finally:
             self._carrying_out = False
+        if self.api_server.admission.held:
+            self.api_server.admission.after_cycle(report)
         self._report_skipped()
         for listener in self.on_report:
             listener(report)
@@ -370,6 +372,24 @@ class Engine:
             engine = cls.__new__(cls)
             engine._restore(state, sources, registry)
             return engine
+
+    def reconfigure(self, config: SchedulerConfig, *, idle: bool | None = None) -> None:
+        """Go on under an edited ``engine.config``, as a remedy of ``why`` does. Every waiting job is tried again.
+
+        The profiles must keep their names and their queue order. ``core`` and ``host`` are new objects afterwards.
+        """
+        state, old, changed = self._export("reconfigure"), self.host, config is not self.config
+        settings = self._settings if idle is None else evolve(self._settings, idle=idle)
+        callbacks = self.on_report, self.on_skipped
+        self._restore({**state, "config": config, "settings": settings}, self._plugins, self.registry)
+        self.on_report, self.on_skipped = callbacks
+        self.host.bind_call = old.bind_call
+        if old.evict != old.delete_victim:
+            self.host.evict = old.evict
+        if changed:
+            pending = [pod for pod in self.core.world.pods.values() if not pod.node_name]
+            self.apply(pending)  # an event calls for a session
+            self.core.activate(pending)
 
     def _export(self, call: str) -> State:
         self.core.require_closed(call)

@@ -93,12 +93,12 @@ STATE = _keys(
         volcano=_keys("finished phases binding changed queues_changed times warnings", plugins=_PLUGINS),
         plugins=[_PLUGINS],
     ),
-    workloads=_keys("applied succeeded"),
+    workloads=_keys("applied held succeeded"),
     host=_keys("bindings evicted controllers"),
     decoder=_keys(
         "defaults strict skipped priority_classes global_default runtime_classes training_runtimes operator_gangs "
         "max_pods skipped_workloads claim_kinds has_cluster_pods from_server may_be_newer warned_of_object "
-        "not_heeded implied_classes warned group_apis created numbered"
+        "not_heeded implied_classes warned group_apis created numbered facts"
     ),
 )
 """A dict lists the keys that are read. ``[x]`` is a list or mapping of x, a tuple has fixed places, None is data."""

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import click
-from attrs import frozen
+from attrs import define
 
 from gangsched.api import Engine
-from gangsched.cli.inputs import apply_files
+from gangsched.cli.inputs import apply_files, tell
 from gangsched.cli.options import (
     Command,
     config_option,
@@ -19,6 +19,7 @@ from gangsched.cli.options import (
     policy_option,
 )
 from gangsched.config import FeatureGates, parse_choices
+from gangsched.engine.inspection import Inspector
 from gangsched.manifests.context import OperatorGangs
 from gangsched_framework.objects import ClusterObject
 
@@ -34,7 +35,7 @@ def cluster_options(command: Command) -> Command:
     return command
 
 
-@frozen
+@define
 class ClusterOptions:
     files: tuple[str, ...]
     more: tuple[str, ...]
@@ -47,6 +48,8 @@ class ClusterOptions:
     kubeconfig: str | None = None
     kube_context: str | None = None
     policy: str | None = None
+    namespace: str | None = None
+    """That of ``-n``. Without it, ``load`` fills in the namespace of the kubeconfig context."""
 
     def empty_engine(self, *, tracing: bool = False, logging: bool = False) -> Engine:
         gates, choices = FeatureGates.parse(self.gates), parse_choices(self.groups)
@@ -60,9 +63,18 @@ class ClusterOptions:
             logging=logging,
         )
 
-    def load(self, engine: Engine) -> list[ClusterObject]:
+    def load(self, engine: Engine, *, partial: bool = False) -> list[ClusterObject]:
+        """``partial``: go on if the user may not list the nodes, or the pods of all namespaces."""
         if not (self.files or self.more or self.kubeconfig or self.kube_context):
             raise click.UsageError("no cluster given: name manifests with -f FILE, or use --kubeconfig FILE")
-        return apply_files(
-            engine, (*self.files, *self.more), self.nodes, self.gangs, self.kubeconfig, self.kube_context
-        )
+        cluster = None
+        if self.kubeconfig is not None or self.kube_context is not None:
+            from gangsched.live.kubeconfig import connect
+            from gangsched.live.snapshot import snapshot
+
+            client = connect(self.kubeconfig, self.kube_context)
+            cluster = snapshot(client, Inspector(engine.core).profiles, tell, self.namespace)
+            self.namespace = cluster.namespace
+            if not partial:
+                cluster.require_nodes()
+        return apply_files(engine, (*self.files, *self.more), self.nodes, self.gangs, cluster)

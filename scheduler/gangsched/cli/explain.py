@@ -28,10 +28,10 @@ _KINDS = {
 @click.command()
 @click.argument("what", metavar="pod/NAME|podgroup/NAME")
 @cluster_options
-@click.option("-n", "--namespace", default="default", show_default=True, help="Namespace of the pod or group.")
+@click.option("-n", "--namespace", help="Namespace of the pod or group.  [default: that of the context, else default]")
 @click.option("--no-run", is_flag=True, help="Explain the state the files describe, before any cycle.")
 @click.option("-o", "--output", type=Words(_OUTPUTS), default="table", show_default=True)
-def explain(what: str, namespace: str, no_run: bool, output: str, **given: Any) -> None:
+def explain(what: str, no_run: bool, output: str, **given: Any) -> None:
     """Show how each node filters and scores a pod.
 
     Schedules the manifests as run does, then tries the pod alone. For each node it shows the first plugin that refuses
@@ -46,10 +46,11 @@ def explain(what: str, namespace: str, no_run: bool, output: str, **given: Any) 
     Example:
       gangsched explain pod/train-0 -f cluster.yaml -f job.yaml
     """
-    subject = _subject(what, namespace)
+    _subject(what, "default")  # a wrong name fails before a large input is read
     options = ClusterOptions(**given)
     engine = options.empty_engine()
     options.load(engine)
+    subject = _subject(what, options.namespace or "default")
     reports = [] if no_run else engine.run()
     if subject.kind != POD:
         tree = view_tree(engine, reports, subject)
@@ -58,6 +59,8 @@ def explain(what: str, namespace: str, no_run: bool, output: str, **given: Any) 
     key = subject.full_name
     if key in engine.evicted:
         raise GangschedError(f"pod {key} was evicted for {engine.evicted[key]}; --no-run explains it before that")
+    if (held := engine.api_server.admission.held.get(key)) is not None:
+        raise GangschedError(f"pod {key} is not created, so no node is asked; see gangsched why pod/{held.key}")
     explanation = engine.explain(key)
     if output == "table":
         leaf = Inspector(engine.core).pods[key].group_key

@@ -2,19 +2,24 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Iterable, Mapping, Sequence
+from typing import TYPE_CHECKING
 
 import click
 
 from gangsched.api import Engine
 from gangsched.cli.progress import Progress
-from gangsched.engine.inspection import Inspector
 from gangsched.manifests import read_files
 from gangsched.manifests.context import OperatorGangs
-from gangsched.manifests.sources import Source
+from gangsched.manifests.facts import Facts
+from gangsched.manifests.times import epoch_nanoseconds
 from gangsched.why.input_notes import dump_summary, unheeded_by_volcano, unheeded_queues
 from gangsched_framework.errors import on_one_line
 from gangsched_framework.objects import ClusterObject
+
+if TYPE_CHECKING:
+    from gangsched.live.snapshot import Snapshot
 
 
 def apply_files(
@@ -22,19 +27,9 @@ def apply_files(
     paths: Sequence[str],
     nodes: str | None,
     gangs: OperatorGangs = "auto",
-    kubeconfig: str | None = None,
-    kube_context: str | None = None,
+    cluster: Snapshot | None = None,
 ) -> list[ClusterObject]:
-    """Read all manifests, then add ``nodes``, then their objects in file order; what is to be told goes to stderr.
-
-    If a cluster is named, its snapshot comes before the files.
-    """
-    cluster: Iterable[Source] = ()
-    if kubeconfig is not None or kube_context is not None:
-        from gangsched.live.kubeconfig import connect
-        from gangsched.live.snapshot import snapshot
-
-        cluster = snapshot(connect(kubeconfig, kube_context), Inspector(engine.core).profiles, tell)
+    """Apply ``nodes``, the snapshot of a ``cluster``, then the files in their order. Warnings go to stderr."""
     decoder = engine.decoder
     decoder.context.operator_gangs = gangs
     made: Sequence[ClusterObject] = ()
@@ -46,11 +41,13 @@ def apply_files(
     try:
         with engine.api_server.applying() as batch:
             loaded = read_files(
-                paths, decoder=decoder, now=engine.now, beside=made, progress=progress.reading, first=cluster
+                paths, decoder=decoder, now=engine.now, beside=made, progress=progress.reading, first=cluster or ()
             )
             batch.add((*made, *loaded.objects), replace=True)
     finally:
         progress.end()
+    if cluster is not None:
+        _note_snapshot(engine, cluster)
     warn(
         (
             *engine.config.warnings,
@@ -66,6 +63,18 @@ def apply_files(
     if engine.volcano_note:
         click.echo(engine.volcano_note, err=True)
     return [*made, *loaded.objects]
+
+
+def _note_snapshot(engine: Engine, cluster: Snapshot) -> None:
+    """A forecast needs the time of the snapshot, and every answer names what could not be read."""
+    context = engine.decoder.context
+    facts = Facts(context.facts)
+    facts.note_time(int(time.time()) * 10**9 - epoch_nanoseconds(context.defaults.start))
+    for each in cluster.unread:
+        if each.kind in ("Node", "Pod"):
+            facts.note_partial()
+        if each.kind == "Pod" or not each.namespace:
+            facts.note_unread(each.kind, f"{each.resource} of other namespaces" if each.namespace else each.resource)
 
 
 def tell(line: str) -> None:

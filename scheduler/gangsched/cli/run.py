@@ -20,6 +20,8 @@ from gangsched.cli.views.run_view import view_run
 from gangsched.engine.inspection import Inspector
 from gangsched.engine.model.report import CycleReport
 from gangsched.gc_tuning import calm_collector
+from gangsched.why.caveats import Caveats
+from gangsched.why.wording import with_caveats
 
 _OUTPUTS = ("table", "wide", "json", "yaml")
 
@@ -32,7 +34,7 @@ _OUTPUTS = ("table", "wide", "json", "yaml")
 @verbose_option
 @click.pass_context
 @calm_collector()
-def run(context: click.Context, once: bool, output: str, trace: bool, verbose: bool, **given: Any) -> None:
+def run(context: click.Context, /, once: bool, output: str, trace: bool, verbose: bool, **given: Any) -> None:
     """Schedule manifests and show the result.
 
     Simulates the scheduler on a virtual clock, until a whole round of attempts changes nothing. It changes no cluster.
@@ -52,17 +54,20 @@ def run(context: click.Context, once: bool, output: str, trace: bool, verbose: b
     if trace:
         show_cycles(engine, on_stderr=machine)
     had_pods = {pod.group_key for pod in Inspector(engine.core).pods.values()}
+    rules, width = Caveats(engine).of_pending(), screen_width()
     reports = _one_cycle(engine) if once else engine.run()
     skipped = [asdict(workload) for workload in engine.decoder.context.skipped_workloads.values()]
     if machine:
-        print_document({**view_run(engine, reports).document(), **({"skipped": skipped} if skipped else {})}, output)
+        document = {**view_run(engine, reports).document(), "notModelled": list(rules)}
+        print_document(document | ({"skipped": skipped} if skipped else {}), output)
     elif output == "wide":
-        print_text(run_text(view_run(engine, reports)))
+        print_text(with_caveats(run_text(view_run(engine, reports)), rules, width))
     else:
         from gangsched.cli.views.run_summary import run_summary  # the other formats start faster without the diagnosis
 
-        print_text(run_summary(engine, had_pods, screen_width()))
+        print_text(with_caveats(run_summary(engine, had_pods, width), rules, width))
     all_placed = all(pod.node_name for pod in Inspector(engine.core).pods.values()) and not engine.evicted
+    all_placed &= not engine.api_server.admission.held
     context.exit(0 if all_placed and (engine.bindings or not skipped) else 1)
 
 

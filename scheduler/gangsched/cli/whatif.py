@@ -12,10 +12,14 @@ from gangsched.cli.cluster_options import ClusterOptions, cluster_options
 from gangsched.cli.inputs import warn
 from gangsched.cli.options import Words
 from gangsched.cli.output import print_document, print_text, screen_width
+from gangsched.engine.inspection import Inspector
 from gangsched.gc_tuning import calm_collector
+from gangsched.manifests.decoder_state import export_context, restore_context
+from gangsched.why.caveats import Caveats
 from gangsched.why.whatif import changes
-from gangsched.why.whatif.comparison import compare, effects_document, effects_text
+from gangsched.why.whatif.comparison import compare, disagreements, effects_document, effects_text
 from gangsched.why.whatif.fit import fit
+from gangsched.why.wording import with_caveats
 
 
 @click.command()
@@ -36,7 +40,6 @@ def whatif(
     drain: tuple[str, ...],
     with_config: tuple[str, ...],
     workload: str | None,
-    namespace: str | None,
     output: str,
     **given: Any,
 ) -> None:
@@ -53,25 +56,33 @@ def whatif(
     changing = any((add, add_nodes, delete, drain, with_config))
     if not changing and workload is None:
         raise click.UsageError("nothing to try: give --add, --add-nodes, --delete, --drain, --with-config or --fit")
-    unchanged, changed = _engines(ClusterOptions(**given), with_config)
+    options = ClusterOptions(**given)
+    unchanged, changed = _engines(options, with_config)
     told = len(changed.decoder.warnings)
     evicted: dict[str, str] = {}
     for name in drain:
         evicted |= changes.drain(changed, name)
     for name in delete:
-        evicted |= changes.delete(changed, name, namespace)
+        evicted |= changes.delete(changed, name, options.namespace)
     for nodes in add_nodes:
         changes.add_nodes(changed, nodes)
     if add:
         changes.add(changed, add)
+    rules = [*Caveats(changed).of_pending()]
+    if any(map(Inspector(changed.core).has_disruption_budget, filter(None, map(unchanged.core.pod, evicted)))):
+        rules.append("a PodDisruptionBudget covers drained pods, and may delay the drain")
     effects = compare(unchanged, changed, evicted)
+    rules += disagreements(unchanged)
     document, parts = effects_document(effects), [effects_text(effects, screen_width())] if changing else []
     if workload is not None:
         found = fit(changed, workload)
-        document["fit"] = asdict(found)
+        document["fit"] = asdict(found, filter=lambda field, _: field.name != "not_modelled")
+        rules += found.not_modelled
         parts.append(found.text())
     warn(changed.decoder.warnings[told:])
-    print_text("\n\n".join(parts)) if output == "table" else print_document(document, output)
+    document["notModelled"] = rules = list(dict.fromkeys(rules))
+    text = with_caveats("\n\n".join(parts), rules, screen_width())
+    print_text(text) if output == "table" else print_document(document, output)
 
 
 def _engines(options: ClusterOptions, other_config: tuple[str, ...]) -> tuple[Engine, Engine]:
@@ -82,6 +93,8 @@ def _engines(options: ClusterOptions, other_config: tuple[str, ...]) -> tuple[En
         return first, first.fork()
     second = evolve(options, config=other_config).empty_engine()
     warn(second.config.warnings)
-    second.decoder = first.decoder
-    second.apply(*objects)
+    restore_context(second.decoder.context, export_context(first.decoder.context))
+    second.api_server.workloads.applied.update(first.cluster.workloads)
+    with second.api_server.applying() as batch:
+        batch.add(objects, replace=True)
     return first, second

@@ -17,14 +17,17 @@ from gangsched.gc_tuning import calm_collector
 @click.command()
 @click.argument("name", required=False, metavar="[KIND/NAME]")
 @cluster_options
-@click.option("-n", "--namespace", help="Look only in this namespace.")
+@click.option("-n", "--namespace", help="Look only in this namespace.  [default: that of the context, else all]")
+@click.option("-A", "--all-namespaces", "everywhere", is_flag=True, help="Ignore the namespace of the context.")
 @click.option("-o", "--output", type=Words(("table", "json", "yaml")), default="table", show_default=True)
 @calm_collector()
-def why(name: str | None, namespace: str | None, output: str, **given: Any) -> None:
+def why(name: str | None, everywhere: bool, output: str, **given: Any) -> None:
     """Say why a job waits, and what would start it.
 
     Schedules the manifests as run does. NAME is a pod, a group or a workload, such as pytorchjob/train. Each remedy was
     tried on a copy of the cluster. Without a name, prints one line for each waiting job.
+
+    For a dump or a live cluster, the state is the one that the cluster shows.
 
     Exit code 0, whoever waits; 2 for bad input or an unknown name.
 
@@ -37,10 +40,14 @@ def why(name: str | None, namespace: str | None, output: str, **given: Any) -> N
         name, given["more"] = None, (name, *given["more"])
     options = ClusterOptions(**given)
     engine = options.empty_engine()
-    options.load(engine)
+    options.load(engine, partial=True)
+    namespace = None if everywhere else options.namespace
     if name is None:
         answers = engine.why(namespace=namespace)
-        text, document = waiting_text(answers, screen_width()), {"jobs": [each.document() for each in answers]}
+        text, document = (
+            waiting_text(answers, screen_width(), namespace),
+            {"jobs": [each.document() for each in answers]},
+        )
     else:
         answer = engine.why(name, namespace=namespace)
         text, document = answer.text(screen_width()), answer.document()

@@ -14,6 +14,7 @@ from gangsched.engine.scheduler import Scheduler
 from gangsched_framework.columns import ColumnarPlugin, ParticularColumns
 from gangsched_framework.framework import Framework
 from gangsched_framework.objects import EntityKey, Node, Pod, PriorityClass, Queue
+from gangsched_framework.resource_quota import ResourceQuota
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.volcano import Diagnosis, Session
 from gangsched_framework.volcano.tiers import VOLCANO, VolcanoConfig
@@ -28,6 +29,7 @@ class Inspector:
         self.nodes: Mapping[str, Node] = world.nodes
         self.queues: Mapping[str, Queue] = world.queues
         self.priority_classes: Mapping[str, PriorityClass] = world.priority_classes
+        self.resource_quotas: Mapping[str, ResourceQuota] = world.resource_quotas
         self.forest = world.forest
         self.profiles: Mapping[str, Framework] = core.frameworks
 
@@ -44,6 +46,10 @@ class Inspector:
         """Every node with its pods, in name order."""
         self._core.snapshot.refresh()
         return self._core.snapshot.all_nodes
+
+    def has_disruption_budget(self, pod: Pod) -> bool:
+        budgets = (each for each in self._core.world.disruption_budgets.values() if each.namespace == pod.namespace)
+        return any(each.selector is not None and each.selector.matches(pod.labels) for each in budgets)
 
     def plugins_of(self, scheduler_name: str) -> set[str]:
         """The enabled plugins of a kube profile or of Volcano. Empty for an unknown scheduler."""

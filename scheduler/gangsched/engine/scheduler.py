@@ -125,6 +125,11 @@ class Scheduler:
         """Engine time in nanoseconds since the start."""
         return self.clock.time
 
+    @property
+    def has_run(self) -> bool:
+        """Whether any cycle or session has begun."""
+        return self._popped > 0
+
     def add(self, obj: ClusterObject) -> None:
         """An object appears; one that is known already is updated."""
         self._retries.changed()

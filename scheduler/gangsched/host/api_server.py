@@ -13,6 +13,7 @@ from attrs import Factory, define, evolve
 
 from gangsched.documents.errors import InputError
 from gangsched.engine.model.group_gate import refuse_group
+from gangsched.host.admission import Admission
 from gangsched.host.default import Host
 from gangsched.host.lookup import Found, find, suggestion
 from gangsched.host.updates import merged, sharing_equal_parts, with_creation_time
@@ -20,9 +21,13 @@ from gangsched.host.workloads import Plan, Workloads, workload_key
 from gangsched.manifests import Decoder, read_files
 from gangsched.manifests.context import GROUPS
 from gangsched.manifests.expansion import Expansion, Expansions, identity_of
+from gangsched.manifests.facts import Facts
+from gangsched.manifests.observations import observe
+from gangsched.manifests.server import is_from_server
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.objects import POD_GROUP, ClusterObject, Group, Node, Pod
 from gangsched_framework.plain import plain_document
+from gangsched_framework.resource_quota import ResourceQuota
 from gangsched_framework.resources import NOTHING
 
 Source = str | os.PathLike[str] | Mapping[str, Any] | ClusterObject
@@ -46,13 +51,15 @@ class ApiServer:
 
     def __init__(self, host: Host, decoder: Decoder, settle: Callable[[], object], *, idle: bool) -> None:
         self._host, self._core, self._decoder, self._settle, self._idle = host, host.core, decoder, settle, idle
-        self.workloads = Workloads(host.core)
+        self.admission = Admission(host.core, decoder.context)
+        self.workloads = Workloads(host.core, self.admission)
 
     def apply(self, sources: Iterable[Source | Sequence[Source]]) -> None:
         given = _flat(sources)
         if all(isinstance(source, _OBJECTS) for source in given):
             for obj in [obj for source in given for obj in self._read("apply", source)]:
                 self._put(obj, replace=True)
+            self.admission.release()
             return
         with self.applying() as batch:
             for source in given:
@@ -65,11 +72,11 @@ class ApiServer:
         With ``resubmit``, a workload that exists is deleted and created again. If an update is refused, none is made.
         """
         workloads, batch, plan = self.workloads, Batch(), Plan()
-        adopted = cache(workloads.adopted)
+        adopted, context = cache(workloads.adopted), self._decoder.context
 
         def known(key: str) -> Expansion | None:
             return workloads.applied.get(key) or (
-                adopted().get(key) if self._decoder.context.has_cluster_pods else None
+                adopted().get(key) if context.has_cluster_pods or Facts(context.facts).is_dump else None
             )
 
         def names(key: str) -> tuple[str, list[str]]:
@@ -89,13 +96,24 @@ class ApiServer:
         for key in read.latest if resubmit else ():
             workloads.forget(key)
         workloads.applied.update(plan.records)
-        for obj, replace in entries:
+        for obj, replace in sorted(entries, key=lambda entry: not isinstance(entry[0], ResourceQuota)):
             if not _is_kept(obj, plan):
                 self._put(obj, replace=replace)
             elif (wanted := plan.kept[identity_of(obj)]) and (pod := self._core.pod(wanted.key)):
                 self._put(evolve(pod, labels=wanted.labels, annotations=wanted.annotations), replace=False)
+        self.admission.release()
         for warning in plan.warnings:
             self._decoder.tell(warning)
+
+    def record_edit(self, manifest: Mapping[str, Any], objects: Iterable[ClusterObject]) -> None:
+        """Remember a workload's edited manifest. The caller applies ``objects``, which hold the effect of the edit."""
+        observe(self._decoder.context, manifest, workload=True)
+        kind = "VolcanoJob" if manifest["apiVersion"].startswith("batch.volcano.sh/") else manifest["kind"]
+        key = f"{kind}/{manifest['metadata'].get('namespace') or 'default'}/{manifest['metadata']['name']}"
+        if (old := self.workloads.applied.get(key)) is not None and not is_from_server(manifest):
+            own = (obj for obj in objects if isinstance(obj, Pod | Group) and workload_key(obj) == key)
+            latest = {identity_of(obj): obj for obj in (*old.objects, *own)}
+            self.workloads.applied[key] = evolve(old, manifest=manifest, objects=tuple(latest.values()))
 
     def _check_updates(self, entries: Sequence[tuple[ClusterObject, bool]], plan: Plan) -> None:
         latest: dict[object, ClusterObject | None] = dict.fromkeys(map(identity_of, plan.deleted))
@@ -118,7 +136,9 @@ class ApiServer:
                 self.workloads.succeeded(known)
         if isinstance(obj, Node) and known is None and not obj.allocatable.pods and obj.allocatable != NOTHING:
             self._decoder.tell("a node's capacity has no `pods`, so it takes no pod; 110 is the usual number")
-        core.add(with_creation_time(known, obj, core.now) if replace or known is None else merged(known, obj))
+        obj = with_creation_time(known, obj, core.now) if replace or known is None else merged(known, obj)
+        if not (isinstance(obj, Pod) and self.admission.takes(obj)):
+            core.add(obj)
 
     def delete(self, sources: Iterable[Source | Sequence[Source]]) -> None:
         objects: list[ClusterObject] = []
@@ -142,6 +162,8 @@ class ApiServer:
             self._delete(obj)
         for key in keys:
             self.workloads.forget(key)
+            Facts(self._decoder.context.facts).forget(key.removeprefix("Volcano"))
+        self.admission.release()
 
     def finish(self, target: str | Pod | Group) -> None:
         if not isinstance(target, str | Pod | Group):
@@ -157,6 +179,7 @@ class ApiServer:
                 self._settle()
             elif isinstance(obj, Group):
                 self._delete(obj)
+        self.admission.release()
         if isinstance(found, Expansion):
             for pod in found.pods:  # the evicted ones too
                 self.workloads.succeeded(pod)
@@ -185,7 +208,8 @@ class ApiServer:
         if found.kind == POD_GROUP:
             # The forest leaves out the pods that wait for another scheduler.
             members = world.forest.pods(found.key) or world.pods
-            return [*(world.pods[pod.key] for pod in members.values() if pod.group_key == found.key), found]
+            pods = (*(world.pods[pod.key] for pod in members.values()), *self.admission.held.values())
+            return [*(pod for pod in pods if pod.group_key == found.key), found]
         groups = [found]
         for group in groups:
             groups += [
@@ -202,6 +226,8 @@ class ApiServer:
             self._delete(obj)
 
     def _delete(self, obj: ClusterObject) -> None:
+        if isinstance(obj, Pod):
+            self.admission.held.pop(obj.key, None)
         self._core.delete(obj)
         self._settle()
         self._decoder.forget(type(obj).__name__, obj.name, getattr(obj, "namespace", ""))

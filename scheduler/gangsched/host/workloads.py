@@ -11,6 +11,7 @@ from attrs import Factory, astuple, define, evolve
 
 from gangsched.documents.errors import InputError
 from gangsched.engine.scheduler import Scheduler
+from gangsched.host.admission import Admission
 from gangsched.host.updates import merged
 from gangsched.manifests.expansion import Expansion, Identity, identity_of
 from gangsched_framework.objects import ClusterObject, Group, Pod, PodGroup
@@ -51,15 +52,15 @@ class Plan:
 class Workloads:
     """The workloads of one engine."""
 
-    def __init__(self, core: Scheduler) -> None:
-        self._core = core
+    def __init__(self, core: Scheduler, admission: Admission) -> None:
+        self._core, self._admission = core, admission
         self.applied: dict[str, Expansion] = {}
         self._succeeded: dict[str, dict[str, None]] = {}
 
     def adopted(self) -> dict[str, Expansion]:
         """The workloads that only their pods and groups name. This reads every pod."""
         world = self._core.world
-        objects: list[Pod | Group] = [*world.forest.groups(), *world.pods.values()]
+        objects: list[Pod | Group] = [*world.forest.groups(), *world.pods.values(), *self._admission.held.values()]
         owned: dict[str, list[ClusterObject]] = {}
         for obj in objects:
             if (key := workload_key(obj)) and key not in self.applied:
@@ -68,7 +69,7 @@ class Workloads:
 
     def existing(self, objects: Iterable[ClusterObject]) -> list[ClusterObject]:
         """The core's copies of a workload's objects, without those whose names another owner has taken."""
-        pairs = ((obj, self._core.known(obj)) for obj in objects)
+        pairs = ((obj, self._admission.known(obj)) for obj in objects)
         return [now for obj, now in pairs if now and getattr(now, "workload", None) == getattr(obj, "workload", None)]
 
     def pod_names(self, workload: Expansion) -> list[str]:
@@ -135,6 +136,7 @@ class Workloads:
     def export_state(self) -> State:
         return {
             "applied": self.applied.copy(),
+            "held": self._admission.held.copy(),
             "succeeded": {key: names.copy() for key, names in self._succeeded.items()},
         }
 
@@ -142,6 +144,7 @@ class Workloads:
         """A checkpoint without workloads still names each pod's owner."""
         self.applied.update(self.adopted() if state is None else state["applied"])
         self._succeeded = {} if state is None else state["succeeded"]
+        self._admission.held.update((state or {}).get("held", {}))
 
 
 def _rolls_out(workload: Expansion) -> bool:

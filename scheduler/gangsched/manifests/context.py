@@ -19,6 +19,7 @@ from gangsched.documents.errors import (
     printable,
     unknown_field,
 )
+from gangsched.manifests.facts import Facts, Tables, key_of, text_at
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.shapes import Shape, shape
 from gangsched.manifests.times import epoch_nanoseconds
@@ -40,6 +41,8 @@ MAX_PODS = 100_000
 """Most pods of one object: a slip of the finger must not fill the memory."""
 
 _MOST_NAMED = 10
+_NO_CAVEATS = ("Queue weight", "annotation ", "field ", "invalid ", "skipped ", "RuntimeClass/")
+"""Subjects of warnings that name no rule of the object, or one that its pods carry themselves."""
 
 
 @frozen
@@ -103,6 +106,10 @@ class Context:
     """Whether an API server has accepted the current object."""
     may_be_newer: bool = False
     """Whether the current object may have fields that we do not know: it is another project's kind, or has a uid."""
+    facts: Tables = Factory(dict)
+    """What ``Facts`` reads and writes."""
+    manifest: Raw | None = None
+    """The current object, if a warning about it is a caveat for the answers that concern it."""
     _warned_of_object: dict[str, None] = Factory(dict)
     _not_heeded: dict[str, tuple[str, ...]] = Factory(dict)
     _implied_classes: dict[str, PriorityClass] = Factory(dict)
@@ -120,6 +127,30 @@ class Context:
         known = self._warned.get(subject)
         text, count = known or (": ".join(part for part in (self.where, self.label, message) if part), 0)
         self._warned[subject] = (text, count + 1)
+        if not subject.startswith(_NO_CAVEATS) and subject not in self._not_heeded:
+            self.note_caveat(f"{self.label}: {message}" if self.label else message)
+
+    def note_caveat(self, text: str) -> None:
+        """Remember a rule of the current object that is not modelled."""
+        if (manifest := self.manifest) is not None:
+            name = self.label.partition("/")[2] or text_at(manifest, "metadata", "name")
+            key = key_of(text_at(manifest, "kind"), text_at(manifest, "metadata", "namespace"), name)
+            Facts(self.facts).note_caveat(key, text)
+
+    def scratch(self, *, strict: bool) -> Context:
+        """A new context with the settings, classes and LimitRanges of this one."""
+        return Context(
+            self.defaults,
+            strict,
+            self.gates,
+            priority_classes={**self._implied_classes, **self.priority_classes},
+            global_default=self.global_default,
+            runtime_classes=self.runtime_classes,
+            training_runtimes=self.training_runtimes,
+            operator_gangs=self.operator_gangs,
+            may_be_newer=True,
+            facts={"LimitRange": self.facts.get("LimitRange", {})},
+        )
 
     def begin(self, from_server: bool) -> None:
         """Start on the next object."""
@@ -134,6 +165,7 @@ class Context:
 
     def warn_not_heeded(self, missing: str, mark: str) -> None:
         """Add ``mark`` to the one warning that says what is ``missing``."""
+        self.note_caveat(missing)
         marks = self._not_heeded.get(missing, ())
         if mark in marks or len(marks) >= _MOST_NAMED:
             return
@@ -149,9 +181,18 @@ class Context:
         meta = meta if isinstance(meta, Mapping) else {}
         name = str(meta.get("name") or meta.get("generateName") or "")
         skipped = SkippedWorkload(manifest["kind"], str(meta.get("namespace") or "default"), name, reason)
-        self.skipped_workloads[f"{skipped.kind}/{skipped.namespace}/{name}"] = skipped
+        key = key_of(skipped.kind, skipped.namespace, name)
+        self.skipped_workloads[key] = skipped
         self.label = f"{printable(skipped.kind)}/{printable(name)}"
-        self.warn_once(f"skipped {min(len(self.skipped_workloads), _MOST_NAMED)}", f"its pods are skipped: {reason}")
+        subject = key if len(self.skipped_workloads) < _MOST_NAMED else _MOST_NAMED
+        self.warn_once(f"skipped {subject}", f"its pods are skipped: {reason}")
+
+    def unskip_workload(self, key: str) -> None:
+        """The rest of the input has shown that the workload's pods are to be made after all."""
+        if self.skipped_workloads.pop(key, None) and not self._warned.pop(f"skipped {key}", None):
+            text, count = self._warned.pop(f"skipped {_MOST_NAMED}", ("", 0))
+            if count > 1:
+                self._warned[f"skipped {_MOST_NAMED}"] = text, count - 1
 
     def check(self, type_name: str, value: object) -> None:
         """Raise InputError unless ``value`` has the shape of that type."""
@@ -162,6 +203,8 @@ class Context:
         if not self.from_server:
             if not self.may_be_newer or is_near_miss(str(name), closest(str(name), owner.fields)):
                 raise unknown_field(name, owner.name, owner.fields) from None
+        if owner.name.endswith(("Spec", "Task", "Policy")):
+            self.note_caveat(f"{self.label}: the field {printable(name)} is not known, and is ignored")
         self.warn_per_object(
             f"field {owner.name} {name}", f"{printable(name)}: is no field of {owner.name} that we know, and is ignored"
         )

@@ -9,11 +9,13 @@ from typing import Any
 from gangsched.documents.errors import InputError, describe, found, printable
 from gangsched.manifests.context import BUILT_IN_CLASSES, Context, Defaults, RuntimeClass
 from gangsched.manifests.expansion import Expansion, Expansions
+from gangsched.manifests.facts import Facts, key_of_manifest
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.kinds import CLASS_KINDS, Kind, kind_of
 from gangsched.manifests.lists import flattened, is_list
 from gangsched.manifests.marks import warn_of_marks
 from gangsched.manifests.metadata import Metadata, read_metadata
+from gangsched.manifests.observations import observe
 from gangsched.manifests.odd_objects import read_odd
 from gangsched.manifests.own_annotations import warn_of_unread
 from gangsched.manifests.pods import PodReader
@@ -115,7 +117,7 @@ class Decoder:
         try:
             if is_list(manifest):
                 return self._items(manifest, now)
-            kind = kind_of(context, manifest)
+            kind = self._kind(manifest)
             if kind is None:
                 return []
             meta = manifest.get("metadata")
@@ -131,6 +133,28 @@ class Decoder:
         except InputError as error:
             error.label = error.label or label_of(manifest)
             raise
+        finally:
+            context.manifest = None
+
+    def _kind(self, manifest: Raw) -> Kind | None:
+        """The kind of the object. While an engine reads, it also notes what the object shows beyond its fields."""
+        context = self._context
+        if manifest.get("kind") == "LimitRange":
+            self._pods.defaulted.clear()
+        if self.expansions is None:
+            return kind_of(context, manifest)
+        if manifest.get("kind") == "Pod":
+            context.manifest = manifest
+            if context.from_server:
+                Facts(context.facts).note_dump()
+            return kind_of(context, manifest)
+        Facts(context.facts).forget(key_of_manifest(manifest))
+        if self.expansions.names_only:
+            return None if manifest.get("kind") == "LimitRange" else kind_of(context, manifest)
+        context.manifest = manifest
+        kind = kind_of(context, manifest)
+        observe(context, manifest, workload=kind is not None and kind.expand is not None)
+        return kind
 
     def _pod(self, kind: Kind, manifest: Raw, now: int, current: ClusterObject | None) -> Pod:
         context = self._context

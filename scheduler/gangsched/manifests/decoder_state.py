@@ -8,9 +8,11 @@ from gangsched.manifests.context import Context
 from gangsched_framework.saved_state import State, detached
 
 _FIELDS = {
-    field.name.lstrip("_"): field.name for field in fields(Context) if field.name not in ("gates", "where", "label")
+    field.name.lstrip("_"): field.name
+    for field in fields(Context)
+    if field.name not in ("gates", "where", "label", "manifest")
 }
-"""The engine sets the gates; the other two describe the object being read."""
+"""The engine sets the gates; the others describe the object being read."""
 
 
 def export_context(context: Context) -> State:

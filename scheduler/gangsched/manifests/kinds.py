@@ -24,6 +24,7 @@ from gangsched.manifests.groups import (
     read_pod_group_v1alpha2,
 )
 from gangsched.manifests.hypernodes import read_hypernode
+from gangsched.manifests.limit_range import read_limit_range
 from gangsched.manifests.metadata import Metadata, Scope
 from gangsched.manifests.names import DNS_LABEL
 from gangsched.manifests.nodes import read_node
@@ -100,6 +101,7 @@ KINDS = (
     _kind("PodDisruptionBudget", "policy/v1", read_disruption_budget),
     _kind("ResourceQuota", "v1", read_resource_quota),
     _kind("Namespace", "v1", read_namespace, namespaced=False, label=True),
+    _kind("LimitRange", "v1", read_limit_range),
     _kind("RuntimeClass", "node.k8s.io/v1", read_runtime_class, namespaced=False),
     _kind("PersistentVolumeClaim", "v1", volumes.read_volume_claim),
     _kind("PersistentVolume", "v1", volumes.read_volume, namespaced=False),
@@ -149,12 +151,12 @@ _BY_API = {(api, kind.scope.kind): kind for kind in KINDS for api in kind.api_ve
 WORKLOAD_KINDS = frozenset(key for key, kind in _BY_API.items() if kind.expand)
 """(apiVersion, kind) of what is expanded to pods."""
 
-CLASS_KINDS = frozenset({"PriorityClass", "RuntimeClass", "TrainingRuntime", "ClusterTrainingRuntime"})
+CLASS_KINDS = frozenset({"LimitRange", "PriorityClass", "RuntimeClass", "TrainingRuntime", "ClusterTrainingRuntime"})
 """Kinds that other objects refer to; they are made known before the objects of the same read."""
 
 _OTHERS: Mapping[str, tuple[str, ...]] = {
     "": (
-        *("Binding", "ComponentStatus", "ConfigMap", "Endpoints", "Event", "LimitRange"),
+        *("Binding", "ComponentStatus", "ConfigMap", "Endpoints", "Event"),
         *("PodTemplate", "Secret", "ServiceAccount"),
     ),
     "apps": ("ControllerRevision", "DaemonSet"),

@@ -4,19 +4,26 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 
 from attrs import define, evolve, field
 
+from gangsched.documents.errors import InputError
 from gangsched.manifests.cluster import budget_subject
 from gangsched.manifests.context import Context
+from gangsched.manifests.facts import Facts, dig, key_of_manifest, keys_of
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.groups import COSCHEDULING_API
 from gangsched.manifests.kinds import WORKLOAD_KINDS
 from gangsched.manifests.server import is_from_server, wants_pods
+from gangsched.manifests.uncreated import is_suspended, reports_pods, uncreated
 from gangsched_framework.objects import ClusterObject, CompositePodGroup, Pod, PodDisruptionBudget, PodGroup
+from gangsched_framework.resource_quota import ResourceQuota
 
 _KEPT_OF_NAME = 40
 """Characters of a workload's name that remain when a controller shortens the name of a pod."""
+_EXPANDED = {"Pod", *(kind for _, kind in WORKLOAD_KINDS)}
+"""Owners that stand for the workloads below them."""
 _MOST_OWNERS = 8
 """Steps up a chain of owners; it ends a circle."""
 
@@ -32,11 +39,16 @@ class Links:
     """The specs of the budgets without status."""
     _expected: dict[tuple[str, str, str], str] = field(factory=dict)
     """(namespace, kind, name) of the workloads whose pods the dump should hold -> their file."""
+    _dumped: list[Raw] = field(factory=list)
+    """The workloads of a dump that have not finished."""
     _has_coscheduling: bool = False
 
     def add(self, manifest: Raw, decoded: Sequence[ClusterObject], where: str) -> None:
         """The next manifest and its objects. That of a skipped kind is unchecked and may have any shape."""
         meta = manifest.get("metadata")
+        if is_from_server(manifest) and (manifest["apiVersion"], manifest["kind"]) in WORKLOAD_KINDS:
+            if wants_pods(manifest) and not manifest["metadata"].get("deletionTimestamp"):
+                self._dumped.append(manifest)
         if isinstance(meta, dict) and isinstance(meta.get("ownerReferences"), list):
             for owner in meta["ownerReferences"]:
                 if isinstance(owner, dict) and owner.get("controller"):
@@ -56,7 +68,7 @@ class Links:
 
     def resolved(self, objects: list[ClusterObject]) -> list[ClusterObject]:
         """Complete ``objects`` in place."""
-        if not (self._owners or self._budgets or self._expected or self._has_coscheduling):
+        if not (self._owners or self._budgets or self._expected or self._dumped or self._has_coscheduling):
             return objects
         pods: defaultdict[str, dict[str, Pod]] = defaultdict(dict)
         priorities: dict[object, int] = {}
@@ -82,11 +94,46 @@ class Links:
                     allowed = _disruptions_allowed(self._budgets[obj.namespace, obj.name], selected)
                     objects[index] = evolve(obj, disruptions_allowed=allowed)
                     self._context.withdraw(budget_subject(obj.namespace, obj.name))
+        objects += self._uncreated(objects, pods) if self._dumped else ()
         self._name_workloads_without_pods(pods)
         return objects
 
+    def _uncreated(
+        self, objects: Sequence[ClusterObject], pods: Mapping[str, Mapping[str, Pod]]
+    ) -> list[ClusterObject]:
+        """The pods that Volcano's enqueue, Kueue, a quota or a StatefulSet's order keeps from being created."""
+        context, facts, new = self._context, Facts(self._context.facts), []
+        owned: defaultdict[str, list[Pod | PodGroup]] = defaultdict(list)
+        for obj in objects:
+            if isinstance(obj, Pod | PodGroup):
+                for key in dict.fromkeys(keys_of(obj)[1:]):
+                    owned[key].append(obj)
+        limited = {obj.namespace for obj in objects if isinstance(obj, ResourceQuota)}
+        for manifest in self._dumped:
+            key = key_of_manifest(manifest)
+            kind, namespace, name = key.split("/", 2)
+            if self._owners.get((namespace, kind, name), ("", ""))[0] in _EXPANDED or facts.manifest(key) is None:
+                continue
+            groups = [obj for obj in owned[key] if isinstance(obj, PodGroup)]
+            own = [obj for obj in owned[key] if isinstance(obj, Pod)]
+            refused = namespace in limited or bool(facts.reports(key))
+            if own:
+                held = (refused or kind == "StatefulSet") and not _reports_more(manifest, own)
+            elif reports_pods(manifest):  # the dump has left them out
+                held = False
+            else:
+                waits = is_suspended(manifest) or any(group.phase in ("", "Pending") for group in groups)
+                lost = any(pod.startswith(f"{name}-"[:_KEPT_OF_NAME]) for pod in pods.get(namespace, ()))
+                held = waits or dig(manifest, "status", "state", "phase") == "Pending" or (refused and not lost)
+            with suppress(InputError):  # then it is named as skipped
+                if held and (made := uncreated(context, manifest, groups, own)):
+                    new += made
+                    self._expected.pop((namespace, kind, name), None)
+                    context.unskip_workload(key)
+        return new
+
     def _name_workloads_without_pods(self, pods: Mapping[str, Mapping[str, Pod]]) -> None:
-        """Kueue and Volcano hold a job back before its pods are created, so a dump shows no pending pod for it."""
+        """The dump lacks their pods, and shows no reason why they would not exist."""
         for (namespace, kind, name), where in self._expected.items():
             # The dump may lack the owners in between; controllers begin the name of a pod with that of its workload.
             if not any(pod.startswith(f"{name}-"[:_KEPT_OF_NAME]) for pod in pods.get(namespace, ())):
@@ -103,6 +150,12 @@ class Links:
                 break
             owner = above
         return owner
+
+
+def _reports_more(workload: Raw, pods: Sequence[Pod]) -> bool:
+    """Whether the status counts more pods than the dump holds."""
+    counts = (dig(workload, "status", name) for name in ("active", "replicas", "running"))
+    return any(isinstance(count, int) and count > len(pods) for count in counts)
 
 
 def _disruptions_allowed(spec: Raw, pods: Sequence[Pod]) -> int:

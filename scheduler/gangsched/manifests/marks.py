@@ -42,7 +42,7 @@ def warn_of_marks(context: Context, kind: str, *maps: Iterable[str]) -> None:
         for key in keys:
             if kind == "Pod" and key in (TOPOLOGY_MODE, TOPOLOGY_TIER):
                 continue
-            if missing := _missing(key):
+            if missing := missing_for(key):
                 context.warn_not_heeded(missing, printable(key))
             elif key == _MIN_MEMBER and kind not in _READ_MIN_MEMBER:
                 text = f"{key}: creates no gang here; Volcano reads it on a {', '.join(_READ_MIN_MEMBER)}"
@@ -51,11 +51,12 @@ def warn_of_marks(context: Context, kind: str, *maps: Iterable[str]) -> None:
 
 def warn_of_project(context: Context, api: str, kind: str) -> bool:
     """Warn about a kind of such a project; False if it belongs to none."""
-    if missing := _missing(api):
+    if missing := missing_for(api):
         context.warn_not_heeded(missing, printable(kind))
     return bool(missing)
 
 
 @lru_cache(maxsize=4096)
-def _missing(key: str) -> str:
+def missing_for(key: str) -> str:
+    """What is not modelled about a label, annotation, gate or API version; '' if nothing."""
     return next((text for text, prefixes in _PROJECTS.items() if key.startswith(prefixes)), "")

@@ -9,19 +9,21 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from attrs import define
+from attrs import define, field
 
 from gangsched.documents.errors import InputError, describe, found, missing
 from gangsched.manifests.claims.of_pods import with_generated_claims
 from gangsched.manifests.context import GROUPS, Context
+from gangsched.manifests.facts import Facts
 from gangsched.manifests.fields import Raw
+from gangsched.manifests.limit_range import with_default_resources
 from gangsched.manifests.metadata import Metadata
 from gangsched.manifests.names import DNS_SUBDOMAIN
 from gangsched.manifests.pod_status import read_status
 from gangsched.manifests.shapes import shape
 from gangsched.manifests.templates import Template, Templates
 from gangsched.manifests.unsupported import consequence
-from gangsched_framework.objects import PREEMPT_LOWER_PRIORITY, Pod, PodStatus
+from gangsched_framework.objects import PREEMPT_LOWER_PRIORITY, Pod, PodSpec, PodStatus
 from gangsched_framework.pod_requests import pod_level_requests
 
 _FIELDS = ("apiVersion", "kind", "metadata", "spec", "status")
@@ -41,6 +43,8 @@ class PodReader:
 
     context: Context
     templates: Templates
+    defaulted: dict[tuple[str, PodSpec], PodSpec] = field(factory=dict)
+    """By namespace and spec: the spec with the defaults of that namespace's LimitRanges."""
 
     def read(
         self, manifest: Raw, meta: Metadata, now: int, current: object | None, workload: tuple[str, str] | None = None
@@ -61,9 +65,11 @@ class PodReader:
                 raise InputError("cannot be set on a pod with schedulingGates; remove it or the gates", "nodeName")
         except InputError as error:
             raise error.under("spec") from None
+        if "LimitRange" in self.context.facts and not self.context.from_server:
+            spec = self._with_defaults(meta.namespace, spec)
         if not (node_name and self.context.from_server):  # the real scheduler has already dealt with these fields
             for name in template.unsupported:
-                self.context.warn_once(name, consequence(name))
+                self.context.warn_once(f"field {name}", consequence(name))
         group_name = (
             group_name
             or meta.annotations.get(_GROUP_NAME)
@@ -100,6 +106,11 @@ class PodReader:
             priority_class_name=template.priority_class_name,
             workload=workload or meta.owner,
         )
+
+    def _with_defaults(self, namespace: str, spec: PodSpec) -> PodSpec:
+        if (namespace, spec) not in self.defaulted:
+            self.defaulted[namespace, spec] = with_default_resources(Facts(self.context.facts), namespace, spec)
+        return self.defaulted[namespace, spec]
 
     def check_spec(self, raw: Raw) -> None:
         """Raise InputError, below ``spec``, for a pod spec that is refused."""

@@ -8,11 +8,12 @@ from attrs import evolve
 
 from gangsched.manifests.amounts import amounts_of
 from gangsched.manifests.context import Context
+from gangsched.manifests.facts import has_server_uid
 from gangsched.manifests.fields import Raw, part
 from gangsched.manifests.metadata import Metadata
-from gangsched_framework.objects import ClusterObject, Pod, PodGroup
+from gangsched_framework.objects import ClusterObject, Pod
 from gangsched_framework.pod_spec import Requirement
-from gangsched_framework.resource_quota import ResourceQuota, created_on_admission, quota_usage
+from gangsched_framework.resource_quota import ResourceQuota, quota_usage
 
 
 def read_resource_quota(_context: Context, manifest: Raw, meta: Metadata) -> ResourceQuota:
@@ -36,11 +37,9 @@ def relate_quotas(objects: list[ClusterObject]) -> None:
     quotas = {at: obj for at, obj in enumerate(objects) if isinstance(obj, ResourceQuota) and obj.used}
     if not quotas:
         return
-    groups = (obj for obj in objects if isinstance(obj, PodGroup) and obj.phase in ("", "Pending"))
-    held_back = {group.key for group in groups if created_on_admission(group)}
     pods: dict[str, list[Pod]] = {}
     for obj in objects:
-        if isinstance(obj, Pod) and (obj.node_name or obj.group_key not in held_back):
+        if isinstance(obj, Pod) and (obj.node_name or has_server_uid(obj)):  # the others are not created yet
             pods.setdefault(obj.namespace, []).append(obj)
     for at, quota in quotas.items():
         explained = quota_usage(filter(quota.covers, pods.get(quota.namespace, ())))

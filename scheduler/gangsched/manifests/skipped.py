@@ -13,7 +13,7 @@ _DEVICES = ("DeviceClass", "DeviceTaintRule", "ResourceClaim", "ResourceClaimTem
 """Only DeviceTaintRule is skipped in every version."""
 _DECIDING = frozenset(
     {
-        *("ElasticQuota", "HyperNode", "Kustomization", "LimitRange", "PodGroup", "Queue"),
+        *("ElasticQuota", "HyperNode", "Kustomization", "PodGroup", "Queue"),
         *("ResourceQuota", "Table", "Workload", *_DEVICES),
     }
 )
@@ -36,7 +36,7 @@ def skip(context: Context, manifest: Raw, why: str = "is not read") -> None:
     context.skipped[name] = context.skipped.get(name, 0) + 1
     if context.from_server and context.has_cluster_pods and name not in _STILL_DECIDING:
         return
-    if name in _CREATE_PODS or _holds_pod_template(manifest):
+    if name in _CREATE_PODS or (name != "Workload" and _holds_pod_template(manifest)):
         context.skip_workload(manifest, f"{name} of {api} {why}")
     elif not warn_of_project(context, api, name) and name in _DECIDING:
         context.warn_once(f"kind {api} {name}", f"{name} of {api} {why}, its objects are skipped")

@@ -124,6 +124,8 @@ def _spec(raw: Raw, defaulting: bool, from_server: bool) -> PodSpec:
         host_network=bool(raw.get("hostNetwork")),
         image_volumes=tuple(image for image in images if image),
         unsupported=unsupported_fields(raw),
+        restart_policy=raw.get("restartPolicy") or "",
+        active_deadline=raw.get("activeDeadlineSeconds"),
         **claim_fields(raw, from_server),
     )
     return part(raw, "resources", lambda resources: with_pod_level(spec, resources, defaulting)) or spec
@@ -187,7 +189,7 @@ def _with_runtime_class(context: Context, spec: PodSpec, raw: Raw) -> PodSpec:
         context.warn_once(
             f"RuntimeClass/{name}", f"spec.runtimeClassName: RuntimeClass {name} is not given, so no overhead is added"
         )
-        return spec
+        return evolve(spec, unsupported=(*spec.unsupported, "runtimeClassName"))
     selector = dict(spec.node_selector or {})
     for key, value in known.node_selector.items():
         if selector.setdefault(key, value) != value:

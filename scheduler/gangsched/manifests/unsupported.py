@@ -11,6 +11,8 @@ def consequence(path: str) -> str:
     """What becomes of a pod with the field, for a warning."""
     if path.startswith("volumes"):
         return f"spec.{path}: in-tree volumes do not count towards CSI attach limits"
+    if path == "runtimeClassName":
+        return "spec.runtimeClassName: the RuntimeClass is not given, so no overhead is added"
     return f"spec.{path}: is not modelled and decides nothing here"
 
 

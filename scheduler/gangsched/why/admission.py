@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from gangsched.why.cluster import Cluster, Finding
+from gangsched.why.creation import not_created
 from gangsched.why.jobs import Goal, Jobs, is_ungated
 from gangsched.why.nodes import requests_of
-from gangsched.why.waiting import waiting
+from gangsched.why.waiting import end_of_climb, waiting
 from gangsched.why.wording import counted, listed
 from gangsched_framework.objects import POD_GROUP, EntityKey
 from gangsched_framework.resources import PODS
@@ -14,7 +15,8 @@ from gangsched_framework.volcano.tiers import VOLCANO
 
 def not_admitted(cluster: Cluster, goal: Goal) -> Finding | None:
     return (
-        _no_scheduler(cluster, goal)
+        not_created(cluster, goal)
+        or _no_scheduler(cluster, goal)
         or _no_action(cluster, goal)
         or _broken(cluster, goal)
         or _quorum(cluster.jobs, goal)
@@ -28,6 +30,8 @@ def _no_scheduler(cluster: Cluster, goal: Goal) -> Finding | None:
     if not pods or (goal.group and not cluster.jobs.missing(goal.group, lambda pod: pod.scheduler_name in served)):
         return None
     summary = f"no scheduler is named {pods[0].scheduler_name}, the schedulerName of {counted(len(pods), 'pod')}."
+    if cluster.facts.is_observed(pods[0]):
+        summary = f"its scheduler, {pods[0].scheduler_name}, does not exist in the cluster or is not modelled."
     hint = f"The schedulers are {listed(served)}. A configuration (-c) can add a profile of that name."
     return Finding("no-scheduler", summary, [hint], left=pods)
 
@@ -61,7 +65,7 @@ def _broken(cluster: Cluster, goal: Goal) -> Finding | None:
     else:
         reason = "a group above it is not there, or is its own ancestor"
     fix = "Create the missing group, or correct the name that refers to it."
-    if goal.pending and reason.endswith("is its own ancestor"):
+    if end_of_climb(jobs.forest, root)[1]:
         fix = "Remove parentCompositePodGroupName from the group that should be the root."
     return Finding("invalid", reason if reason.endswith("?") else f"{reason}.", [fix])
 

@@ -2,71 +2,153 @@
 
 from __future__ import annotations
 
-from collections.abc import Container, Hashable
+from collections.abc import Container, Hashable, Sequence
 
 from attrs import evolve
 
 from gangsched.engine.inspection import Inspector
+from gangsched.manifests.groups import VOLCANO_API
+from gangsched.why.admission import not_admitted
 from gangsched.why.cluster import Cluster, Finding
 from gangsched.why.diagnosis import diagnose
-from gangsched.why.jobs import Goal, Job, Jobs, state_of
-from gangsched.why.model import Answer, Simulator
+from gangsched.why.forecast import forecast
+from gangsched.why.jobs import Goal, Job, state_of
+from gangsched.why.kueue import quota_lines
+from gangsched.why.model import Answer, Forecast, Simulator
+from gangsched.why.names import Name, means
+from gangsched.why.observed import disagreement, is_observed, notes, reports
 from gangsched.why.preemption import why_no_preemption
 from gangsched.why.proof import Prover, settled
-from gangsched.why.remedies import find_remedies
+from gangsched.why.remedies import find_pair, find_remedies
 from gangsched.why.wording import counted, listed
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.objects import COMPOSITE_POD_GROUP, POD, POD_GROUP, EntityKey, Pod
+from gangsched_framework.volcano.tiers import DEFAULT_VOLCANO, VOLCANO
 
 
 def why(engine: Simulator, text: str | None, namespace: str | None) -> Answer | list[Answer]:
     engine.core.require_closed("why")
-    if text is None:
-        return list(waiting_jobs(Cluster(settled(engine)), groups_with_pods(engine), namespace).values())
-    if not isinstance(text, str):
+    if not isinstance(text, str | None):
         raise GangschedError(f'why: expected a name such as "podgroup/train", not a {type(text).__name__}')
-    name, given = Jobs(engine.core).find(text, namespace)
-    cluster = Cluster(settled(engine))
-    jobs = cluster.jobs
-    part = EntityKey(str(name)) if name.kind in (POD, POD_GROUP, COMPOSITE_POD_GROUP) else None
-    keys = [pod.key for job in given for pod in job.pods]
-    if part is not None and part.kind == POD:
-        keys = [part.full_name]
-    elif part is not None and part != given[0].root:
-        keys = [pod.key for pod in Jobs(engine.core).below(part)]
-    pods = [pod for key in keys if (pod := cluster.core.pod(key)) is not None]
-    if keys and not pods:
-        by = cluster.engine.evicted.get(keys[0])
-        return Answer(str(name), "evicted", 0, len(keys), summary=f"The scheduler evicts it for {by}.")
-    waiting = [job for each in given if (job := jobs.by_name.get(each.name)) and jobs.waits(job)]
-    if not waiting or (pods and not jobs.pending(pods)):
-        return _running(cluster, str(name), given, pods)
-    goal = jobs.goal(waiting[0], part)
-    finding, prover = diagnose(cluster, goal), Prover(engine, cluster.engine, goal)
-    answer = _answer(cluster, goal, finding, str(name), pods)
-    if len(given) > 1:
-        note = f"Waiting: {len(waiting)} of its {len(given)} gangs. This answer is for {goal.job.name}."
-        answer = evolve(answer, details=(*answer.details, note))
-    elif part is not None and goal.job.root not in (None, part):
-        answer = evolve(answer, details=(*answer.details, f"It is scheduled as part of {goal.job.name}."))
-    remedies = find_remedies(cluster, finding, prover)
-    if not remedies:
-        answer = evolve(answer, details=(*answer.details, *_next_cause(prover, finding, part)))
-    return evolve(answer, remedies=remedies, trials=prover.trials)
+    given = Cluster(engine)
+    if text is None:
+        return _Question(given).every_job(namespace)
+    try:
+        name, jobs = given.jobs.find(text, namespace)
+    except GangschedError:
+        if (answer := _skipped(engine, text, namespace)) is None:
+            raise
+        return answer
+    return _Question(given).one_job(name, jobs)
 
 
-def _next_cause(prover: Prover, finding: Finding, part: EntityKey | None) -> list[str]:
-    """A job may wait for two reasons. Names the one that shows once the obvious change is made."""
-    if (tried := prover.first_tried) is None:
-        return []
-    cluster = Cluster(settled(prover.engine, tried.change))
-    job = cluster.jobs.by_name.get(prover.goal.job.name)
-    if job is None or not (goal := cluster.jobs.goal(job, part)).pending:
-        return []
-    then = diagnose(cluster, goal)
-    if then.cause in (None, finding.cause):
-        return []
-    return [f"If you {tried.text}, the next cause is {then.cause}: {then.summary}"]
+class _Question:
+    """``given`` is the cluster as the user gave it, ``cluster`` the same after the scheduler has done all it can."""
+
+    def __init__(self, given: Cluster) -> None:
+        # Sessions begin with Volcano's first pod, and a dump may hold only its PodGroups.
+        unserved = given.view.volcano_config is None and VOLCANO not in given.view.profiles
+        if unserved and any(group.phase and group.api_group == VOLCANO_API for group in given.view.forest.groups()):
+            engine = given.engine.fork()
+            engine.reconfigure(evolve(engine.config, volcano=DEFAULT_VOLCANO))
+        else:
+            engine = given.engine
+        self.given, self.cluster = given, Cluster(settled(engine))
+
+    def every_job(self, namespace: str | None) -> list[Answer]:
+        given = self.given
+        simulated = waiting_jobs(self.cluster, groups_with_pods(given.engine), namespace)
+        answers = {job.name: answer for job, answer in simulated.items()}
+        found = []
+        for name, job in sorted(given.jobs.by_name.items()):
+            if namespace in (None, name.split("/")[1]) and given.jobs.waits(job):
+                goal = given.jobs.goal(job)
+                if answer := self._undecided(name, goal, job.pods) or answers.get(name):
+                    found.append(self._completed(answer, goal, job.pods))
+        return found
+
+    def one_job(self, name: Name, jobs: list[Job]) -> Answer:
+        given = self.given
+        part = EntityKey(str(name)) if name.kind in (POD, POD_GROUP, COMPOSITE_POD_GROUP) else None
+        pods = [pod for job in jobs for pod in job.pods]
+        if part is not None and part.kind == POD:
+            pods = [given.pods[part.full_name]]
+        elif part is not None and part != jobs[0].root:
+            pods = given.jobs.below(part)
+        goal = given.jobs.goal(next(filter(given.jobs.waits, jobs), jobs[0]), part)
+        if pods and not given.jobs.pending(pods) and is_observed(given, goal.job):
+            answer = _running(given, str(name), jobs, pods)
+        else:
+            answer = self._undecided(str(name), goal, pods) or self._simulated(str(name), jobs, part, pods)
+        if answer.forecast is None:
+            reason = "the model cannot tell when this cause ends" if answer.cause else "it does not wait"
+            answer = evolve(answer, forecast=Forecast(reason=reason))
+        return self._completed(answer, goal, pods)
+
+    def _undecided(self, name: str, goal: Goal, pods: list[Pod]) -> Answer | None:
+        """The answer for a waiting job about which the simulation proves nothing."""
+        given, cluster = self.given, self.cluster
+        if not goal.pending:
+            return None
+        if given.is_partial:
+            summary = "the nodes, or the pods of other namespaces, were not read, so the model cannot place it."
+            finding = not_admitted(given, goal) or Finding("unknown", summary)
+        elif is_observed(given, goal.job) and goal.is_met(cluster.core, cluster.jobs):
+            finding = disagreement(given, goal, _victims(cluster, [goal.job], pods))
+        else:
+            return None
+        return _answer(given, goal, finding, name, pods)
+
+    def _completed(self, answer: Answer, goal: Goal, pods: list[Pod]) -> Answer:
+        """With its caveats. For a job of a dump, the state and the counts are the cluster's, not the model's."""
+        given = self.given
+        answer = evolve(answer, not_modelled=given.caveats.of(pods, () if pods else goal.job.groups))
+        if not is_observed(given, goal.job):
+            return answer
+        bound = sum(map(given.jobs.is_bound, pods))
+        return evolve(
+            answer,
+            state=answer.state if answer.state == "finished" else state_of(bound, len(pods)),
+            bound=bound,
+            pods=len(pods),
+            details=(*answer.details, *notes(given, self.cluster, pods)),
+            observed=True,
+            reported=reports(given, goal) if answer.cause else (),
+        )
+
+    def _simulated(self, name: str, named: list[Job], part: EntityKey | None, before: list[Pod]) -> Answer:
+        cluster, jobs = self.cluster, self.cluster.jobs
+        pods = [cluster.pods[pod.key] for pod in before if pod.key in cluster.pods]
+        if before and not pods:
+            by = cluster.engine.evicted.get(before[0].key)
+            return Answer(name, "evicted", 0, len(before), summary=f"The scheduler evicts it for {by}.")
+        waiting = [job for each in named if (job := jobs.by_name.get(each.name)) and jobs.waits(job)]
+        if not waiting or (pods and not jobs.pending(pods)):
+            answer = _running(cluster, name, named, pods)
+            return evolve(answer, details=(*answer.details, *quota_lines(cluster, named[0])))
+        goal = jobs.goal(waiting[0], part)
+        finding, prover = diagnose(cluster, goal), Prover(self.given, cluster.engine, goal)
+        answer = _answer(cluster, goal, finding, name, pods)
+        details = list(answer.details)
+        if len(named) > 1:
+            details.append(f"Waiting: {len(waiting)} of its {len(named)} gangs. This answer is for {goal.job.name}.")
+        elif part is not None and goal.job.root not in (None, part):
+            details.append(f"It is scheduled as part of {goal.job.name}.")
+        remedies = find_remedies(cluster, finding, prover)
+        if all(remedy.kind == "lower-minimum" for remedy in remedies):  # few jobs can run at a smaller size
+            pair, next_cause = find_pair(finding, prover, part, [remedy.kind for remedy in remedies])
+            remedies, details = (*pair, *remedies), details + next_cause
+        start = forecast(self.given, cluster, goal) if finding.needed or finding.cause is None else None
+        return evolve(answer, details=tuple(details), remedies=remedies, trials=prover.trials, forecast=start)
+
+
+def _skipped(engine: Simulator, text: str, namespace: str | None) -> Answer | None:
+    """The answer for a workload of the input that made no pods."""
+    for each in engine.decoder.context.skipped_workloads.values():
+        if means(text, name := Name(each.kind.lower(), each.namespace, each.name), namespace):
+            summary, caveat = "its pods are skipped, so the model cannot judge it.", (each.reason,)
+            return Answer(str(name), "unknown", 0, 0, "unknown", summary, not_modelled=caveat)
+    return None
 
 
 def groups_with_pods(engine: Simulator) -> set[EntityKey | None]:
@@ -124,10 +206,14 @@ def _running(cluster: Cluster, name: str, jobs: list[Job], pods: list[Pod]) -> A
     bound = sum(map(cluster.jobs.is_bound, pods))
     if not bound:
         return Answer(name, "finished", 0, len(pods), summary="Its pods have ended or are being deleted.")
-    own = {job.root for job in jobs} | {pod.entity_key for pod in pods}
-    victims = sorted(victim for victim, by in cluster.engine.evicted.items() if by in own)
+    victims = _victims(cluster, jobs, pods)
     details = (f"It evicts {counted(len(victims), 'pod')}: {listed(victims)}.",) if victims else ()
     nodes = sorted({cluster.view.node_of(pod) for pod in pods} - {""})
     return Answer(
         name, "running", bound, len(pods), summary=f"Nothing waits: it is on {listed(nodes)}.", details=details
     )
+
+
+def _victims(cluster: Cluster, jobs: Sequence[Job], pods: Sequence[Pod]) -> list[str]:
+    own = {job.root for job in jobs} | {pod.entity_key for pod in pods}
+    return sorted(victim for victim, by in cluster.engine.evicted.items() if by in own)

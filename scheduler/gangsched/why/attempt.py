@@ -38,6 +38,10 @@ class Attempt:
     refusal: str = ""
     queue: str = ""
     limit: Limit | None = None
+    plugin: str = ""
+    """The plugin behind ``queue`` or ``refusal``."""
+    enqueued: bool = True
+    """False if Volcano's enqueue has refused the job."""
     rolled_back: dict[EntityKey, int] = field(factory=dict)
 
 
@@ -78,7 +82,7 @@ def _refused(outcome: PodOutcome) -> Attempt:
         status = (error.pre_filter if error else None) or outcome.status
         if status.plugin in _QUEUE_PLUGINS:
             return Attempt(pod=pod, queue=status.message)
-        return Attempt(pod=pod, refusal=status.message)
+        return Attempt(pod=pod, refusal=status.message, plugin=status.plugin)
     statuses = error.node_statuses
     if isinstance(statuses, GroupedRefusals):
         reasons = statuses.reason_counts()
@@ -95,7 +99,8 @@ def of_session(diagnosis: Diagnosis, goal: Goal) -> Attempt:
     if attempt.pod is not None:
         attempt.reasons = dict(diagnosis.fit_errors[attempt.pod.key].reasons)
     if (cause := diagnosis.cause) is not None:
-        attempt.queue, attempt.limit = str(cause), cause.limit
+        attempt.queue, attempt.limit, attempt.plugin = str(cause), cause.limit, cause.plugin
+        attempt.enqueued = "enqueue" not in diagnosis.refusals
     attempt.fits = not (cause or diagnosis.fit_errors or diagnosis.discarded)
     if attempt.fits and diagnosis.kept:
         attempt.fits, attempt.pipelined = False, PIPELINED in diagnosis.kept.values()

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 from collections import Counter
 from functools import cached_property
+from typing import Any
 
 from attrs import define, field
 
 from gangsched.engine.inspection import Inspector
+from gangsched.manifests.facts import Facts
 from gangsched.why.attempt import Attempt, of_cycle, of_session
+from gangsched.why.caveats import Caveats
 from gangsched.why.jobs import Goal, Job, Jobs
 from gangsched.why.model import Cause, Simulator
 from gangsched.why.nodes import Exclusion, Nodes
@@ -47,8 +50,29 @@ class Cluster:
     def __init__(self, engine: Simulator) -> None:
         self.engine, self.core = engine, engine.core
         self.view = Inspector(engine.core)
-        self.jobs = Jobs(engine.core)
-        self.nodes = Nodes(engine.core)
+        self.facts = Facts(engine.decoder.context.facts)
+        self.held, self.rules = engine.api_server.admission.held, engine.api_server.admission.rules()
+        self.jobs = Jobs(engine.core, self.held)
+        self.pods = self.jobs.pods
+
+    @cached_property
+    def nodes(self) -> Nodes:
+        return Nodes(self.core)
+
+    @cached_property
+    def caveats(self) -> Caveats:
+        return Caveats(self.engine)
+
+    @property
+    def is_partial(self) -> bool:
+        """Whether the input lacks the nodes of its cluster, or some of the pods on them."""
+        return self.facts.is_partial or (self.facts.is_dump and not self.view.nodes)
+
+    def manifest(self, workload: str) -> dict[str, Any] | None:
+        """That of the applied or dumped workload ``Kind/namespace/name``. Copy it before you edit it."""
+        applied = self.engine.api_server.workloads.applied
+        known = applied.get(workload) or applied.get(f"Volcano{workload}")
+        return dict(known.manifest) if known and known.manifest else self.facts.manifest(workload)
 
     @cached_property
     def queue_state(self) -> QueueState:
@@ -75,6 +99,13 @@ class Cluster:
         """The number of bound pods of each priority."""
         return Counter(pod.priority for pod in self.view.pods.values() if pod.node_name)
 
+    def priority_of(self, pod: Pod) -> int:
+        root = self.root_of(pod)
+        return pod.priority if root is None else root.effective_priority
+
+    def outranks_a_pod(self, pod: Pod) -> bool:
+        return any(other < max(self.priority_of(pod), pod.priority) for other in self.priorities)
+
     @cached_property
     def terminating(self) -> list[Pod]:
         return [pod for pod in self.view.pods.values() if pod.node_name and pod.deleting]
@@ -91,7 +122,8 @@ class Cluster:
             job
             for _, job in sorted(jobs.by_name.items())
             if (job.root is None or (any(group.min_resources for group in job.groups) and not jobs.started(job.root)))
-            and any(self.view.phase_of(job.root or pod.entity_key) == INQUEUE for pod in jobs.pending(job.pods))
+            and INQUEUE
+            in map(self.view.phase_of, [job.root] if job.root else (p.entity_key for p in jobs.pending(job.pods)))
         ]
 
     def root_of(self, pod: Pod) -> Group | None:
@@ -101,6 +133,14 @@ class Cluster:
     def queue_of(self, pod: Pod) -> str:
         own = pod.annotations.get(QUEUE_NAME) if self.jobs.in_sessions(pod) else ""
         return (self.root_of(pod) or pod).annotations.get(QUEUE_NAME) or own or DEFAULT_QUEUE
+
+    def queue_of_job(self, job: Job) -> str:
+        return self.queue_of(job.pods[0]) if job.pods else job.groups[0].annotations.get(QUEUE_NAME, DEFAULT_QUEUE)
+
+    def knows_queues(self, pod: Pod) -> bool:
+        """Whether the pod's scheduler refuses the jobs of a queue that is missing or closed."""
+        profile = self.view.profiles.get(pod.scheduler_name)
+        return profile is None or profile.fair_order is not None or self.has_queue_limits(pod)
 
     def entity_of(self, goal: Goal) -> EntityKey:
         """What the scheduler tries: the tree, or the first of a workload's ungrouped pods."""

@@ -11,23 +11,13 @@ from gangsched.why.cluster import Cluster, Finding
 from gangsched.why.jobs import Goal, size_of
 from gangsched.why.model import Cause
 from gangsched.why.nodes import Exclusion, requests_of, shapes_of, total_of
-from gangsched.why.queues import admitted_ahead, borrowers, guarantees, is_entitled, own_limit
+from gangsched.why.queues import admitted_ahead, borrowers, budget_holders, guarantees, is_entitled, own_limit
+from gangsched.why.reasons import RULES, is_counted
 from gangsched.why.wording import amount, counted, listed, number, per_unit
 from gangsched_framework.claims.of_pod import named_resource_claims, volume_claims
 from gangsched_framework.objects import Group, Pod
 from gangsched_framework.pod_spec import LabelSelector, PodAffinityTerm
 from gangsched_framework.resources import PODS
-
-_COUNTED_HERE = (
-    "Insufficient ",
-    "Too many pods",
-    "node(s) pod number exceeded",
-    "node(s) had untolerated taint",
-    "node(s) were unschedulable",
-    "node(s) didn't match Pod's node affinity",
-    "node(s) didn't satisfy plugin(s) [NodeAffinity]",
-)
-"""Reasons of Filter plugins that ``Nodes`` reports in more detail."""
 
 Verdict = tuple[Cause, str]
 
@@ -57,7 +47,7 @@ class _Shortage:
         self.short = [name for name, value in self.total.items() if value > self.nodes.free(name).sum()]
         self.short.sort(key=lambda name: self.nodes.free(name).sum() / self.total[name])
         self.resource = self.short[0] if self.short else self._scarcest()
-        self.filtered = {text: n for text, n in attempt.reasons.items() if not text.startswith(_COUNTED_HERE)}
+        self.filtered = {text: n for text, n in attempt.reasons.items() if not is_counted(text)}
         self.ahead = [] if self.left else admitted_ahead(cluster, goal, attempt)
         self.domain: list[int] | None = None
         self.outside_domain: list[Pod] = []
@@ -86,10 +76,10 @@ class _Shortage:
             details.append(
                 borrowers(self.cluster, self.pod, attempt.limit.resource if attempt.limit else self.resource)
             )
-        if cause == "queue":
-            details.append(guarantees(self.cluster, attempt))
-        if cause == "queue" and self.ahead:
-            details.append(f"Admitted before it and still waiting: {listed(job.name for job in self.ahead)}.")
+        if cause == "queue" or not attempt.enqueued:
+            details += budget_holders(self.cluster, self.goal, attempt)
+        if not attempt.enqueued and attempt.queue not in summary and not own_limit(self.cluster, self.needed, attempt):
+            details.append(f"Volcano's enqueue refuses it: {attempt.queue}.")
         if attempt.pipelined:
             details.append(self._terminating())
         if cause != "queue" and (limit := own_limit(self.cluster, self.needed, attempt)):
@@ -110,9 +100,9 @@ class _Shortage:
                 return "pod-too-large", self._too_large(pod)
         if self.attempt.refusal and self.attempt.pod is not None:
             pod, refusal = self.attempt.pod, self.attempt.refusal
-            claims = _rule_behind(refusal, pod) if "unbound immediate" in refusal else ""
+            claims = _rule_behind(refusal, pod)
             return "constraint", f"pod {pod.name}: {refusal}{claims}."
-        if (refused := self.attempt.pod) is not None and any("pod affinity" in reason for reason in self.filtered):
+        if (refused := self.attempt.pod) is not None and "pod affinity" in map(RULES.get, self.filtered):
             for label in (term.topology_key for term in refused.spec.pod_affinity.required):
                 if not nodes.domains(label):
                     return (
@@ -135,6 +125,9 @@ class _Shortage:
             if value > (most := self.nodes.allocatable(name).max()):
                 largest = f"the largest node has {number(name, most)}" if most else "no node has any"
                 return f"pod {pod.name} needs {amount(name, value)}; {largest}."
+            if value > (most := self.nodes.usable(name).max()):
+                left = f"DaemonSets leave at most {number(name, most)} on a node"
+                return f"pod {pod.name} needs {amount(name, value)}; {left}."
         wanted = " and ".join(amount(name, value) for name, value in requests.items() if name != PODS)
         return f"pod {pod.name} needs {wanted}; no node has all of that, even when empty."
 
@@ -150,7 +143,7 @@ class _Shortage:
         if limit is not None and limit.name != "capability" and not self.ahead:
             # minResources may ask for more than the pods do. A limit that is the cluster's size is not the queue's.
             size = self.nodes.allocatable(limit.resource).sum() / per_unit(limit.resource)
-            if max(limit.allowed, limit.requested) >= size:
+            if limit.requested > size or (limit.allowed >= size and not guarantees(cluster, attempt)):
                 return "capacity", f"the cluster is too small to admit it ({attempt.queue})."
         return "queue", f"{self._needs()}, which the nodes have free, but {attempt.queue}."
 
@@ -288,7 +281,7 @@ def _rule_behind(reason: str, pod: Pod) -> str:
         "volume": (f"claim {key.partition('/')[2]}" for key in volume_claims(pod)),
         "claim": (*named_resource_claims(spec), *(f"template {name}" for _, name in spec.resource_claim_templates)),
     }
-    named = next((listed(names) for words, names in rules.items() if words in reason.lower()), "")
+    named = listed(rules.get(RULES.get(reason, ""), ()))
     return f" ({named})" if named else ""
 
 

@@ -7,7 +7,7 @@ from typing import Any
 from attrs import asdict
 
 from gangsched.why.wording import BINARY_UNITS, in_bytes
-from gangsched_framework.objects import ClusterObject, Node, Pod, Queue, Taint
+from gangsched_framework.objects import ClusterObject, Node, Pod, PriorityClass, Queue, Taint
 from gangsched_framework.pod_spec import Toleration
 from gangsched_framework.resources import CPU, PODS, REQUESTED, Resources
 
@@ -37,10 +37,13 @@ def reference(obj: ClusterObject) -> dict[str, str]:
 
 
 def manifest_of(obj: ClusterObject) -> dict[str, Any]:
-    """A new Node or Queue as a manifest. A new pod is only named: it is a copy of a member of its group."""
+    """A new object as a manifest. A new pod is only named: it is a copy of a member of its group."""
     if isinstance(obj, Queue):
         head = {"apiVersion": "scheduling.volcano.sh/v1beta1", "kind": "Queue"}
         return {**head, "metadata": {"name": obj.name}, "spec": {"weight": obj.weight}}
+    if isinstance(obj, PriorityClass):
+        head = {"apiVersion": "scheduling.k8s.io/v1", "kind": "PriorityClass"}
+        return {**head, "metadata": {"name": obj.name}, "value": obj.value}
     if isinstance(obj, Pod):
         return {**reference(obj), "podGroup": obj.group_name}
     assert isinstance(obj, Node)

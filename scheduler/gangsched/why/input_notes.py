@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from gangsched.api import Engine
 from gangsched.engine.inspection import Inspector
 from gangsched.manifests import Loaded
+from gangsched.why.model import Simulator
 from gangsched_framework.objects import DEFAULT_QUEUE, QUEUE_NAME, ClusterObject, Node, Pod, PodGroup, Queue
 from gangsched_framework.volcano.tiers import VOLCANO
 
@@ -30,7 +30,7 @@ def dump_summary(loaded: Loaded) -> str:
     return f"{text}; skipped {skipped}" if skipped else text
 
 
-def unheeded_queues(engine: Engine, objects: Sequence[ClusterObject]) -> Iterator[str]:
+def unheeded_queues(engine: Simulator, objects: Sequence[ClusterObject]) -> Iterator[str]:
     """Warnings about Queues and minResources whose waiting pods go to a kube profile that does not enforce them."""
     queues = {obj.name: obj for obj in objects if isinstance(obj, Queue)}
     groups = {obj.key: obj for obj in objects if isinstance(obj, PodGroup)}
@@ -65,13 +65,21 @@ def unheeded_queues(engine: Engine, objects: Sequence[ClusterObject]) -> Iterato
                 yield f"Queue/{first}: spec.{field}: is not heeded, as profile {profile} lacks {' or '.join(plugins)}"
 
 
-def unheeded_by_volcano(engine: Engine, objects: Sequence[ClusterObject]) -> Iterator[str]:
+def unheeded_by_volcano(engine: Simulator, objects: Sequence[ClusterObject]) -> Iterator[str]:
     """Warnings about a Volcano configuration that serves no pod, and about groups that sessions only partly read."""
     if VOLCANO in Inspector(engine.core).profiles:
         return
     served = {pod.group_key for pod in objects if isinstance(pod, Pod) and pod.scheduler_name == VOLCANO}
     if not served and engine.config.volcano is not None:
         yield f"the Volcano configuration decides nothing, as no pod has schedulerName {VOLCANO}"
+    yield from unheeded_groups(engine, objects)
+
+
+def unheeded_groups(engine: Simulator, objects: Sequence[ClusterObject]) -> Iterator[str]:
+    """Warnings about the fields of groups that sessions do not read."""
+    if VOLCANO in Inspector(engine.core).profiles:
+        return
+    served = {pod.group_key for pod in objects if isinstance(pod, Pod) and pod.scheduler_name == VOLCANO}
     groups = [obj for obj in objects if isinstance(obj, PodGroup) and obj.key in served]
     for field, what in (("parent_name", "parent group"), ("topology_key", "topology constraint")):
         if names := [group.name for group in groups if getattr(group, field)]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 
 from attrs import define, field
 
@@ -14,6 +14,10 @@ from gangsched_framework.objects import COMPOSITE_POD_GROUP, POD, POD_GROUP, Ent
 from gangsched_framework.task_minimums import missing_by_task, task_of
 
 RUNNING, PARTLY_RUNNING, WAITING = "running", "partly running", "waiting"
+_ROLE_LABELS = (
+    *("training.kubeflow.org/replica-type", "jobset.sigs.k8s.io/replicatedjob-name", "ray.io/group", "spark-role"),
+    *("role", "app.kubernetes.io/component"),
+)
 
 
 def state_of(bound: int, pods: int) -> str:
@@ -43,13 +47,15 @@ class Job:
 class Jobs:
     """An index of a core's jobs. It is valid until the core changes."""
 
-    def __init__(self, core: Scheduler) -> None:
+    def __init__(self, core: Scheduler, held: Mapping[str, Pod] | None = None) -> None:
         self.view = Inspector(core)
+        self.pods = {**self.view.pods, **held} if held else self.view.pods
+        """With the ``held`` pods, which are not created yet."""
         self.forest = self.view.forest
         self.by_name: dict[str, Job] = {}
         self.members: dict[EntityKey, list[Pod]] = {}  # unlike the forest's, with the pods of unknown schedulers
         self._of_group: dict[EntityKey, Job] = {}
-        for pod in self.view.pods.values():
+        for pod in self.pods.values():
             if pod.group_key is not None:
                 self.members.setdefault(pod.group_key, []).append(pod)
             self.of_pod(pod).pods.append(pod)
@@ -164,7 +170,7 @@ class Jobs:
         """For the job, or a pod or group in it: the outermost minimum that is not met, or else all its pending pods."""
         key, pods = job.root, job.pods
         if part is not None and part.kind == POD:
-            pods = [self.view.pods[part.full_name]]
+            pods = [self.pods[part.full_name]]
             key = pods[0].group_key
         elif part is not None and part != job.root and self.of_group(part) is job:
             key, pods = part, self.below(part)
@@ -182,6 +188,13 @@ def belongs_to_node(pod: Pod) -> bool:
     return pod.owner is not None and pod.owner[0] in ("DaemonSet", "Node")
 
 
+def role_of(pod: Pod) -> str:
+    """The pod's task or replica type, such as ``worker``; '' if it has none."""
+    if (index := pod.labels.get("leaderworkerset.sigs.k8s.io/worker-index")) is not None:
+        return "leader" if index == "0" else "worker"
+    return next(filter(None, map(pod.labels.get, _ROLE_LABELS)), task_of(pod)).lower()
+
+
 def is_ungated(pod: Pod) -> bool:
     return not pod.scheduling_gates
 
@@ -196,6 +209,8 @@ class Goal:
     asked: EntityKey | None = None
     """The group that the user named, if it is below ``group``. It must reach its minimum too."""
 
-    def is_met(self, core: Scheduler) -> bool:
+    def is_met(self, core: Scheduler, jobs: Jobs | None = None) -> bool:
         bound = ((now := core.pod(pod.key)) is not None and bool(now.node_name) for pod in self.pending)
-        return all(bound) if self.group is None else any(bound) and Jobs(core).started(self.asked or self.group)
+        return (
+            all(bound) if self.group is None else any(bound) and (jobs or Jobs(core)).started(self.asked or self.group)
+        )

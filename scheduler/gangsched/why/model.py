@@ -2,16 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Container, Mapping, Sequence
 from typing import Any, Literal, Protocol, Self
 
-from attrs import frozen
+from attrs import fields, frozen
 
+from gangsched.config import SchedulerConfig
+from gangsched.documents.columns import duration
+from gangsched.engine.model.report import CycleReport, SkippedRetries
 from gangsched.engine.scheduler import Scheduler
+from gangsched.host.api_server import ApiServer
+from gangsched.manifests import Decoder
 from gangsched.why.documents import manifest_of, reference
-from gangsched.why.wording import fitted
+from gangsched.why.wording import fitted, listed, not_modelled_text
 from gangsched_framework.accounting.shares import SharesView
-from gangsched_framework.objects import ClusterObject, EntityKey
+from gangsched_framework.durations import SECOND
+from gangsched_framework.objects import ClusterObject, EntityKey, Pod, PriorityClass
 
 Cause = Literal[
     "quorum",
@@ -24,18 +30,33 @@ Cause = Literal[
     "constraint",
     "topology",
     "invalid",
+    "quota",
+    "unknown",
 ]
-MAX_LINES = 15
+MAX_LINES = 22
+"""With the command and the next prompt, one screen of 24 lines."""
 
 
 class Simulator(Protocol):
     """The part of ``gangsched.Engine`` that is used here."""
 
     core: Scheduler
+    config: SchedulerConfig
+    decoder: Decoder
+    api_server: ApiServer
+    on_report: list[Callable[[CycleReport], None]]
+    on_skipped: list[Callable[[SkippedRetries], None]]
 
     def fork(self) -> Self: ...
+    def reconfigure(self, config: SchedulerConfig, *, idle: bool | None = None) -> None: ...
     def apply(self, *sources: ClusterObject) -> None: ...
-    def delete(self, source: ClusterObject) -> None: ...
+    def delete(self, source: ClusterObject | Sequence[ClusterObject]) -> None: ...
+    def run_until(self, time: int, events: Callable[[], object], *, jump: bool) -> object: ...
+    def has_untried(self, tried: Container[EntityKey]) -> bool: ...
+    @property
+    def now(self) -> int: ...
+    @property
+    def bindings(self) -> Mapping[str, str]: ...
     def run(self) -> object: ...
     def shares(self) -> SharesView: ...
     @property
@@ -43,55 +64,145 @@ class Simulator(Protocol):
 
 
 @frozen
+class WorkloadEdit:
+    """A workload's edited ``manifest``, and the JSON patch (RFC 6902) that leads to it."""
+
+    manifest: Mapping[str, Any]
+    operations: tuple[Mapping[str, Any], ...]
+
+    def document(self) -> dict[str, Any]:
+        head, meta = {name: self.manifest[name] for name in ("apiVersion", "kind")}, self.manifest["metadata"]
+        namespace = meta.get("namespace") or "default"
+        return {**head, "namespace": namespace, "name": meta["name"], "jsonPatch": list(self.operations)}
+
+
+@frozen
+class ConfigEdit:
+    """An edited configuration, and what differs in it."""
+
+    config: SchedulerConfig
+    difference: Mapping[str, Any]
+
+
+@frozen
 class Change:
-    """Objects to create, update and delete. An update is the new object and the JSON merge patch that leads to it."""
+    """Objects to create, update and delete. An update is the new object and the JSON merge patch that leads to it.
+
+    Where a controller makes those objects, ``workloads`` holds the edits that the user makes instead. ``daemons`` are
+    the pods that DaemonSets start on added nodes.
+    """
 
     add: tuple[ClusterObject, ...] = ()
     patch: tuple[tuple[ClusterObject, Mapping[str, Any]], ...] = ()
     delete: tuple[ClusterObject, ...] = ()
+    workloads: tuple[WorkloadEdit, ...] = ()
+    configs: tuple[ConfigEdit, ...] = ()
+    daemons: tuple[Pod, ...] = ()
 
     @property
     def put(self) -> tuple[ClusterObject, ...]:
         """The created and the updated objects."""
         return (*self.add, *(obj for obj, _ in self.patch))
 
+    def then(self, other: Change) -> Change:
+        """This change, followed by ``other``."""
+        return Change(*(getattr(self, each.name) + getattr(other, each.name) for each in fields(Change)))
+
     def apply(self, engine: Simulator) -> None:
-        for obj in self.delete:
-            engine.delete(obj)
-        engine.apply(*self.put)
+        """Make the change in the engine."""
+        for edit in self.configs[-1:]:
+            engine.reconfigure(edit.config)
+        for workload in self.workloads:
+            engine.api_server.record_edit(workload.manifest, self.put)
+        for obj in self.add:
+            if isinstance(obj, PriorityClass):
+                engine.decoder.context.learn_priority_class(obj)
+        engine.delete(self.delete)
+        engine.apply(*self.put, *self.daemons)
 
     def document(self) -> dict[str, Any]:
+        """For JSON and YAML."""
         return {
             "add": [manifest_of(obj) for obj in self.add],
-            "patch": [{**reference(obj), "patch": patch} for obj, patch in self.patch],
+            "patch": [{**reference(obj), "patch": patch} for obj, patch in self.patch if patch],
             "delete": [reference(obj) for obj in self.delete],
+            "workloads": [edit.document() for edit in self.workloads],
+            "config": [dict(edit.difference) for edit in self.configs],
         }
 
 
 @frozen
 class Remedy:
-    """A change that starts the job. ``count`` is the smallest number that works, or the largest minimum."""
+    """A change that starts the job. ``count`` is the smallest number that works, or the largest minimum.
+
+    ``evicts`` names every pod that is evicted because of it. A remedy of the kind ``pair`` has two ``steps``.
+    """
 
     kind: str
     text: str
     change: Change
     count: int | None = None
+    evicts: tuple[str, ...] = ()
+    steps: tuple[Remedy, ...] = ()
 
     def apply(self, engine: Simulator) -> None:
         """Make the change. The job starts in the engine's next ``run``."""
         self.change.apply(engine)
 
     def document(self) -> dict[str, Any]:
-        count = {} if self.count is None else {"count": self.count}
-        return {"kind": self.kind, **count, "text": self.text, "change": self.change.document()}
+        """For JSON and YAML."""
+        steps = {"steps": [step._head() for step in self.steps]} if self.steps else {}
+        return {**self._head(), **steps, "evicts": list(self.evicts), "change": self.change.document()}
+
+    def _head(self) -> dict[str, Any]:
+        return {"kind": self.kind, **({} if self.count is None else {"count": self.count}), "text": self.text}
+
+
+@frozen
+class Forecast:
+    """When the job starts if no new job arrives. ``starts_in_seconds`` is None if there is a ``reason`` not to know.
+
+    ``after`` names the jobs whose end frees the room. ``position`` is the job's place, from 1, among the ``waiting``
+    jobs of its ``queue``, which is '' under a scheduler without queues.
+    """
+
+    starts_in_seconds: float | None = None
+    reason: str = ""
+    after: tuple[str, ...] = ()
+    queue: str = ""
+    position: int | None = None
+    waiting: int = 0
+
+    def text(self) -> str:
+        """One line for people."""
+        queue = f"queue {self.queue}" if self.queue else "the queue"
+        place = f"It is number {self.position:,} of {self.waiting:,} in {queue}. " if self.position else ""
+        if self.starts_in_seconds is None:
+            return f"{place}No start time: {self.reason}."
+        after = f", after the end of {listed(self.after)}" if self.after else ""
+        return f"{place}If no new job arrives, it starts in {duration(round(self.starts_in_seconds * SECOND))}{after}."
+
+    def document(self) -> dict[str, Any]:
+        """For JSON and YAML."""
+        return {
+            "startsInSeconds": self.starts_in_seconds,
+            "reason": self.reason or None,
+            "after": list(self.after),
+            "assumes": "no new job arrives",
+            "queue": self.queue or None,
+            "position": self.position,
+            "waiting": self.waiting,
+        }
 
 
 @frozen
 class Answer:
-    """Where a job stands once the scheduler has done all it can.
+    """Where a job stands once the scheduler has done all it can, or if it is ``observed``, where its cluster shows it.
 
-    ``state`` is ``running``, ``partly running``, ``waiting``, ``evicted`` or ``finished``. ``cause`` is None if
-    nothing waits. ``trials`` counts the forks that the search for remedies ran; it is None if there was no search.
+    ``state`` is ``running``, ``partly running``, ``waiting``, ``evicted``, ``finished`` or ``unknown``. ``cause`` is
+    None if nothing waits. ``reported`` quotes the cluster's conditions and events. ``not_modelled`` lists the rules
+    that bear on the job and were not judged. ``trials`` counts the forks that the search for remedies ran; it is None
+    if there was no search.
     """
 
     job: str
@@ -106,22 +217,32 @@ class Answer:
     rolled_back: tuple[str, ...] = ()
     remedies: tuple[Remedy, ...] = ()
     trials: int | None = None
+    observed: bool = False
+    reported: tuple[str, ...] = ()
+    not_modelled: tuple[str, ...] = ()
+    forecast: Forecast | None = None
 
     @property
     def brief(self) -> str:
         return f"{self.cause}: {self.summary}" if self.cause else self.summary
 
     def text(self, width: int = 120) -> str:
-        """At most 15 lines of ``width`` columns."""
+        """The answer for people, in ``width`` columns. Details are shortened to fit one screen; caveats are not."""
         head = f"{self.job} is {self.state} ({self.bound}/{self.pods} pods bound)"
         lines = [f"{head}: {self.cause}" if self.cause else head]
         lines += [f"  {line}" for line in (self.summary, *self.details, self.preemption) if line]
+        lines += [f"  The cluster says of {text}" for text in self.reported[:3]]
+        if self.forecast is not None and (self.forecast.position or self.forecast.starts_in_seconds is not None):
+            lines.append(f"  {self.forecast.text()}")
+        shortened = len(lines)
+        if self.not_modelled:
+            lines.append(not_modelled_text(self.not_modelled))
         if self.remedies:
             lines.append("What would start it (each was tried on a copy of the cluster):")
             lines += [f"  {number}. {remedy.text}" for number, remedy in enumerate(self.remedies, 1)]
-        elif self.trials is not None:
-            lines.append(f"The search found no single change that starts it ({self.trials} tried).")
-        return "\n".join(fitted(lines, width, MAX_LINES))
+        elif self.trials:
+            lines.append(f"The search found no change, and no pair of changes, that starts it ({self.trials} tried).")
+        return "\n".join(fitted(lines, width, MAX_LINES, shortened))
 
     def __str__(self) -> str:
         return self.text()
@@ -141,4 +262,8 @@ class Answer:
             "rolledBack": list(self.rolled_back),
             "remedies": [remedy.document() for remedy in self.remedies],
             "trials": self.trials,
+            "observed": self.observed,
+            "reported": list(self.reported),
+            "notModelled": list(self.not_modelled),
+            "forecast": self.forecast.document() if self.forecast else None,
         }

@@ -5,22 +5,12 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import NamedTuple
 
+from gangsched.host.lookup import SHORT_NAMES
 from gangsched.why.wording import listed
 from gangsched_framework.errors import GangschedError, did_you_mean
 from gangsched_framework.objects import Group, Pod
 
-_SHORT_NAMES = {
-    "po": "pod",
-    "no": "node",
-    "pg": "podgroup",
-    "cpg": "compositepodgroup",
-    "deploy": "deployment",
-    "rs": "replicaset",
-    "sts": "statefulset",
-    "lws": "leaderworkerset",
-    "vcjob": "job",
-    "vj": "job",
-}
+_SHORT_NAMES = SHORT_NAMES | {"vcjob": "job", "vj": "job", "quota": "resourcequota"}
 
 
 class Name(NamedTuple):

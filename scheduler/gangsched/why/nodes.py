@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Hashable, Iterable, Sequence
+from functools import cached_property
 
 import numpy as np
 from attrs import frozen
@@ -12,6 +13,7 @@ from numpy.typing import NDArray
 from gangsched.engine.inspection import Inspector
 from gangsched.engine.scheduler import Scheduler
 from gangsched.why.documents import amounts_of
+from gangsched.why.jobs import belongs_to_node
 from gangsched_framework.columns import Mask
 from gangsched_framework.objects import Node, Pod, PodSpec, Taint
 from gangsched_framework.resources import PODS
@@ -67,6 +69,7 @@ class Nodes:
         self.infos = self._view.node_infos()
         self.everywhere: Mask = np.ones(len(self.infos), bool)
         self._allocatable: dict[str, Amounts] = {}
+        self._usable: dict[str, Amounts] = {}
         self._free: dict[str, Amounts] = {}
         self._exclusions: dict[Hashable, dict[Exclusion, Mask]] = {}
         self._domains: dict[str, dict[str, list[int]]] = {}
@@ -76,6 +79,19 @@ class Nodes:
             self._allocatable[resource] = np.array([info.allocatable.get(resource) for info in self.infos], float)
         return self._allocatable[resource]
 
+    def usable(self, resource: str) -> Amounts:
+        """What is free on an empty node, which still runs its DaemonSet and static pods."""
+        if resource not in self._usable:
+            taken = np.zeros(len(self.infos))
+            for at, pod in self._daemons:
+                taken[at] += 1 if resource == PODS else pod.usage.requested.get(resource)
+            self._usable[resource] = np.maximum(self.allocatable(resource) - taken, 0)
+        return self._usable[resource]
+
+    @cached_property
+    def _daemons(self) -> list[tuple[int, Pod]]:
+        return [(at, pod) for at, info in enumerate(self.infos) for pod in info.pods.values() if belongs_to_node(pod)]
+
     def free(self, resource: str) -> Amounts:
         if resource not in self._free:
             used = np.array([info.requested(resource) for info in self.infos], float)
@@ -84,7 +100,7 @@ class Nodes:
 
     def slots(self, pod: Pod, *, empty: bool = False) -> Amounts:
         """How many such pods each node has the resources for, now or when it is ``empty``."""
-        have = self.allocatable if empty else self.free
+        have = self.usable if empty else self.free
         slots: Amounts = np.min([have(name) // value for name, value in requests_of(pod.spec).items()], axis=0)
         return slots
 
@@ -126,14 +142,14 @@ class Nodes:
             found = self._exclusions[key] = {}
             framework = self._view.profiles.get(pod.scheduler_name)
             for at, info in enumerate(self.infos):
-                for plugin, rule in _broken_rules(pod.spec, info.node):
+                for plugin, rule in broken_rules(pod.spec, info.node):
                     if framework is None or plugin in framework.plugins:
                         found.setdefault(rule, ~self.everywhere)[at] = True
                         break
         return self._exclusions[key]
 
 
-def _broken_rules(spec: PodSpec, node: Node) -> Iterable[tuple[str, Exclusion]]:
+def broken_rules(spec: PodSpec, node: Node) -> Iterable[tuple[str, Exclusion]]:
     """Each rule with its plugin. Upstream's messages name neither the taint nor the label."""
     for label, value in (spec.node_selector or {}).items():
         if node.labels.get(label) != value:

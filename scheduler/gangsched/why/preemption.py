@@ -14,7 +14,7 @@ from gangsched_framework.volcano.infos import PIPELINED
 
 def why_no_preemption(cluster: Cluster, goal: Goal, finding: Finding) -> str:
     """Empty for a job that is not tried at all."""
-    if not finding.needed:
+    if not finding.needed or finding.cause == "quota":
         return ""
     if finding.cause == "pod-too-large":
         return "Preemption cannot help: the pod fits no empty node."
@@ -36,7 +36,7 @@ def _in_cycle(cluster: Cluster, goal: Goal, finding: Finding) -> str:
         return "its preemptionPolicy is Never"
     if nominated := sorted({each.status.nominated_node_name for each in goal.pending} - {""}):
         return f"it is already nominated to {listed(nominated)}, and waits for the victims to end"
-    priority = pod.priority if root is None else root.effective_priority
+    priority = cluster.priority_of(pod)
     lower = sum(count for other, count in cluster.priorities.items() if other < priority)
     if not lower:
         return f"no running pod has a priority below {priority}"

@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Hashable
 from functools import cache
 from typing import TypeVar
 
-from gangsched.engine.inspection import Inspector
-from gangsched.why.jobs import Goal
+from attrs import evolve
+
+from gangsched.why.cluster import Cluster
+from gangsched.why.jobs import Goal, role_of
 from gangsched.why.model import Change, Remedy, Simulator
+from gangsched.why.nodes import requests_of
+from gangsched.why.rewriting import as_written
+from gangsched_framework.objects import Pod
 
 S = TypeVar("S", bound=Simulator)
 
@@ -30,39 +35,68 @@ def settled(engine: S, change: Change | None = None) -> S:
 
 
 class Prover:
-    """Trials start from ``engine`` as the user gave it, so they show what changing the input would do."""
+    """Trials start from the cluster as the user has ``given`` it, so they show what changing the input would do."""
 
-    def __init__(self, engine: Simulator, after_run: Simulator, goal: Goal) -> None:
-        self.engine, self.goal, self.trials = engine, goal, 0
+    def __init__(self, given: Cluster, after_run: Simulator, goal: Goal) -> None:
+        self.given, self.engine, self.goal, self.trials = given, given.engine, goal, 0
         own = {pod.key for pod in goal.pending}
-        self.alone = after_run.evicted == engine.evicted and all(
-            pod.node_name or key in own for key, pod in Inspector(engine.core).pods.items()
+        self.alone = after_run.evicted == self.engine.evicted and all(
+            pod.node_name or key in own for key, pod in given.pods.items()
         )
         """Nothing else was pending, so the run only wrote statuses. Trials start after it and need not repeat that."""
-        self._start = after_run if self.alone else engine
-        self.first_tried: Remedy | None = None
-        self.small = len(Inspector(engine.core).nodes) + len(Inspector(engine.core).pods) <= SMALL_CLUSTER
+        self.small = len(given.view.nodes) + len(given.pods) <= SMALL_CLUSTER
+        self._start = after_run if self.alone and not self.small else self.engine
+        self._evicted_anyway = after_run.evicted
+        self.failed: dict[str, Remedy] = {}
+        """The first candidate of each kind that did not start the job. A pair begins with one of them."""
 
     @property
     def exhausted(self) -> bool:
         return self.trials >= MAX_TRIALS * (5 if self.small else 1)
 
-    def works(self, remedy: Remedy, start: Simulator | None = None) -> bool:
-        self.trials += 1
-        self.first_tried = self.first_tried or remedy
-        return self.goal.is_met(settled(start or self._start, remedy.change).core)
-
-    def proved(self, remedy: Remedy) -> Remedy | None:
-        return remedy if self.works(remedy) else None
+    def proved(self, remedy: Remedy, start: Simulator | None = None) -> Remedy | None:
+        """The remedy as the user would make it, with its evictions; None if it does not start the job."""
+        found, usable = self._trial(remedy, start)
+        return found if usable else None
 
     def smallest(self, make: Callable[[int], Remedy], guess: int, most: int) -> Remedy | None:
         """The remedy of the smallest size from 1 to ``most`` that works."""
-        works = cache(lambda size: self.works(make(size)))
-        size = first_true(works, guess, most)
+        trial = cache(lambda size: self._trial(make(size)))
+        size = first_true(lambda size: trial(size)[0] is not None, guess, most)
         if size is not None and self.small:
             # More is not always better: two new nodes may go to a larger job that one would not have started.
-            size = next(filter(works, range(1, min(size, _SCANNED))), size)
-        return None if size is None else make(size)
+            size = next((less for less in range(1, min(size, _SCANNED)) if trial(less)[1]), size)
+        return trial(size)[0] if size is not None and trial(size)[1] else None
+
+    def _trial(self, remedy: Remedy, start: Simulator | None = None) -> tuple[Remedy | None, bool]:
+        """The remedy if the job reaches its minimum, and whether the job can then do its work."""
+        change = remedy.change if remedy.steps else as_written(self.given, remedy.change)
+        if change is None:
+            return None, False
+        self.trials += 1
+        remedy, fork = evolve(remedy, change=change), settled(start or self._start, change)
+        if not self.goal.is_met(fork.core):
+            self.failed.setdefault(remedy.kind, remedy)
+            return None, False
+        shrinks = any(step.kind == "lower-minimum" for step in (remedy, *remedy.steps))
+        return evolve(remedy, evicts=self._victims(fork)), not shrinks or self._every_role_runs(fork)
+
+    def _victims(self, fork: Simulator) -> tuple[str, ...]:
+        """Those that are evicted only with the change, or for this job."""
+        own = {self.goal.job.root, *(pod.entity_key for pod in self.goal.job.pods)}
+        new = ((key, by) for key, by in fork.evicted.items() if key not in self.engine.evicted)
+        return tuple(sorted(key for key, by in new if by in own or key not in self._evicted_anyway))
+
+    def _every_role_runs(self, fork: Simulator) -> bool:
+        """Pods that name no role differ in it if their workloads, requests or images differ."""
+
+        def role(pod: Pod) -> Hashable:
+            images = (each.image for each in pod.spec.containers)
+            return role_of(pod) or (pod.workload, *requests_of(pod.spec).items(), *images)
+
+        pods = self.goal.job.pods
+        bound = (pod for pod in pods if (now := fork.core.pod(pod.key)) is not None and now.node_name)
+        return set(map(role, bound)) == set(map(role, pods))
 
 
 def first_true(test: Callable[[int], bool], guess: int, most: int) -> int | None:

@@ -46,7 +46,7 @@ def own_limit(cluster: Cluster, pods: Sequence[Pod], attempt: Attempt) -> str:
         return ""
     name = cluster.queue_of(pods[0])
     queue = cluster.view.queues.get(name)
-    if name in attempt.queue and (queue or name != DEFAULT_QUEUE) and (closed := queue_refusal(name, queue)):
+    if cluster.knows_queues(pods[0]) and (queue or name != DEFAULT_QUEUE) and (closed := queue_refusal(name, queue)):
         return closed
     for queue, resource, required in exceeded(cluster, pods, attempt):
         if (limit := capability_of(queue, resource)) < cluster.nodes.allocatable(resource).sum():
@@ -71,13 +71,33 @@ def is_entitled(cluster: Cluster, pods: Sequence[Pod]) -> bool:
 def admitted_ahead(cluster: Cluster, goal: Goal, attempt: Attempt) -> list[Job]:
     """The waiting jobs whose minResources count against the limit at which enqueue has refused this one."""
     limit = attempt.limit
-    if limit is None or limit.requested > limit.allowed:
-        return []
-    if "enqueue" not in cluster.session[cluster.entity_of(goal)].refusals:
+    if limit is None or limit.requested > limit.allowed or attempt.enqueued:
         return []
     return [
-        job for job in cluster.admitted if job is not goal.job and limit.queue in ("", cluster.queue_of(job.pods[0]))
+        job
+        for job in cluster.admitted
+        if job is not goal.job and limit.queue in ("", *_lineage(cluster, cluster.queue_of_job(job)))
     ]
+
+
+def _lineage(cluster: Cluster, name: str) -> list[str]:
+    """The queue and its ancestors."""
+    names = [name]
+    while (queue := cluster.view.queues.get(names[-1])) is not None and (queue.parent or "root") not in names:
+        names.append(queue.parent or "root")
+    return names
+
+
+def budget_holders(cluster: Cluster, goal: Goal, attempt: Attempt) -> list[str]:
+    """Sentences on what takes from the limit that has refused the job, without running anything."""
+    ahead = admitted_ahead(cluster, goal, attempt)
+    waiting, empty = (listed(job.name for job in ahead if bool(job.pods) == has) for has in (True, False))
+    lines = (
+        guarantees(cluster, attempt),
+        waiting and f"Admitted before it and still waiting: {waiting}.",
+        empty and f"Admitted PodGroups without pods still reserve their minResources: {empty}.",
+    )
+    return list(filter(None, lines))
 
 
 def guarantees(cluster: Cluster, attempt: Attempt) -> str:

@@ -79,11 +79,11 @@ def _incomplete(queue: QueueState, pod: Pod) -> bool:
 
 
 def _why_incomplete(forest: Forest, key: EntityKey) -> str:
-    end, there = _end_of_climb(forest, key)
+    end, there = end_of_climb(forest, key)
     return f"{end} is its own ancestor" if there else f"{end} is not there"
 
 
-def _end_of_climb(forest: Forest, key: EntityKey) -> tuple[EntityKey, bool]:
+def end_of_climb(forest: Forest, key: EntityKey) -> tuple[EntityKey, bool]:
     """The group, at ``key`` or above, that is not there (False), or that climbing meets again (True)."""
     seen: dict[EntityKey, None] = {}
     while key not in seen:
@@ -99,7 +99,7 @@ def _hint(core: Scheduler, queue: QueueState, pod: Pod) -> str:
     """Which group an incomplete pod, or a group above it, was probably meant to name; '' when none is near."""
     if pod.group_key is None or pod.scheduler_name not in Inspector(core).profiles or not _incomplete(queue, pod):
         return ""
-    missing, there = _end_of_climb(Inspector(core).forest, pod.group_key)
+    missing, there = end_of_climb(Inspector(core).forest, pod.group_key)
     if there:
         return ""
     known = [group.key for group in Inspector(core).forest.groups()]

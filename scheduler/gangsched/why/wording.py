@@ -6,6 +6,7 @@ import textwrap
 from collections.abc import Iterable, Sequence
 
 from gangsched_framework.errors import on_one_line
+from gangsched_framework.quantity import UNIT
 from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, HUGE_PAGES, MEMORY, PODS
 
 _NOUNS = {CPU: "CPU", "nvidia.com/gpu": "GPU", PODS: "pod slot"}
@@ -40,18 +41,36 @@ def amount(resource: str, stored: float) -> str:
     return f"{text} {resource}"
 
 
+def quota_amount(name: str, nano_units: int) -> tuple[str, int]:
+    """The resource behind a ResourceQuota's ``name``, and the amount as ``Resources`` stores it."""
+    resource = name.removeprefix("requests.").removeprefix("limits.")
+    return resource, -(-nano_units * per_unit(resource) // UNIT)
+
+
+def quota_number(name: str, nano_units: int) -> str:
+    return number(*quota_amount(name, nano_units))
+
+
+def not_modelled_text(rules: Iterable[str]) -> str:
+    return "Not judged: " + " ".join(f"{rule.removesuffix('.')}." for rule in rules)
+
+
 def listed(names: Iterable[str], most: int = 3) -> str:
     """``a, b, c and 4 more``."""
     every = list(names)
     return ", ".join(every[:most]) + (f" and {len(every) - most:,} more" if len(every) > most else "")
 
 
-def fitted(paragraphs: Sequence[str], width: int, max_lines: int) -> list[str]:
-    """Wrap each paragraph. If that takes too many lines, the longest ones are cut."""
+def fitted(paragraphs: Sequence[str], width: int, max_lines: int = 0, shortened: int = 0) -> list[str]:
+    """Wrap each paragraph. If that takes too many lines, the longest of the first ``shortened`` are cut."""
     wrapped = [
         textwrap.wrap(on_one_line(text), max(width, 20), subsequent_indent="     ", break_on_hyphens=False)
         for text in paragraphs
     ]
-    while sum(map(len, wrapped)) > max_lines and len(longest := max(wrapped, key=len)) > 1:
+    while sum(map(len, wrapped)) > max_lines and len(longest := max(wrapped[:shortened], key=len, default=[])) > 1:
         longest[-2:] = [longest[-2][: width - 3] + "..."]
     return [line for lines in wrapped for line in lines]
+
+
+def with_caveats(text: str, rules: Sequence[str], width: int) -> str:
+    return "\n".join((text, "", *fitted([not_modelled_text(rules)], width))) if rules else text

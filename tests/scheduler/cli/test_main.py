@@ -59,7 +59,7 @@ def test_every_verb_tells_its_exit_codes(verb: str) -> None:
 ERRORS = {
     "an unknown verb": (("rnu",), "gangsched: No such command 'rnu'"),
     "an unknown option": (("run", "--oncee"), "No such option '--oncee'"),
-    "nothing to run": (("run",), "gangsched run: nothing to run: name manifests with -f FILE"),
+    "nothing to run": (("run",), "gangsched run: no cluster given: name manifests with -f FILE"),
     "an unknown output": (("run", "-f", "x", "-o", "xml"), "'xml' is not one of"),
     "a misspelt output": (("run", "-f", "x", "-o", "jsn"), """'yaml'; did you mean "json"?; see"""),
     "a misspelt subject": (("top", "queus"), """'queues', 'jobs'; did you mean "queues"?; see gangsched top --help"""),

@@ -41,7 +41,7 @@ def test_the_python_example_runs():
 def test_each_cause_has_an_example(cause):
     (job,) = gangsched_json("why", "-f", "cluster.yaml", f"{cause}.yaml")["jobs"]
     assert (job["job"], job["cause"]) == (TRAIN, cause)
-    assert f"bound): {cause}\n" in PAGE
+    assert f"| `{cause}` |" in PAGE
 
 
 def test_the_nodes_of_a_remedy_are_manifests_that_start_the_job():

@@ -39,7 +39,7 @@ def gang(name, size, scheduler="default-scheduler", queue="default", **fields):
     ("size", "queue", "cause", "remedy"),
     [
         (5, Queue("a"), "capacity", ("add-nodes", 1)),
-        (5, Queue("a", capability={"cpu": 4 * 10**9}), "capacity", ("lower-minimum", 2)),
+        (5, Queue("a", capability={"cpu": 4 * 10**9}), "capacity", ("pair", None)),
         (3, Queue("a", capability={"cpu": 4 * 10**9}), "queue", ("raise-queue-limit", 6)),
         (3, Queue("a", state="Closed"), "queue", ("open-queue", None)),
         (3, Queue("other"), "queue", ("create-queue", None)),
@@ -82,10 +82,16 @@ def test_a_circle_of_parents_is_invalid():
 
 
 @both
+def test_two_causes_take_a_pair_of_changes(scheduler):
+    (pair,) = cluster(*gang("g", 5, scheduler, scheduling_gates=("hold",))).why("g").remedies
+    assert [(step.kind, step.count) for step in pair.steps] == [("remove-gates", None), ("add-nodes", 1)]
+
+
+@both
 def test_a_search_without_result_says_so_and_names_the_next_cause(scheduler):
-    text = cluster(*gang("g", 5, scheduler, scheduling_gates=("hold",))).why("g").text(200)
-    assert "the next cause is capacity" in text
-    assert text.endswith("The search found no single change that starts it (1 tried).")
+    answer = cluster(*gang("g", 5, scheduler, "missing", scheduling_gates=("hold",))).why("g")
+    assert "the next cause is capacity" in answer.text(200)
+    assert answer.text(200).endswith(f"no change, and no pair of changes, that starts it ({answer.trials} tried).")
 
 
 def test_a_child_that_fits_is_told_which_sibling_failed():

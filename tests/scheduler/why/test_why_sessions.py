@@ -27,7 +27,7 @@ def test_an_admitted_job_that_cannot_start_blocks_admission_on_an_idle_cluster()
     answer = cluster(DEFAULT, *stuck, *job("j", 2, min_resources=amounts(cpu=2))).why("j")
     assert answer.cause == "queue"
     assert answer.details == ("Admitted before it and still waiting: podgroup/default/stuck.",)
-    assert answer.remedies[0].text == "wait for podgroup/default/stuck to end"
+    assert answer.remedies[0].text == "delete podgroup/default/stuck (admitted, but cannot start)"
 
 
 def test_volcanos_queues_do_not_concern_a_kube_pod():
@@ -60,7 +60,7 @@ def test_why_reclaim_does_not_help(deserved, reclaimable, reason):
 def test_a_missing_action(actions, cpu, missing):
     answer = cluster(conf(actions, "gang"), *job("j", 2, cpu=cpu)).why("j")
     assert answer.brief.startswith(f"no-scheduler: only Volcano's action {missing} binds")
-    assert not answer.remedies
+    assert [each.text for each in answer.remedies] == [f"in Volcano's configuration, add the action {missing}"]
 
 
 def test_a_plugin_that_never_finds_the_job_ready():

@@ -8,7 +8,6 @@ from collections.abc import Container, Hashable, Iterator, Sequence
 
 from gangsched.api import Engine
 from gangsched.documents.columns import fitted_columns
-from gangsched.engine.inspection import Inspector
 from gangsched.why.ask import waiting_jobs
 from gangsched.why.cluster import Cluster
 from gangsched.why.jobs import PARTLY_RUNNING, RUNNING, WAITING, Job, Jobs, state_of
@@ -36,8 +35,10 @@ def run_summary(engine: Engine, had_pods: Container[EntityKey | None], width: in
         ("PODS", "STATE", "NODES OR CAUSE"): list(_pod_rows(ordered, answers)),
         ("FOR", "EVICTED"): [(by, listed(keys)) for by, keys in victims.items()],
     }
-    parts = [_head(engine, [job for job in ordered if job.pods or job in answers])]
+    parts = [_head(cluster, [job for job in ordered if job.pods or job in answers])]
     parts += [fitted_columns([header, *rows], width) for header, rows in tables.items() if rows]
+    if simulated := sum(cluster.facts.is_observed(cluster.pods[key]) for key in engine.bindings):
+        parts.append(f"Simulated: the model binds {counted(simulated, 'pod')} that the cluster has not bound.")
     if answers:
         parts.append("Remedies: gangsched why KIND/NAME. The scheduler's own messages: -o wide.")
     return "\n\n".join(parts)
@@ -47,9 +48,9 @@ def _bound(pods: Sequence[Pod]) -> int:
     return sum(bool(pod.node_name) for pod in pods)
 
 
-def _head(engine: Engine, jobs: Sequence[Job]) -> str:
-    view = Inspector(engine.core)
-    head = f"{_bound([*view.pods.values()]):,} of {counted(len(view.pods), 'pod')} bound"
+def _head(cluster: Cluster, jobs: Sequence[Job]) -> str:
+    view, engine = cluster.view, cluster.engine
+    head = f"{_bound([*view.pods.values()]):,} of {counted(len(cluster.pods), 'pod')} bound"
     head += f", {len(engine.evicted):,} evicted" if engine.evicted else ""
     states = Counter(state_of(_bound(job.pods), len(job.pods)) for job in jobs)
     counts = ", ".join(f"{states[state]:,} {state}" for state in (RUNNING, PARTLY_RUNNING, WAITING) if states[state])

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
@@ -129,7 +130,9 @@ class _Viewer:
         self._engine = engine
         self._seen = seen
         self._forest = Inspector(engine.core).forest
-        self._pods = dict(sorted(Inspector(engine.core).pods.items()))
+        self._held, self._rules = engine.api_server.admission.held, engine.api_server.admission.rules()
+        self._held_of = Counter(pod.group_key for pod in self._held.values())
+        self._pods = dict(sorted({**Inspector(engine.core).pods, **self._held}.items()))
         self._states: dict[EntityKey, tuple[str, EntityState]] = {}
         for name, entities in (("active", state.active), ("backoff", state.backoff), ("parked", state.parked)):
             self._states.update({entity.key: (name, entity) for entity in entities})
@@ -203,7 +206,8 @@ class _Viewer:
             status = early.root
         code = status.code.value if status else PENDING
         message = status.message if status else ""
-        yield GroupView(key, depth, code, bound, len(members), message, self._scheduled(key))
+        pods = len(members) + sum(self._held_of[leaf] for leaf in self._leaves(key))
+        yield GroupView(key, depth, code, bound, pods, message, self._scheduled(key))
         for child in self._forest.children(key):
             if not self._circular(child):
                 yield from self._groups(child, depth + 1)
@@ -234,6 +238,8 @@ class _Viewer:
         return PodView(pod.key, pod.group_name, PENDING, "", nominated, (), self._why_untried(pod))
 
     def _why_untried(self, pod: Pod) -> str:
+        if pod.key in self._held and (obstacle := self._rules.obstacle(pod)) is not None:
+            return f"is not created: {obstacle.text}"
         if reason := why_not_queued(self._engine.core, self._queue, pod):
             return reason
         root = pod.entity_key if pod.group_key is None else self._root(pod.group_key)

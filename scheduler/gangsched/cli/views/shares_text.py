@@ -33,7 +33,8 @@ def queues_text(view: SharesView, *, wide: bool) -> str:
     for queue in view.queues:
         rows += _queue_rows(queue, wide)
     right = (1, 2, 4, 6, 7, 8, *((9, 10, 11) if wide else ()))
-    parts = [f"policy: {view.policy}", columns(rows, right)]
+    policy = view.policy.replace("Proportion measures", "the shares follow Proportion and do not affect scheduling")
+    parts = [f"policy: {policy}", columns(rows, right)]
     parts += [queue.refusal for queue in view.queues if queue.refusal]
     if wide and view.rounds:
         parts.append("\n".join(("rounds of water-filling:", *_rounds(view))))

@@ -7,12 +7,16 @@ from collections.abc import Sequence
 from gangsched.documents.columns import duration, fitted_columns
 from gangsched.replay.waits import Wait
 from gangsched.why.model import Answer
+from gangsched.why.wording import with_caveats
 
 
-def waiting_text(answers: Sequence[Answer], width: int) -> str:
+def waiting_text(answers: Sequence[Answer], width: int, namespace: str | None = None) -> str:
     """One line for each job."""
+    if not answers:
+        return f"No job waits in namespace {namespace}." if namespace else "No job waits."
     rows = [(answer.job, f"{answer.bound}/{answer.pods}", answer.brief) for answer in answers]
-    return fitted_columns([("JOB", "BOUND", "CAUSE"), *rows], width, wrap=False) if rows else "No job waits."
+    rules = list(dict.fromkeys(rule for answer in answers for rule in answer.not_modelled))
+    return with_caveats(fitted_columns([("JOB", "BOUND", "CAUSE"), *rows], width, wrap=False), rules, width)
 
 
 def wait_text(wait: Wait, width: int) -> str:

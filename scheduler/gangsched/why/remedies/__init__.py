@@ -2,15 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Container, Iterator, Mapping
+from itertools import islice
+
+from attrs import evolve
 
 from gangsched.why.cluster import Cluster, Finding
+from gangsched.why.diagnosis import diagnose
 from gangsched.why.model import Cause, Remedy
-from gangsched.why.proof import Prover
+from gangsched.why.proof import Prover, settled
+from gangsched.why.remedies.edit_config import change_config
 from gangsched.why.remedies.edit_job import (
     add_members,
     align_priority,
+    create_in_parallel,
     lower_minimum,
+    raise_priority,
     relax_node_rules,
     relax_pod_rules,
     remove_gates,
@@ -18,33 +25,88 @@ from gangsched.why.remedies.edit_job import (
     set_scheduler,
 )
 from gangsched.why.remedies.edit_nodes import add_nodes, uncordon
-from gangsched.why.remedies.edit_queue import open_queue, raise_limit, raise_weight
-from gangsched.why.remedies.wait import wait_for
+from gangsched.why.remedies.edit_queue import (
+    allow_reclaim,
+    lower_guarantee,
+    open_queue,
+    raise_deserved,
+    raise_limit,
+    raise_weight,
+)
+from gangsched.why.remedies.edit_quota import raise_quota
+from gangsched.why.remedies.wait import delete_stuck, wait_for
+from gangsched.why.wording import counted, listed
+from gangsched_framework.objects import EntityKey
 
-MAX_REMEDIES = 3
-_FOR_RESOURCES = (add_nodes, lower_minimum, wait_for)
+MAX_REMEDIES = 4
+_FOR_RESOURCES = (add_nodes, change_config, raise_deserved, allow_reclaim, raise_priority, wait_for, lower_minimum)
+_FOR_QUEUES = (open_queue, delete_stuck, raise_limit, raise_quota, lower_guarantee, change_config, raise_deserved)
 _BY_CAUSE: Mapping[Cause | None, tuple[Callable[[Cluster, Finding, Prover], Iterator[Remedy | None]], ...]] = {
-    "quorum": (add_members, lower_minimum),
+    "quorum": (create_in_parallel, add_members, lower_minimum),
     "gated": (remove_gates,),
-    "no-scheduler": (set_scheduler,),
+    "no-scheduler": (set_scheduler, change_config),
     "invalid": (align_priority,),
-    "queue": (open_queue, raise_limit, raise_weight, lower_minimum, wait_for, add_nodes),
+    "quota": (raise_quota, wait_for, lower_minimum),
+    "queue": (*_FOR_QUEUES, allow_reclaim, raise_weight, raise_priority, wait_for, add_nodes, lower_minimum),
     "pod-too-large": (add_nodes, lower_minimum),
     "capacity": _FOR_RESOURCES,
     "fragmentation": _FOR_RESOURCES,
     "constraint": (uncordon, relax_node_rules, relax_pod_rules, *_FOR_RESOURCES),
-    "topology": (*_FOR_RESOURCES, remove_topology),
+    "topology": (add_nodes, remove_topology, *_FOR_RESOURCES[1:]),
 }
+_SECOND_ONLY = ("lower-minimum", "wait-for-jobs")
+"""Their size follows from the other change, so a pair does not begin with them."""
 
 
 def find_remedies(cluster: Cluster, finding: Finding, prover: Prover) -> tuple[Remedy, ...]:
     """The first candidate that works of each kind that suits the cause."""
-    found: list[Remedy] = []
+    return tuple(map(_naming_victims, islice(_search(cluster, finding, prover), MAX_REMEDIES)))
+
+
+def _search(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy]:
+    if not finding.needed and finding.cause in ("queue", "constraint"):  # no pod of it is tried
+        return
     for candidates in _BY_CAUSE.get(finding.cause, ()):
         for remedy in candidates(cluster, finding, prover):
-            found += [remedy] if remedy else []
-            if len(found) == MAX_REMEDIES or prover.exhausted:
-                return tuple(found)
+            if remedy:
+                yield remedy
+            if prover.exhausted:
+                return
             if remedy:
                 break
-    return tuple(found)
+
+
+def find_pair(
+    finding: Finding, prover: Prover, part: EntityKey | None, known: Container[str]
+) -> tuple[tuple[Remedy, ...], list[str]]:
+    """A job may wait for two reasons. Make a change that failed alone, ask again, and prove both changes together.
+
+    Returns one pair, or none and a sentence on the cause that shows after the first change. The ``known`` kinds
+    work alone, so they end no pair.
+    """
+    next_causes = []
+    for first in [remedy for kind, remedy in prover.failed.items() if kind not in _SECOND_ONLY]:
+        changed = prover.engine.fork()
+        first.apply(changed)
+        cluster = Cluster(settled(changed))
+        job = cluster.jobs.by_name.get(prover.goal.job.name)
+        if job is None or not (goal := cluster.jobs.goal(job, part)).pending:
+            continue
+        then, inner = diagnose(cluster, goal), Prover(Cluster(changed), cluster.engine, goal)
+        inner.trials = prover.trials + 1
+        second = next((each for each in _search(cluster, then, inner) if each.kind not in known), None)
+        prover.trials = inner.trials
+        if second is not None:
+            both = Remedy("pair", f"{first.text}, and {second.text}", first.change.then(second.change))
+            if pair := prover.proved(evolve(both, steps=(first, second))):
+                return (_naming_victims(pair),), []
+        if then.cause not in (None, finding.cause):
+            next_causes.append(f"If you {first.text}, the next cause is {then.cause}: {then.summary}")
+        if prover.exhausted:
+            break
+    return (), next_causes[:1]
+
+
+def _naming_victims(remedy: Remedy) -> Remedy:
+    victims = f"; this evicts {counted(len(remedy.evicts), 'pod')}: {listed(remedy.evicts, 4)}"
+    return evolve(remedy, text=remedy.text + victims) if remedy.evicts else remedy

@@ -9,14 +9,27 @@ from typing import Any
 
 from attrs import evolve
 
-from gangsched.engine.inspection import Inspector
+from gangsched.manifests.facts import ORDERED, workload_key
+from gangsched.manifests.marks import missing_for
 from gangsched.why.cluster import Cluster, Finding
 from gangsched.why.documents import fields_of, quantity
-from gangsched.why.model import Change, Remedy
+from gangsched.why.edits import json_patch
+from gangsched.why.jobs import belongs_to_node
+from gangsched.why.model import Change, Remedy, WorkloadEdit
 from gangsched.why.nodes import Exclusion
 from gangsched.why.proof import Prover
+from gangsched.why.reasons import RULES
 from gangsched.why.wording import counted, listed, per_unit
-from gangsched_framework.objects import KUBE_GROUP_API, POD_GROUP, EntityKey, Group, Pod, PodSpec, PodStatus
+from gangsched_framework.objects import (
+    KUBE_GROUP_API,
+    POD_GROUP,
+    EntityKey,
+    Group,
+    Pod,
+    PodSpec,
+    PodStatus,
+    PriorityClass,
+)
 from gangsched_framework.pod_spec import Toleration
 from gangsched_framework.quantity import UNIT
 from gangsched_framework.task_minimums import task_of
@@ -24,15 +37,26 @@ from gangsched_framework.task_minimums import task_of
 SpecEdit = tuple[PodSpec, dict[str, Any]]
 """A new spec, and the patch of ``spec`` that leads to it."""
 _NOT_REQUIRED = {"requiredDuringSchedulingIgnoredDuringExecution": None}
+_NEVER_TOLERATED = (
+    *("node.kubernetes.io/", "node.cloudprovider.kubernetes.io/", "node.cluster.x-k8s.io/", "readiness.k8s.io/"),
+    *(f"node-role.kubernetes.io/{role}" for role in ("control-plane", "controlplane", "master", "etcd", "infra")),
+    *("CriticalAddonsOnly", "components.gke.io/", "ToBeDeletedByClusterAutoscaler", "DeletionCandidateOf"),
+    *("karpenter.sh/disrupt", "karpenter.sh/unregistered", "aws-node-termination-handler/", "weave.works/kured"),
+    *("cloud.google.com/impending-node-termination", "startup-taint.", "status-taint.", "ignore-taint."),
+)
+"""Beginnings of the taints of nodes that run the control plane, are broken or not ready, or are about to be deleted."""
+_CONTROLLERS = (".k8s.io", "x-k8s.io", "kubernetes.io", "volcano.sh", "openshift.io", "kubevirt.io", "gke.io")
+"""Endings of the domains whose scheduling gates a controller sets and removes."""
+_HIGHEST_USER_PRIORITY = 1_000_000_000
 
 
 def _as_given(prover: Prover, pods: Iterable[Pod]) -> list[Pod]:
     """The pods without the status that the diagnosis wrote on its fork."""
-    return [Inspector(prover.engine.core).pods[pod.key] for pod in pods]
+    return [prover.given.pods[pod.key] for pod in pods]
 
 
 def _group_as_given(prover: Prover, key: EntityKey) -> Group:
-    group = Inspector(prover.engine.core).forest.group(key)
+    group = prover.given.view.forest.group(key)
     assert group is not None
     return group
 
@@ -41,7 +65,7 @@ def _group_as_given(prover: Prover, key: EntityKey) -> Group:
 
 
 def lower_minimum(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
-    """Of the group that failed, or else of a group above it."""
+    """Of the group that failed, or else of a group above it. Only a gang of two goes down to one pod."""
     jobs, left = cluster.jobs, finding.left
     for each in jobs.forest.climb(finding.group, 4) if finding.group else ():
         group = _group_as_given(prover, each.key)
@@ -50,7 +74,8 @@ def lower_minimum(cluster: Cluster, finding: Finding, prover: Prover) -> Iterato
             guess = jobs.missing(group.key, lambda _: True)
         else:
             guess = len(left) or lacks - finding.attempt.placed
-        yield prover.smallest(partial(_lowered, group), guess, min(lacks, group.required) - 1)
+        least = 2 if group.kind == POD_GROUP and group.required > 2 else 1
+        yield prover.smallest(partial(_lowered, group), guess, min(lacks - 1, group.required - least))
 
 
 def _lowered(group: Group, by: int) -> Remedy:
@@ -64,9 +89,10 @@ def _lowered(group: Group, by: int) -> Remedy:
         scaled = {r: n * per_unit(r) * minimum // (group.required * UNIT) for r, n in group.min_resources.items()}
         new = evolve(new, min_resources={name: value * UNIT // per_unit(name) for name, value in scaled.items()})
         spec["minResources"] = {name: quantity(name, value) for name, value in scaled.items()}
-        text += ", and minResources with it"
+        text += "" if group.workload else ", and minResources with it"
     if len(group.min_task_member) > 1 and minimum < sum(group.min_task_member.values()) <= group.required:
         text += " (the minimums of its tasks then no longer apply)"
+    text += "; the job must be able to run at that size"
     return Remedy("lower-minimum", text, Change(patch=((new, {"spec": spec}),)), minimum)
 
 
@@ -81,7 +107,7 @@ def add_members(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[
         return
     names = (f"{key.name}-new-{n}" for n in count(1) if not cluster.core.pod(f"{key.full_name}-new-{n}"))
     pods = tuple(
-        evolve(model, name=name, uid=f"{model.uid}+{name}", node_name="", status=PodStatus())
+        evolve(model, name=name, uid=f"Pod|{model.namespace}/{name}#1", node_name="", status=PodStatus())
         for _, name in zip(range(missing), names, strict=False)
     )
     text = f"create {counted(missing, 'more pod')} like {model.name}"
@@ -100,7 +126,20 @@ def remove_topology(_cluster: Cluster, _finding: Finding, prover: Prover) -> Ite
 # --- pods -----------------------------------------------------------------------------------------------------------
 
 
-def remove_gates(_cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
+def create_in_parallel(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
+    key = workload_key(finding.left[0]) if finding.left else ""
+    if cluster.facts.holds.get(key) == ORDERED and (manifest := cluster.manifest(key)):
+        edited = {**manifest, "spec": {**manifest["spec"], "podManagementPolicy": "Parallel"}}
+        change = Change(workloads=(WorkloadEdit(edited, tuple(json_patch(manifest, edited))),))
+        yield prover.proved(Remedy("create-in-parallel", "set podManagementPolicy to Parallel", change))
+
+
+def remove_gates(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
+    """Only gates that the user wrote. In a real cluster, nothing shows that a gate is not a controller's."""
+    gates = {gate for pod in finding.left for gate in pod.scheduling_gates}
+    known = any(missing_for(gate) or gate.partition("/")[0].endswith(_CONTROLLERS) for gate in gates)
+    if known or any(map(cluster.facts.is_observed, finding.left)):
+        return
     if pods := _as_given(prover, finding.left):
         patch = tuple((evolve(pod, scheduling_gates=()), {"spec": {"schedulingGates": None}}) for pod in pods)
         text = f"remove the scheduling gates of {listed(pod.name for pod in pods)}"
@@ -108,7 +147,7 @@ def remove_gates(_cluster: Cluster, finding: Finding, prover: Prover) -> Iterato
 
 
 def set_scheduler(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
-    for name in cluster.view.profiles:
+    for name in cluster.view.profiles if finding.left else ():
         change = _recreated(prover, finding.left, {"schedulerName": name}, scheduler_name=name)
         yield prover.proved(Remedy("set-scheduler", f"set schedulerName to {name}", change))
 
@@ -122,6 +161,43 @@ def align_priority(cluster: Cluster, _finding: Finding, prover: Prover) -> Itera
         change = _recreated(prover, pods, spec, priority=value, priority_class_name=name)
         text = f"give {listed(pod.name for pod in pods)} the priority of the group, {value}"
         yield prover.proved(Remedy("set-priority", text, change))
+
+
+def raise_priority(cluster: Cluster, _finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
+    """To the lowest PriorityClass that starts the job, by preemption or by passing other jobs."""
+    job = prover.goal.job
+    if any(pod.node_name for pod in _as_given(prover, job.pods)):  # it would have to be submitted again
+        return
+    for chosen in _higher_classes(cluster, prover):
+        fields: dict[str, Any] = {"priority": chosen.value, "priority_class_name": chosen.name}
+        spec = {"priority": None, "priorityClassName": chosen.name}
+        pods = _recreated(
+            prover, job.pods, {**spec, "preemptionPolicy": None}, preemption_policy=chosen.preemption_policy, **fields
+        )
+        groups = (evolve(_group_as_given(prover, each.key), uid=f"{each.uid}+", **fields) for each in job.groups)
+        change = Change(patch=tuple((group, {"spec": spec}) for group in groups)).then(pods)
+        text = f"raise its priority to {chosen.value} with priorityClassName {chosen.name}"
+        if chosen.name not in cluster.view.priority_classes and chosen.name == f"priority-{chosen.value}":
+            change, text = (
+                evolve(change, add=(chosen,)),
+                f"raise its priority to {chosen.value} with a new PriorityClass",
+            )
+        yield prover.proved(Remedy("raise-priority", text, change, chosen.value))
+
+
+def _higher_classes(cluster: Cluster, prover: Prover) -> list[PriorityClass]:
+    """The classes above the job's, or else a new one. A cluster in which nobody uses priorities gets none."""
+    pod = prover.goal.pending[0]
+    used = {(each.priority_class_name, each.priority) for each in cluster.pods.values() if not belongs_to_node(each)}
+    classes = {name: PriorityClass(name, value) for name, value in sorted(used) if name}  # a dump seldom holds them
+    classes |= cluster.view.priority_classes
+    own = cluster.priority_of(pod)
+    higher = [each for each in classes.values() if own < each.value <= _HIGHEST_USER_PRIORITY]
+    higher.sort(key=lambda each: (each.value, each.name))
+    values = {value for _, value in used if value < _HIGHEST_USER_PRIORITY}
+    if any(values) and max(values) >= max([own, *(each.value for each in higher)]):
+        higher.append(PriorityClass(f"priority-{max(values) + 1}", max(values) + 1))
+    return higher if len(higher) <= 4 else [*higher[:3], higher[-1]]
 
 
 def _recreated(prover: Prover, pods: Iterable[Pod], spec: dict[str, Any], **fields: Any) -> Change:
@@ -140,8 +216,7 @@ def _with_specs(prover: Prover, kind: str, text: str, edit: Callable[[PodSpec], 
 def relax_node_rules(_cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
     for rule in finding.exclusions[:4]:
         if rule.kind == "taint":
-            # Taints such as not-ready and disk-pressure mark a broken node, which no job should tolerate.
-            if not any(taint.key.startswith("node.kubernetes.io/") for taint in rule.taints):
+            if not any(t.key.startswith(_NEVER_TOLERATED) or t.key.endswith("not-ready") for t in rule.taints):
                 text = f"add a toleration for {rule.text}"
                 yield _with_specs(prover, "add-toleration", text, partial(_without_rule, rule))
         elif rule.kind != "cordon":
@@ -164,7 +239,7 @@ def _without_rule(rule: Exclusion, spec: PodSpec) -> SpecEdit:
 
 def relax_pod_rules(_cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
     for rule in ("pod anti-affinity", "pod affinity", "topology spread"):
-        if any(rule in reason for reason in finding.attempt.reasons):
+        if rule in map(RULES.get, finding.attempt.reasons):
             kind = "remove-spread" if rule == "topology spread" else "remove-affinity"
             yield _with_specs(prover, kind, f"remove the required {rule}", partial(_without_pod_rule, rule))
 

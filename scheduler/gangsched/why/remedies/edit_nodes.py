@@ -10,11 +10,11 @@ from math import ceil
 import numpy as np
 from attrs import evolve
 
-from gangsched.engine.inspection import Inspector
 from gangsched.why.cluster import Cluster, Finding
+from gangsched.why.daemons import daemons_for, on_nodes
 from gangsched.why.documents import amounts_of
 from gangsched.why.model import Change, Remedy
-from gangsched.why.nodes import CORDON, requests_of, shapes_of
+from gangsched.why.nodes import CORDON, requests_of, shapes_of, total_of
 from gangsched.why.proof import Prover
 from gangsched.why.wording import amount, counted, listed, per_unit
 from gangsched_framework.objects import Node, Pod
@@ -41,25 +41,30 @@ def add_nodes(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Re
     left = finding.left or finding.needed
     shapes = shapes_of(left)
     # Other pending pods may take the new nodes first, but none takes more than one.
-    most = min(sum(not pod.node_name for pod in Inspector(prover.engine.core).pods.values()) + 8, MAX_NEW_NODES)
+    most = min(sum(not pod.node_name for pod in prover.given.pods.values()) + 8, MAX_NEW_NODES)
     for model in islice(_models(cluster, finding, [shape[0] for shape in shapes]), 3):
         have = amounts_of(model.allocatable)
+        daemons = daemons_for(cluster, uncordoned(model), model.name)
+        taken = total_of(daemons)
         larger: dict[str, int] = {}
         for pod, *_ in shapes:
-            larger |= {name: n for name, n in requests_of(pod.spec).items() if n > (have | larger).get(name, 0)}
+            needs = {name: n + taken[name] for name, n in requests_of(pod.spec).items()}
+            larger |= {name: n for name, n in needs.items() if n > (have | larger).get(name, 0)}
         have |= larger
         shown = listed(amount(name, value) for name, value in (larger or have).items() if name != PODS)
         like = f"like {model.name} but with {shown}" if larger else f"like {model.name} ({shown})"
         if larger:
             written = {name: value * UNIT // per_unit(name) for name, value in have.items()}
             model = evolve(model, allocatable=resources_from_amounts(written), written_allocatable=written)
-        guess = sum(len(pods) / min(have[r] // n for r, n in requests_of(pods[0].spec).items()) for pods in shapes)
+        guess = sum(
+            len(pods) / min((have[r] - taken[r]) // n for r, n in requests_of(pods[0].spec).items()) for pods in shapes
+        )
         kind = "add-larger-nodes" if larger else "add-nodes"
-        yield prover.smallest(partial(_added, cluster, kind, model, like), ceil(guess), most)
+        yield prover.smallest(partial(_added, cluster, kind, model, like, daemons), ceil(guess), most)
         if labels := _new_domain(cluster, finding, model):
             like += f" in a new {listed(labels)} domain"
             model = evolve(model, labels={**model.labels, **labels})
-            yield prover.smallest(partial(_added, cluster, kind, model, like), ceil(guess), most)
+            yield prover.smallest(partial(_added, cluster, kind, model, like, daemons), ceil(guess), most)
 
 
 def _new_domain(cluster: Cluster, finding: Finding, model: Node) -> dict[str, str]:
@@ -73,9 +78,11 @@ def _new_domain(cluster: Cluster, finding: Finding, model: Node) -> dict[str, st
     }
 
 
-def _added(cluster: Cluster, kind: str, model: Node, like: str, number: int) -> Remedy:
+def _added(cluster: Cluster, kind: str, model: Node, like: str, daemons: list[Pod], number: int) -> Remedy:
     nodes = copies_of(model, number, cluster.view.nodes)
-    return Remedy(kind, f"add {counted(number, 'node')} {like}", Change(add=nodes), number)
+    return Remedy(
+        kind, f"add {counted(number, 'node')} {like}", Change(add=nodes, daemons=on_nodes(daemons, nodes)), number
+    )
 
 
 def _models(cluster: Cluster, finding: Finding, pods: list[Pod]) -> Iterator[Node]:
@@ -85,6 +92,9 @@ def _models(cluster: Cluster, finding: Finding, pods: list[Pod]) -> Iterator[Nod
         return
     slots = np.array([nodes.slots(pod, empty=True) * nodes.allowed(pod) for pod in pods])
     usable = nodes.allowed(pods[0]) if finding.cause == "pod-too-large" else slots.min(axis=0) > 0
+    if not usable.any():  # the nodes that the pod may use are too small, or cordoned
+        rules = nodes.exclusions(pods[0]).items()
+        usable = ~np.any([~nodes.everywhere, *(mask for rule, mask in rules if rule.kind != "cordon")], axis=0)
     in_domain = np.isin(np.arange(len(usable)), finding.domain or [])
     size = nodes.allocatable(next(iter(requests_of(pods[0].spec))))
     order = np.lexsort((-size * (slots[0] == 0), -slots[0], ~in_domain))

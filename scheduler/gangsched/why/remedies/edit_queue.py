@@ -2,19 +2,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections import Counter
+from collections.abc import Iterator, Mapping
+from functools import partial
 from math import ceil
+from typing import Any
 
 from attrs import evolve
 
 from gangsched.why.cluster import Cluster, Finding
 from gangsched.why.documents import quantity
 from gangsched.why.model import Change, Remedy
+from gangsched.why.nodes import total_of
 from gangsched.why.proof import Prover
-from gangsched.why.queues import capability_of, exceeded
+from gangsched.why.queues import capability_of, exceeded, own_limit
 from gangsched.why.wording import amount, in_bytes, per_unit
 from gangsched_framework.objects import DEFAULT_QUEUE, Queue
 from gangsched_framework.quantity import UNIT
+from gangsched_framework.resources import PODS
 
 _MAX_WEIGHT = 10_000
 
@@ -22,7 +27,7 @@ _MAX_WEIGHT = 10_000
 def open_queue(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
     name = cluster.queue_of(finding.needed[0])
     queue = cluster.view.queues.get(name)
-    if queue is None and name != DEFAULT_QUEUE:
+    if queue is None and cluster.knows_queues(finding.needed[0]) and name != DEFAULT_QUEUE:
         yield prover.proved(Remedy("create-queue", f"create queue {name}", Change(add=(Queue(name),))))
     elif queue is not None and queue.state != "Open":
         change = Change(patch=((evolve(queue, state="Open"), {"status": {"state": "Open"}}),))
@@ -58,7 +63,11 @@ def raise_limit(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[
 
 def raise_weight(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
     queue = cluster.view.queues.get(cluster.queue_of(finding.needed[0]))
-    if queue is None or "deserve" not in finding.attempt.queue:
+    if (
+        queue is None
+        or not _uses(cluster, finding, "proportion")
+        or own_limit(cluster, finding.needed, finding.attempt)
+    ):
         return
 
     def remedy(more: int) -> Remedy:
@@ -67,3 +76,85 @@ def raise_weight(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator
         return Remedy("raise-queue-weight", f"raise the weight of queue {queue.name} to {weight}", change, weight)
 
     yield prover.smallest(remedy, 1, _MAX_WEIGHT - queue.weight)
+
+
+def _uses(cluster: Cluster, finding: Finding, plugin: str) -> bool:
+    return plugin in map(str.lower, cluster.view.plugins_of(finding.needed[0].scheduler_name))
+
+
+def _with_amounts(queue: Queue, field: str, values: dict[str, int]) -> tuple[Queue, dict[str, Any]]:
+    """The queue with these amounts of ``deserved`` or ``guarantee``, and its patch."""
+    new: dict[str, Any] = {
+        field: {**(getattr(queue, field) or {}), **{r: n * UNIT // per_unit(r) for r, n in values.items()}}
+    }
+    written = {name: quantity(name, value) for name, value in values.items()}
+    return evolve(queue, **new), {"spec": {field: {"resource": written} if field == "guarantee" else written}}
+
+
+def _stored(amounts: Mapping[str, int] | None) -> Counter[str]:
+    return Counter({name: value * per_unit(name) // UNIT for name, value in (amounts or {}).items()})
+
+
+def _amounts_text(values: dict[str, int]) -> str:
+    return " and ".join(amount(name, value) for name, value in values.items())
+
+
+def raise_deserved(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
+    """Under the capacity plugin a queue reclaims up to its ``deserved``, and only from queues that are above theirs."""
+    queue = cluster.view.queues.get(cluster.queue_of(finding.needed[0]))
+    if queue is None or queue.name not in cluster.shares or not _uses(cluster, finding, "capacity"):
+        return
+    held, deserved, limit = cluster.shares[queue.name].allocated, _stored(queue.deserved), _stored(queue.capability)
+    needs = {name: value for name, value in total_of(finding.needed).items() if name != PODS}
+    wanted = {name: round(held.get(name, 0) * per_unit(name)) + value for name, value in needs.items()}
+    raised = {name: value for name, value in wanted.items() if value > deserved[name]}
+    if not raised or any(value > limit.get(name, value) for name, value in raised.items()):
+        return
+    patch = _with_amounts(queue, "deserved", raised)
+    text = f"raise the deserved of queue {queue.name} to {_amounts_text(raised)}"
+    yield prover.proved(Remedy("raise-queue-deserved", text, Change(patch=(patch,))))
+    for other in _holders(cluster, queue.name)[:3]:
+        theirs, least = _stored(other.deserved), _stored(other.guarantee)
+        if lowered := {
+            r: max(least[r], theirs[r] - n + deserved[r]) for r, n in raised.items() if theirs[r] > least[r]
+        }:
+            change = Change(patch=(patch, _with_amounts(other, "deserved", lowered)))
+            both = f"{text}, and lower that of queue {other.name} to {_amounts_text(lowered)}"
+            yield prover.proved(Remedy("raise-queue-deserved", both, change))
+
+
+def _holders(cluster: Cluster, own: str) -> list[Queue]:
+    """The other leaf queues that hold resources."""
+    left_out = {own, "root", *(queue.parent for queue in cluster.view.queues.values())}
+    names = sorted(name for name, share in cluster.shares.items() if share.allocated and name not in left_out)
+    return [cluster.view.queues[name] for name in names if name in cluster.view.queues]
+
+
+def allow_reclaim(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
+    if all(queue.reclaimable for queue in cluster.view.queues.values()) or not cluster.jobs.in_sessions(
+        finding.needed[0]
+    ):
+        return
+    closed = [queue for queue in _holders(cluster, cluster.queue_of(finding.needed[0])) if not queue.reclaimable]
+    for queue in closed[:3]:
+        change = Change(patch=((evolve(queue, reclaimable=True), {"spec": {"reclaimable": True}}),))
+        yield prover.proved(Remedy("allow-reclaim", f"set reclaimable to true in queue {queue.name}", change))
+
+
+def lower_guarantee(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
+    """Of another queue, in whole CPUs, Gi or devices."""
+    limit = finding.attempt.limit
+    if limit is None or limit.name not in ("deserved", "realCapability"):
+        return
+    name = limit.resource
+    step = 2**30 if in_bytes(name) else per_unit(name)
+
+    def remedy(queue: Queue, by: int) -> Remedy:
+        value = max(0, _stored(queue.guarantee)[name] - by * step)
+        text = f"lower the guarantee of queue {queue.name} to {amount(name, value)}"
+        return Remedy("lower-queue-guarantee", text, Change(patch=(_with_amounts(queue, "guarantee", {name: value}),)))
+
+    others = [queue for queue in cluster.view.queues.values() if queue.name not in (limit.queue, "root")]
+    guess = ceil((limit.used + limit.requested - limit.allowed) * per_unit(name) / step)
+    for queue in sorted(others, key=lambda queue: -_stored(queue.guarantee)[name])[:3]:
+        yield prover.smallest(partial(remedy, queue), guess, ceil(_stored(queue.guarantee)[name] / step))

@@ -1,14 +1,17 @@
-"""The remedy of waiting until other jobs end. The fewest jobs are a set cover, so a greedy order stands in for it."""
+"""Remedies in which other jobs go. Finding the fewest is a set cover, so a greedy order stands in for it."""
 
 from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from functools import cache
 
 import numpy as np
+from attrs import evolve
 
 from gangsched.why.cluster import Cluster, Finding
-from gangsched.why.jobs import Job, belongs_to_node, size_of
+from gangsched.why.forecast import never_ends
+from gangsched.why.jobs import Job, size_of
 from gangsched.why.model import Change, Remedy
 from gangsched.why.nodes import requests_of
 from gangsched.why.proof import Prover, first_true
@@ -23,18 +26,37 @@ def wait_for(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Rem
     if not finding.needed:
         return
     jobs, guess = _candidates(cluster, finding, prover.goal.job)
-    if not finding.left:
-        jobs = list(dict.fromkeys((*admitted_ahead(cluster, prover.goal, finding.attempt), *jobs)))
-    count = first_true(lambda count: prover.works(_ended(jobs[:count]), cluster.engine), guess, len(jobs))
+    trial = cache(lambda chosen: prover.proved(_ended(chosen), cluster.engine))
+    count = first_true(lambda count: trial(tuple(jobs[:count])) is not None, guess, len(jobs))
     if count is None:
         return
-    chosen = jobs[:count]
+    chosen = tuple(jobs[:count])
     for job in chosen[:-1] if prover.small and count <= _MAX_PRUNED else ():
-        others = [each for each in chosen if each is not job]
-        if prover.works(_ended(others), cluster.engine):
+        others = tuple(each for each in chosen if each is not job)
+        if trial(others):
             chosen = others
     # The jobs end after the scheduler has placed all it can. The change must also work if it is made before that.
-    yield _ended(chosen) if prover.alone else prover.proved(_ended(chosen))
+    yield trial(chosen) if prover.alone and not prover.small else prover.proved(_ended(chosen))
+
+
+def delete_stuck(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
+    """Admitted jobs that do not start keep their part of the limit. Groups without pods go first."""
+    jobs = sorted(admitted_ahead(cluster, prover.goal, finding.attempt), key=lambda job: bool(job.pods))
+
+    def remedy(count: int) -> Remedy:
+        state = "cannot start" if jobs[count - 1].pods else "without pods"
+        text = f"delete {listed(job.name for job in jobs[:count])} (admitted, but {state})"
+        return evolve(_ended(jobs[:count]), kind="delete-jobs", text=text)
+
+    yield prover.smallest(remedy, 1, len(jobs))
+
+
+def _ends(cluster: Cluster, job: Job) -> bool:
+    """Whether the job runs and will end. A gang that is below its minimum does no work."""
+    bound = [pod for pod in job.pods if pod.node_name]
+    if not bound or any(map(never_ends, bound)):
+        return False
+    return job.root is None or not cluster.jobs.pending(job.pods) or cluster.jobs.started(job.root)
 
 
 def _ended(jobs: Sequence[Job]) -> Remedy:
@@ -45,13 +67,11 @@ def _ended(jobs: Sequence[Job]) -> Remedy:
 
 def _candidates(cluster: Cluster, finding: Finding, own: Job) -> tuple[list[Job], int]:
     """The running jobs, the most useful first, and a guess at how many must end."""
-    running = [
-        job
-        for job in cluster.jobs.by_name.values()
-        if job is not own and any(pod.node_name and not belongs_to_node(pod) for pod in job.pods)
-    ]
+    running = [job for job in cluster.jobs.by_name.values() if job is not own and _ends(cluster, job)]
     running.sort(key=lambda job: size_of(job.pods), reverse=True)
     left = finding.left
+    if finding.cause == "quota":
+        return [job for job in running if job.pods[0].namespace == finding.needed[0].namespace], 1
     if not left:
         queue = cluster.queue_of(finding.needed[0])
         return sorted(running, key=lambda job: cluster.queue_of(job.pods[0]) != queue), 1

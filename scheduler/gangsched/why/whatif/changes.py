@@ -13,6 +13,8 @@ from gangsched.api import Engine
 from gangsched.engine.inspection import Inspector
 from gangsched.manifests import read_files
 from gangsched.traces.nodes import named_nodes
+from gangsched.why.cluster import Cluster
+from gangsched.why.daemons import daemons_for, on_nodes
 from gangsched.why.documents import amounts_of
 from gangsched.why.jobs import belongs_to_node
 from gangsched.why.names import Name, names_of, select
@@ -33,7 +35,7 @@ def _pods_of_workloads(engine: Engine, objects: Sequence[ClusterObject]) -> list
     """The known pods of the workloads that made ``objects``. Generated pod names differ each time a file is read."""
     made = (obj for obj in objects if isinstance(obj, Pod) and obj.workload and not obj.node_name)
     workloads = {(pod.namespace, pod.workload) for pod in made}
-    return [pod for pod in Inspector(engine.core).pods.values() if (pod.namespace, pod.workload) in workloads]
+    return [pod for pod in Cluster(engine).pods.values() if (pod.namespace, pod.workload) in workloads]
 
 
 def add_nodes(engine: Engine, text: str) -> None:
@@ -43,7 +45,8 @@ def add_nodes(engine: Engine, text: str) -> None:
         new = _described(engine, text)
         if taken := [node.name for node in new if node.name in nodes]:
             raise GangschedError(f"--add-nodes: node {taken[0]} exists already; rename it, or update it with --add")
-        engine.apply(*new)
+        cluster = Cluster(engine)
+        engine.apply(*new, *(pod for node in new for pod in on_nodes(daemons_for(cluster, node), [node])))
         return
     count, like = int(match[1]), match[2]
     if not 1 <= count <= MAX_NEW_NODES:
@@ -54,7 +57,9 @@ def add_nodes(engine: Engine, text: str) -> None:
         model = _node(engine, like, "--add-nodes")
     else:
         model = evolve(_described(engine, f"1x{like}")[0], name="node")
-    engine.apply(*copies_of(model, count, nodes))
+    copies = copies_of(model, count, nodes)
+    daemons = daemons_for(Cluster(engine), copies[0], model.name if nodes.get(model.name) is model else "")
+    engine.apply(*copies, *on_nodes(daemons, copies))
 
 
 def _described(engine: Engine, text: str) -> list[Node]:
@@ -107,7 +112,7 @@ def delete(engine: Engine, text: str, namespace: str | None) -> dict[str, str]:
         objects += _pods_of_workloads(engine, objects)
     else:
         objects = _named(engine, text, namespace)
-    known = [found for obj in objects if (found := engine.core.known(obj)) is not None]
+    known = [found for obj in objects if (found := engine.api_server.admission.known(obj)) is not None]
     if not known:
         raise GangschedError(f"--delete: none of the objects in {text} is in the cluster; name one as KIND/NAME")
     for obj in known:
@@ -115,7 +120,8 @@ def delete(engine: Engine, text: str, namespace: str | None) -> dict[str, str]:
             evicted |= dict.fromkeys(drain(engine, obj.name), f"deletion of {obj.name}")
             for pod in [pod for pod in view.pods.values() if pod.node_name == obj.name]:
                 engine.delete(pod)
-        engine.delete(obj)
+            engine.delete(obj)
+    engine.delete(known)
     return evicted
 
 
@@ -123,7 +129,11 @@ def _named(engine: Engine, text: str, namespace: str | None) -> list[ClusterObje
     view, forest = Inspector(engine.core), Inspector(engine.core).forest
     index: dict[Name, list[ClusterObject]] = {Name("node", "", name): [node] for name, node in view.nodes.items()}
     index |= {Name("queue", "", name): [queue] for name, queue in view.queues.items()}
-    for obj, key in (*((p, p.group_key) for p in view.pods.values()), *((g, g.parent_key) for g in forest.groups())):
+    index |= {Name("resourcequota", each.namespace, each.name): [each] for each in view.resource_quotas.values()}
+    for obj, key in (
+        *((p, p.group_key) for p in Cluster(engine).pods.values()),
+        *((g, g.parent_key) for g in forest.groups()),
+    ):
         above = forest.climb(key, 4) if key else ()
         for name in {*names_of(obj), *(names_of(group)[0] for group in above)}:
             index.setdefault(name, []).append(obj)

@@ -11,7 +11,7 @@ from gangsched.api import Engine
 from gangsched.documents.columns import fitted_columns
 from gangsched.why.ask import groups_with_pods, waiting_jobs
 from gangsched.why.cluster import Cluster
-from gangsched.why.jobs import Job, Jobs
+from gangsched.why.jobs import Job, belongs_to_node
 from gangsched.why.model import Answer
 from gangsched.why.wording import listed
 
@@ -55,7 +55,7 @@ class Effect:
 
 def compare(unchanged: Engine, changed: Engine, drained: Mapping[str, str]) -> list[Effect]:
     """Run both engines. Jobs that run alike in both are left out. ``drained`` are the pods that the change evicted."""
-    old, new = Jobs(unchanged.core).by_name, Jobs(changed.core).by_name
+    old, new = Cluster(unchanged).jobs.by_name, Cluster(changed).jobs.by_name
     had_pods = groups_with_pods(unchanged) | groups_with_pods(changed)
     unchanged.run()
     changed.run()
@@ -66,6 +66,8 @@ def compare(unchanged: Engine, changed: Engine, drained: Mapping[str, str]) -> l
         keys = dict.fromkeys(pod.key for jobs in (old, new) if name in jobs for pod in jobs[name].pods)
         before, after = _bound(unchanged, old.get(name)), _bound(changed, new.get(name))
         evicted = {key: victims[key] for key in keys if key in victims}
+        if not evicted and name not in answers and name in new and any(map(belongs_to_node, new[name].pods)):
+            continue  # such pods come and go with their nodes
         if evicted:
             kind = "evicted"
         elif after > before:
@@ -80,6 +82,14 @@ def compare(unchanged: Engine, changed: Engine, drained: Mapping[str, str]) -> l
             Effect(name, kind, before, after, len((new.get(name) or old[name]).pods), evicted, answers.get(name))
         )
     return sorted(effects, key=lambda effect: list(_EFFECTS).index(effect.kind))
+
+
+def disagreements(unchanged: Engine) -> list[str]:
+    """A caveat on the pods that wait in a real cluster and that the model, which has run, binds without a change."""
+    cluster = Cluster(unchanged)
+    pods = filter(cluster.facts.is_observed, map(cluster.pods.__getitem__, unchanged.bindings))
+    jobs = sorted({cluster.jobs.of_pod(pod).name for pod in pods})
+    return [f"the model starts {listed(jobs)} without any change, but the cluster has not"] if jobs else []
 
 
 def _bound(engine: Engine, job: Job | None) -> int:

@@ -14,6 +14,7 @@ from gangsched.api import Engine
 from gangsched.manifests import read_files
 from gangsched.manifests.lists import flattened, list_item
 from gangsched.manifests.sources import STDIN, open_sources
+from gangsched.why.caveats import Caveats
 from gangsched.why.cluster import Cluster
 from gangsched.why.diagnosis import diagnose
 from gangsched.why.model import Change
@@ -24,7 +25,19 @@ from gangsched_framework.errors import GangschedError
 from gangsched_framework.objects import ClusterObject, Pod
 
 MAX_PODS = 20_000
-_SHARED_KINDS = ("Class", "Runtime", "Template", "Queue", "Namespace", "Node", "Workload", "Volume", "Slice")
+_SHARED_KINDS = (
+    "Class",
+    "Runtime",
+    "Template",
+    "Queue",
+    "Namespace",
+    "Node",
+    "Workload",
+    "Volume",
+    "Slice",
+    "Quota",
+    "Range",
+)
 """Endings of the kinds that all copies share."""
 _REFERENCES = ("groupname", "group-name", "claimname", "labels", "labelselector")
 """Endings of the keys below which a copied object may be named."""
@@ -38,6 +51,7 @@ class Fit:
     pods: int
     cause: str | None
     summary: str
+    not_modelled: tuple[str, ...] = ()
 
     def text(self) -> str:
         head = (
@@ -52,6 +66,7 @@ def fit(engine: Engine, path: str) -> Fit:
         raise GangschedError("--fit reads its input twice, so it cannot use standard input; name a file")
     decoder = engine.decoder
     read_files([path], decoder=decoder)  # reports errors with their lines
+    rules = _caveats(engine, path)
     manifests = list(_manifests(path))
 
     @cache
@@ -84,10 +99,19 @@ def fit(engine: Engine, path: str) -> Fit:
     guess = min(int(nodes.slots(each[0])[nodes.allowed(each[0])].sum()) // len(each) for each in shapes_of(pods))
     too_many = first_true(lambda count: obstacle(count) is not None, guess + 1, most)
     if too_many is None or (found := obstacle(too_many)) is None:
-        return Fit(most, len(pods), None, f"More may fit: the search ends at {MAX_PODS:,} pods.")
+        return Fit(most, len(pods), None, f"More may fit: the search ends at {MAX_PODS:,} pods.", rules)
     # Elastic copies that arrive together share the shortage, so the message is about one that comes after the others.
     found = refusal(settled(engine, Change(add=copies(too_many - 1))), copy(too_many - 1)) or found
-    return Fit(too_many - 1, len(pods), *found)
+    return Fit(too_many - 1, len(pods), *found, rules)
+
+
+def _caveats(engine: Engine, path: str) -> tuple[str, ...]:
+    """The reader notes them only for what is applied, so the file is applied to a fork."""
+    fork = engine.fork()
+    with fork.api_server.applying(resubmit=True) as batch:
+        objects = read_files([path], decoder=fork.decoder, now=fork.now).objects
+        batch.add(objects, replace=True)
+    return Caveats(fork).of([obj for obj in objects if isinstance(obj, Pod)])
 
 
 def _manifests(path: str) -> Iterator[Mapping[str, Any]]:

@@ -1,0 +1,175 @@
+"""What the input says beyond the objects that a scheduler reads: events, conditions, other controllers' objects."""
+
+from __future__ import annotations
+
+import json
+from collections import defaultdict
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from gangsched.manifests.fields import Raw
+from gangsched_framework.objects import Group, Pod
+
+Tables = dict[str, dict[str, str]]
+"""Table -> key -> text. All values are text, so that a fork copies them fast. The names are part of a checkpoint."""
+
+SUSPENDED, ORDERED = "suspended", "ordered"
+
+
+def key_of(kind: str, namespace: str, name: str) -> str:
+    return f"{kind}/{namespace or 'default'}/{name}"
+
+
+def key_of_manifest(manifest: Raw) -> str:
+    meta = dig(manifest, "metadata")
+    return key_of(str(manifest.get("kind")), text_at(meta, "namespace"), text_at(meta, "name"))
+
+
+def workload_key(obj: Pod | Group) -> str:
+    """The key of the workload that the object belongs to, or ''."""
+    return key_of(obj.workload[0], obj.namespace, obj.workload[1]) if obj.workload else ""
+
+
+def keys_of(obj: Pod | Group) -> list[str]:
+    """The keys of the object, its controller and its workload."""
+    names = ((type(obj).__name__, obj.name), obj.owner if isinstance(obj, Pod) else None, obj.workload)
+    return [key_of(each[0], obj.namespace, each[1]) for each in names if each]
+
+
+def has_server_uid(obj: Pod | Group) -> bool:
+    """Readers and builders make uids of the form ``Kind|namespace/name#n``."""
+    return "|" not in obj.uid
+
+
+def dig(value: Any, *path: str) -> Any:
+    """The value at ``path`` of an unchecked manifest, or None."""
+    for step in path:
+        value = value.get(step) if isinstance(value, Mapping) else None
+    return value
+
+
+def text_at(value: Any, *path: str) -> str:
+    found = dig(value, *path)
+    return str(found) if isinstance(found, str | int | float) else ""
+
+
+def items_at(value: Any, *path: str) -> list[Raw]:
+    found = dig(value, *path)
+    return [each for each in found if isinstance(each, Mapping)] if isinstance(found, list | tuple) else []
+
+
+class Facts:
+    """Reads and writes the tables of one decoder. Objects are named ``Kind/namespace/name``."""
+
+    def __init__(self, tables: Tables) -> None:
+        self._tables = tables
+
+    def _get(self, table: str, key: str) -> str:
+        return self._tables.get(table, {}).get(key, "")
+
+    def _set(self, table: str, key: str, text: str) -> None:
+        self._tables.setdefault(table, {})[key] = text
+
+    def forget(self, key: str) -> None:
+        """The object is deleted, or is read anew. Its events are objects of their own, and stay."""
+        for table in ("caveats", "conditions", "holds", key.partition("/")[0]):
+            self._tables.get(table, {}).pop(key, None)
+
+    # --- manifests, in one table for each kind ----------------------------------------------------------------------
+
+    def keep(self, manifest: Raw, key: str = "") -> None:
+        key = key or key_of_manifest(manifest)
+        self._set(key.partition("/")[0], key, json.dumps(manifest, default=str, skipkeys=True))
+
+    def manifest(self, key: str) -> dict[str, Any] | None:
+        text = self._get(key.partition("/")[0], key)
+        return json.loads(text) if text else None
+
+    def has(self, kind: str) -> bool:
+        return bool(self._tables.get(kind))
+
+    def manifests(self, kind: str, namespace: str = "") -> Iterator[dict[str, Any]]:
+        """In name order; without a namespace, those of all."""
+        prefix = f"{kind}/{namespace}/" if namespace else ""
+        return (json.loads(text) for key, text in sorted(self._tables.get(kind, {}).items()) if key.startswith(prefix))
+
+    # --- what the cluster shows -------------------------------------------------------------------------------------
+
+    @property
+    def is_dump(self) -> bool:
+        """Whether an API server wrote any pod, group or workload of the input."""
+        return "dump" in self._tables
+
+    def note_dump(self) -> None:
+        self._tables.setdefault("dump", {})
+
+    def is_observed(self, obj: Pod | Group) -> bool:
+        """Whether a cluster holds the object, or the workload that will create it."""
+        if not self.is_dump:
+            return False
+        return has_server_uid(obj) or bool(obj.workload and self._get(obj.workload[0], workload_key(obj)))
+
+    @property
+    def latest_time(self) -> int | None:
+        """The newest event or heartbeat, or the time of a live snapshot, in engine nanoseconds."""
+        text = self._get("input", "time")
+        return int(text) if text else None
+
+    def note_time(self, time: int) -> None:
+        if self.latest_time is None or time > self.latest_time:
+            self._set("input", "time", str(time))
+
+    def note_condition(self, key: str, text: str) -> None:
+        self._set("conditions", key, text)
+
+    def note_event(self, key: str, time: int, uid: str, text: str) -> None:
+        """Only the newest event of an object is kept."""
+        known = self._get("events", key)
+        if not known or json.loads(known)[0] <= time:
+            self._set("events", key, json.dumps([time, uid, text]))
+
+    def reports(self, key: str, uid: str = "") -> list[str]:
+        """The object's event and condition. With ``uid``, an event of an earlier object of that name is left out."""
+        _, subject, event = json.loads(self._get("events", key) or '[0, "", ""]')
+        stale = uid and subject and subject != uid
+        return [text for text in ("" if stale else event, self._get("conditions", key)) if text]
+
+    @property
+    def is_partial(self) -> bool:
+        """Whether nodes, or the pods of other namespaces, could not be read."""
+        return bool(self._get("input", "partial"))
+
+    def note_partial(self) -> None:
+        self._set("input", "partial", "true")
+
+    @property
+    def unread(self) -> Mapping[str, str]:
+        """The resources that a snapshot could not list, each with its kind."""
+        return self._tables.get("unread", {})
+
+    def note_unread(self, kind: str, resource: str) -> None:
+        self._set("unread", resource, kind)
+
+    # --- rules ------------------------------------------------------------------------------------------------------
+
+    @property
+    def holds(self) -> Mapping[str, str]:
+        """Workload -> why its controller does not create all pods at once: ``SUSPENDED`` or ``ORDERED``."""
+        return self._tables.get("holds", {})
+
+    def note_hold(self, key: str, reason: str) -> None:
+        """An empty ``reason`` ends the hold."""
+        self._set("holds", key, reason)
+
+    def note_caveat(self, key: str, text: str) -> None:
+        """A rule of the object that is not modelled."""
+        known = self._get("caveats", key).splitlines()
+        if text not in known:
+            self._set("caveats", key, "\n".join((*known, text)))
+
+    def caveats(self) -> dict[str, dict[str, list[str]]]:
+        """Kind -> object -> its rules that are not modelled."""
+        found: defaultdict[str, dict[str, list[str]]] = defaultdict(dict)
+        for key, text in self._tables.get("caveats", {}).items():
+            found[key.partition("/")[0]][key] = text.splitlines()
+        return dict(found)

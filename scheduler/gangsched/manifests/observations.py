@@ -1,0 +1,74 @@
+"""Fills ``Facts`` from manifests. Most are of kinds that nobody checks, so any field may have any shape."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+from gangsched.documents.errors import InputError
+from gangsched.manifests.context import Context
+from gangsched.manifests.facts import ORDERED, Facts, dig, items_at, key_of, key_of_manifest, text_at
+from gangsched.manifests.fields import Raw
+from gangsched.manifests.server import is_from_server
+
+KUEUE_API = "kueue.x-k8s.io/"
+_EVENT_REASONS = ("FailedScheduling", "FailedCreate", "FailedCreatePod", "Unschedulable", "PodGroupPending")
+_BAD_CONDITIONS = ("Unschedulable", "ReplicaFailure")
+_METADATA = ("name", "namespace", "uid", "resourceVersion", "creationTimestamp", "labels", "ownerReferences")
+
+
+def observe(context: Context, manifest: Raw, *, workload: bool) -> None:
+    """Note what a manifest other than a Pod's shows. ``workload``: its kind is expanded to pods."""
+    facts, key = Facts(context.facts), key_of_manifest(manifest)
+    api, kind = text_at(manifest, "apiVersion"), text_at(manifest, "kind")
+    if kind == "Event" and api in ("v1", "events.k8s.io/v1", "events.k8s.io/v1beta1"):
+        _event(context, manifest)
+    elif kind == "Node":
+        for condition in items_at(manifest, "status", "conditions")[-1:]:
+            _note_time(context, text_at(condition, "lastHeartbeatTime"))
+    elif api.startswith(KUEUE_API) and kind == "Workload":
+        short = {**_trimmed(manifest), "spec": {"queueName": text_at(manifest, "spec", "queueName")}}
+        for owner in items_at(manifest, "metadata", "ownerReferences"):
+            job = key_of(text_at(owner, "kind"), text_at(manifest, "metadata", "namespace"), text_at(owner, "name"))
+            facts.keep(short, f"Workload/{job}")
+    elif (api.startswith(KUEUE_API) and kind.endswith("Queue")) or (api, kind) == ("apps/v1", "DaemonSet"):
+        facts.keep(_trimmed(manifest))
+    elif is_from_server(manifest) and (workload or kind.endswith("PodGroup")):
+        facts.note_dump()
+        _condition(facts, key, manifest)
+        if workload and not (kind == "ReplicaSet" and dig(manifest, "metadata", "ownerReferences")):
+            facts.keep(_trimmed(manifest))
+    if (api, kind) == ("apps/v1", "StatefulSet"):
+        facts.note_hold(key, "" if dig(manifest, "spec", "podManagementPolicy") == "Parallel" else ORDERED)
+
+
+def _trimmed(manifest: Raw) -> Raw:
+    """Without the managed fields, and without kubectl's copy of the manifest."""
+    meta = {name: value for name in _METADATA if (value := dig(manifest, "metadata", name))}
+    if isinstance(annotations := dig(manifest, "metadata", "annotations"), dict):
+        meta["annotations"] = {name: text for name, text in annotations.items() if "last-applied" not in str(name)}
+    return {**manifest, "metadata": meta}
+
+
+def _condition(facts: Facts, key: str, manifest: Raw) -> None:
+    for each in items_at(manifest, "status", "conditions"):
+        if each.get("type") in _BAD_CONDITIONS and each.get("status") == "True" and text_at(each, "message"):
+            facts.note_condition(key, f"{each['type']}: {each['message']}")
+
+
+def _event(context: Context, event: Raw) -> None:
+    """Both APIs: core's has ``involvedObject`` and ``message``, events.k8s.io has ``regarding`` and ``note``."""
+    paths = ("series.lastObservedTime", "lastTimestamp", "deprecatedLastTimestamp", "eventTime")
+    time = _note_time(context, next(filter(None, (text_at(event, *path.split(".")) for path in paths)), ""))
+    subject, message = event.get("involvedObject") or event.get("regarding"), event.get("message") or event.get("note")
+    if event.get("reason") in _EVENT_REASONS and isinstance(message, str):
+        namespace = text_at(subject, "namespace") or text_at(event, "metadata", "namespace")
+        key = key_of(text_at(subject, "kind"), namespace, text_at(subject, "name"))
+        Facts(context.facts).note_event(key, time, text_at(subject, "uid"), f"{event['reason']}: {message}")
+
+
+def _note_time(context: Context, text: str) -> int:
+    with suppress(InputError):
+        time = context.engine_time(text)
+        Facts(context.facts).note_time(time)
+        return time
+    return 0

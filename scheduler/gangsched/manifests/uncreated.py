@@ -1,0 +1,93 @@
+"""Expands a workload outside a read: one of a dump whose pods are not created yet, or one that a remedy has edited."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+from attrs import evolve
+
+from gangsched.documents.patch import apply_merge_patch
+from gangsched.manifests.context import Context
+from gangsched.manifests.facts import SUSPENDED, Facts, dig, items_at, key_of_manifest
+from gangsched.manifests.fields import Raw
+from gangsched.manifests.kinds import kind_of
+from gangsched.manifests.marks import warn_of_marks
+from gangsched.manifests.metadata import read_metadata
+from gangsched.manifests.pods import PodReader
+from gangsched.manifests.templates import Templates
+from gangsched.manifests.workloads.workload import Workload
+from gangsched_framework.objects import DEFAULT_SCHEDULER, ClusterObject, Pod, PodGroup, PriorityClass
+from gangsched_framework.volcano.tiers import VOLCANO
+
+_POD_COUNTS = ("active", "pending", "running", "replicas", "readyReplicas", "readyWorkerReplicas")
+
+
+def expand_apart(
+    context: Context, manifest: Raw, *, strict: bool, classes: Iterable[PriorityClass] = ()
+) -> list[ClusterObject]:
+    """The workload's objects, with the classes and settings of ``context``, which does not change."""
+    scratch = context.scratch(strict=strict)
+    scratch.priority_classes.update((each.name, each) for each in classes)
+    return _expanded(scratch, manifest)
+
+
+def _expanded(context: Context, manifest: Raw) -> list[ClusterObject]:
+    kind = kind_of(context, manifest)
+    assert kind is not None
+    assert kind.expand is not None
+    context.check(kind.shape, {name: value for name, value in manifest.items() if name != "status"})
+    meta = read_metadata(context, kind.scope, manifest, 0, None)
+    context.label, context.manifest = f"{kind.scope.kind}/{meta.name}", manifest
+    warn_of_marks(context, kind.scope.kind, meta.labels, meta.annotations)
+    reader = PodReader(context, Templates(context))
+    return kind.expand(Workload(context, reader, manifest, meta, meta.creation_timestamp))
+
+
+def is_suspended(manifest: Raw) -> bool:
+    return bool(dig(manifest, "spec", "suspend") or dig(manifest, "spec", "runPolicy", "suspend"))
+
+
+def reports_pods(manifest: Raw) -> bool:
+    """Whether the workload's status says that pods of it exist."""
+    status = manifest.get("status")
+    roles = dig(status, "replicaStatuses")
+    parts = [status, *items_at(status, "replicatedJobsStatus"), *(roles.values() if isinstance(roles, dict) else ())]
+    return dig(status, "state", "phase") == "Running" or any(dig(each, n) for each in parts for n in _POD_COUNTS)
+
+
+def uncreated(context: Context, manifest: Raw, groups: Sequence[PodGroup], pods: Sequence[Pod]) -> list[ClusterObject]:
+    """What a dumped workload has yet to create beside its ``groups`` and ``pods``. Raises InputError."""
+    facts, scratch, suspended = Facts(context.facts), context.scratch(strict=False), is_suspended(manifest)
+    if groups:
+        scratch.operator_gangs = "always"
+    patch = {"suspend": None} if dig(manifest, "spec", "suspend") else {"runPolicy": {"suspend": None}}
+    objects = _expanded(scratch, apply_merge_patch(manifest, {"spec": patch}) if suspended else manifest)
+    key, made = key_of_manifest(manifest), [obj for obj in objects if isinstance(obj, PodGroup)]
+    new = _lacking(manifest, [obj for obj in objects if isinstance(obj, Pod)], pods)
+    for text in Facts(scratch.facts).caveats().get(manifest["kind"], {}).get(key, ()) if new else ():
+        facts.note_caveat(key, text)
+    if suspended:  # it has no group yet that could count against a queue
+        facts.note_hold(key, SUSPENDED)
+        if not groups:
+            return [evolve(pod, group_name="") if made else pod for pod in new]
+    if not groups and not pods:
+        return [*made, *new]
+    names = {*(group.name for group in groups), *(pod.group_name for pod in pods)}
+    if len(names) > 1 or len(made) > 1:  # nothing shows which group a new pod would join
+        return []
+    # An operator that creates a PodGroup of Volcano also hands its pods to Volcano.
+    default = VOLCANO if groups and groups[0].api_group == "scheduling.volcano.sh" else DEFAULT_SCHEDULER
+    new = [evolve(pod, scheduler_name=default) if pod.scheduler_name == DEFAULT_SCHEDULER else pod for pod in new]
+    return [evolve(pod, group_name=min(names)) for pod in new]
+
+
+def _lacking(manifest: Raw, wanted: list[Pod], existing: Sequence[Pod]) -> list[Pod]:
+    """By name; where a controller draws random names, by count, if all pods are alike."""
+    names = {pod.name for pod in existing}
+    absent = [pod for pod in wanted if pod.name not in names]
+    succeeded, completions = dig(manifest, "status", "succeeded"), dig(manifest, "spec", "completions")
+    if not succeeded and len(absent) + len(names) == len(wanted):
+        return absent
+    count = min(len(wanted), (completions or 0) - succeeded) if succeeded and type(succeeded) is int else len(wanted)
+    count -= sum(not pod.terminal for pod in existing)
+    return absent[: max(count, 0)] if len({pod.spec for pod in wanted}) == 1 else []

@@ -1,0 +1,121 @@
+"""The rules that bear on some pods in a real cluster, and that the model has not judged."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from gangsched.engine.inspection import Inspector
+from gangsched.manifests.facts import SUSPENDED, Facts, has_server_uid, key_of, keys_of, workload_key
+from gangsched.manifests.marks import missing_for
+from gangsched.manifests.unsupported import consequence
+from gangsched.why.input_notes import unheeded_groups, unheeded_queues
+from gangsched.why.model import Simulator
+from gangsched.why.wording import listed
+from gangsched_framework.hypernodes import TOPOLOGY_MODE, TOPOLOGY_TIER
+from gangsched_framework.objects import DEFAULT_QUEUE, QUEUE_NAME, Group, Pod
+
+_DEVICES = ("DeviceClass", "DeviceTaintRule", "ResourceClaim", "ResourceClaimTemplate", "ResourceSlice")
+_VOLUMES = ("CSIDriver", "CSINode", "CSIStorageCapacity", "PersistentVolume", "PersistentVolumeClaim", "StorageClass")
+_FOR_ALL = ("Kustomization", "Table")
+_ASKED_FOR_BY = {
+    "plugin deviceshare": ("volcano.sh/vgpu", "volcano.sh/gpu", "huawei.com/"),
+    "plugin numa-aware": ("volcano.sh/numa-",),
+    "plugin task-topology": ("volcano.sh/task-topology",),
+}
+"""Volcano's plugins that judge only pods with such a resource or annotation."""
+
+
+class Caveats:
+    """Valid until the engine changes."""
+
+    def __init__(self, engine: Simulator) -> None:
+        self._engine, self._view = engine, Inspector(engine.core)
+        self._facts = Facts(engine.decoder.context.facts)
+        self._noted = self._facts.caveats()
+        skipped = [f"{each.kind}/{each.name}" for each in engine.decoder.context.skipped_workloads.values()]
+        self._skipped = [f"the pods of {listed(skipped)} are skipped, and take no resources"] if skipped else []
+
+    def of_pending(self) -> tuple[str, ...]:
+        """For every pod that the scheduler has yet to place."""
+        pods = [pod for pod in self._view.pods.values() if not pod.node_name]
+        return self.of([*pods, *self._engine.api_server.admission.held.values()]) or tuple(self._skipped)
+
+    def of(self, pods: Sequence[Pod], groups: Sequence[Group] = ()) -> tuple[str, ...]:
+        """Pods that a cluster has bound are left out: its scheduler has judged them."""
+        pods = [pod for pod in pods if not (pod.node_name and has_server_uid(pod))]
+        if not pods and not groups:
+            return ()
+        leaves = dict.fromkeys(pod.group_key for pod in pods if pod.group_key)
+        groups = [*groups, *(group for leaf in leaves for group in self._view.forest.climb(leaf, 4))]
+        objects: list[Pod | Group] = [*groups, *pods]
+        samples = list({(pod.spec, pod.namespace, pod.scheduler_name): pod for pod in pods}.values())
+        marks = dict.fromkeys(key for obj in objects for keys in (obj.labels, obj.annotations) for key in keys)
+        found = [
+            *filter(None, (missing_for(key) for key in marks if key not in (TOPOLOGY_MODE, TOPOLOGY_TIER))),
+            *self._of_objects(objects, samples),
+            *(text for pod in samples for text in self._of_pod(pod)),
+            *self._of_volcano([pod for pod in samples if self._view.in_sessions(pod)], list(marks)),
+            *unheeded_queues(self._engine, [*self._view.queues.values(), *objects]),
+            *unheeded_groups(self._engine, objects),
+            *self._skipped,
+        ]
+        if any(map(self._is_held, samples)):
+            found = [text.removesuffix(", so its jobs are read as admitted") for text in found]
+        return tuple(dict.fromkeys(found))
+
+    def _of_objects(self, objects: Sequence[Pod | Group], samples: Sequence[Pod]) -> Iterator[str]:
+        """What the reader has warned about: in these objects, their workloads and queues, and the kinds they use."""
+        if not self._noted and not self._facts.unread:
+            return
+        keys = dict.fromkeys(key for obj in objects for key in keys_of(obj))
+        sessions = any(map(self._view.in_sessions, samples))
+        queues = [name for obj in objects if (name := obj.annotations.get(QUEUE_NAME))] or [DEFAULT_QUEUE] * sessions
+        keys |= dict.fromkeys(key_of("Queue", "", name) for name in queues)
+        for key in keys:
+            yield from self._noted.get(key.partition("/")[0], {}).get(key, ())
+        uses = dict.fromkeys(_DEVICES, any(pod.spec.resource_claims for pod in samples))
+        uses |= dict.fromkeys(_VOLUMES, any(pod.spec.claims or pod.spec.claim_templates for pod in samples))
+        uses |= dict.fromkeys(_FOR_ALL, True) | {"HyperNode": sessions}
+        namespaces = {obj.namespace for obj in objects}
+        for kind, noted in self._noted.items():
+            if uses.get(kind):
+                yield from (text for texts in noted.values() for text in texts)
+            elif kind == "ElasticQuota":
+                yield from (text for key, texts in noted.items() if key.split("/")[1] in namespaces for text in texts)
+        uses |= dict.fromkeys(("Node", "Pod", "Event", "ResourceQuota", "LimitRange"), True) | {"Queue": sessions}
+        uses |= dict.fromkeys(("Workload", "LocalQueue", "ClusterQueue"), any(map(self._is_held, samples)))
+        uses |= {"PodGroup": any(pod.group_name for pod in samples)} | {key.partition("/")[0]: True for key in keys}
+        if unread := [resource for resource, kind in self._facts.unread.items() if uses.get(kind)]:
+            yield f"what could not be listed in the cluster: {', '.join(unread)}"
+
+    def _is_held(self, pod: Pod) -> bool:
+        return self._facts.holds.get(workload_key(pod)) == SUSPENDED or bool(pod.scheduling_gates)
+
+    def _of_pod(self, pod: Pod) -> Iterator[str]:
+        yield from map(consequence, pod.spec.unsupported)
+        yield from filter(None, map(missing_for, pod.scheduling_gates))
+        if not self._view.in_sessions(pod) and pod.scheduler_name not in self._view.profiles:
+            yield f"the scheduler {pod.scheduler_name} is not modelled"
+        for name in pod.incoming.requested.scalars:
+            if name.startswith("deviceclass.resource.kubernetes.io/"):
+                yield f"{name}: devices that are requested as an extended resource are not modelled"
+        for quota in () if has_server_uid(pod) else self._view.resource_quotas.values():
+            if quota.namespace == pod.namespace:
+                kind = f"count/{pod.workload[0].lower()}s" if pod.workload else "count/podgroups"
+                claims = ("storage", "claims", "devices") if pod.spec.has_claims else ()
+                names = [name for name in quota.hard if name.startswith(kind) or name.endswith(claims)]
+                if pod.spec.has_affinity:
+                    names += [scope.key for scope in quota.scopes if scope.key == "CrossNamespacePodAffinity"]
+                if names:
+                    yield f"ResourceQuota/{quota.name}: {', '.join(names)}: is not modelled"
+
+    def _of_volcano(self, pods: Sequence[Pod], marks: list[str]) -> Iterator[str]:
+        config = self._view.volcano_config
+        if config is None or not pods:
+            return
+        if config.source == "default" and any(map(self._facts.is_observed, pods)):
+            yield "the cluster's own volcano-scheduler.conf: the default is assumed; give yours with -c"
+        marks = [*marks, *(name for pod in pods for name in pod.incoming.requested.scalars)]
+        for part in config.not_modelled:
+            if part not in _ASKED_FOR_BY or any(mark.startswith(_ASKED_FOR_BY[part]) for mark in marks):
+                yield f"Volcano's {part} is not modelled"

@@ -1,0 +1,74 @@
+"""The causes that keep a job's pods from being created: a quota, a LimitRange, suspension, order, or enqueue."""
+
+from __future__ import annotations
+
+from collections import Counter
+
+from gangsched.manifests.observations import KUEUE_API
+from gangsched.why.attempt import of_session
+from gangsched.why.cluster import Cluster, Finding
+from gangsched.why.jobs import Goal
+from gangsched.why.kueue import local_queue, quota_lines
+from gangsched.why.queues import budget_holders
+from gangsched.why.wording import counted, listed, quota_number
+from gangsched_framework.objects import Pod
+from gangsched_framework.resource_quota import ResourceQuota, quota_usage
+
+
+def not_created(cluster: Cluster, goal: Goal) -> Finding | None:
+    return _held(cluster, goal) or _gated_by_kueue(cluster, goal) or _not_enqueued(cluster, goal)
+
+
+def _held(cluster: Cluster, goal: Goal) -> Finding | None:
+    """None if the pods that exist are enough to be tried: then their own cause comes first."""
+    jobs, held = cluster.jobs, [pod for pod in goal.pending if pod.key in cluster.held]
+    if not held:
+        return None
+    short = jobs.missing(goal.group, lambda pod: pod.key not in cluster.held) if goal.group else held == goal.pending
+    obstacle = cluster.rules.obstacle(held[0])
+    if not short or obstacle is None or obstacle.kind == "enqueue":
+        return None
+    if obstacle.kind == "suspended":
+        if queue := local_queue(cluster, goal.job):
+            summary = f"Kueue keeps it suspended in queue {queue}, so it has no pods yet."
+            return Finding("queue", summary, quota_lines(cluster, goal.job))
+        return Finding("gated", "it is suspended (suspend: true), so it has no pods.")
+    if obstacle.kind == "ordered":
+        summary = f"its gang never forms: {obstacle.text}, and that pod waits for the rest."
+        return Finding("quorum", summary if goal.group else f"{obstacle.text}.", left=held)
+    if obstacle.quota is None:
+        return Finding("invalid", f"the API server refuses {counted(len(held), 'pod')}: {obstacle.text}.")
+    needed = (jobs.needed(goal.group) if goal.group else []) or goal.pending
+    return _over_quota(cluster, goal, needed, obstacle.quota, obstacle.resource)
+
+
+def _over_quota(cluster: Cluster, goal: Goal, needed: list[Pod], quota: ResourceQuota, name: str) -> Finding:
+    refused = [pod for pod in needed if pod.key in cluster.held]
+    values = quota_usage(refused)[name], cluster.rules.used(quota)[name], quota.hard[name]
+    more, used, hard = (quota_number(name, value) for value in values)
+    summary = f"ResourceQuota {quota.name} refuses {len(refused):,} of the {counted(len(needed), 'pod')} it needs:"
+    summary += f" {name} would be {used} + {more}, above the limit of {hard}."
+    users: Counter[str] = Counter()
+    for pod in filter(quota.covers, cluster.view.pods.values()):
+        users[cluster.jobs.of_pod(pod).name] += quota_usage([pod])[name]
+    others = [f"{job} ({quota_number(name, n)})" for job, n in users.most_common() if n and job != goal.job.name]
+    return Finding("quota", summary, [f"The quota is used by {listed(others)}."] if others else [], goal.group, needed)
+
+
+def _gated_by_kueue(cluster: Cluster, goal: Goal) -> Finding | None:
+    gates = sorted({gate for pod in goal.pending for gate in pod.scheduling_gates if gate.startswith(KUEUE_API)})
+    if not gates:
+        return None
+    summary = f"Kueue holds it with the scheduling gate {listed(gates)}, and removes that when it admits the job."
+    return Finding("gated", summary, quota_lines(cluster, goal.job))
+
+
+def _not_enqueued(cluster: Cluster, goal: Goal) -> Finding | None:
+    """A PodGroup whose workload is not in the input. Its operator creates the pods once Volcano has admitted it."""
+    diagnosis = cluster.session.get(goal.job.root) if goal.job.root and not goal.job.pods else None
+    if diagnosis is None or not diagnosis.refusals.keys() & {"session", "enqueue"}:
+        return None
+    attempt = of_session(diagnosis, goal)
+    summary = f"Volcano does not admit it, so it has no pods yet: {attempt.queue}."
+    details = [*budget_holders(cluster, goal, attempt), "Add its workload to the input to get remedies."]
+    return Finding("queue", summary, details, attempt=attempt)

@@ -1,0 +1,56 @@
+"""The pods that DaemonSets would start on a new node."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+
+from attrs import evolve
+
+from gangsched.documents.errors import InputError
+from gangsched.manifests.facts import dig
+from gangsched.manifests.uncreated import expand_apart
+from gangsched.why.cluster import Cluster
+from gangsched.why.jobs import belongs_to_node
+from gangsched.why.nodes import broken_rules
+from gangsched_framework.objects import Node, Pod, PodStatus
+
+
+def daemons_for(cluster: Cluster, node: Node, like: str = "") -> list[Pod]:
+    """One pod of each DaemonSet that selects ``node``, and the static pods of the node that it is a copy of.
+
+    A DaemonSet that is not in the input is known by its pods. Their node affinity names one node, so it counts if it
+    runs on the node ``like``, or without one, if its node selector and tolerations allow ``node``.
+    """
+    templates = {(pod.namespace, pod.owner): pod for pod in _templates(cluster)}
+    found: dict[object, Pod] = {key: pod for key, pod in templates.items() if not any(broken_rules(pod.spec, node))}
+    for pod in filter(belongs_to_node, cluster.view.pods.values()):
+        static, key = pod.owner is not None and pod.owner[0] == "Node", (pod.namespace, pod.owner)
+        if like and pod.node_name == like:
+            found[pod.key if static else key] = pod
+        elif not (like or static or key in templates or key in found):
+            if all(rule.kind == "affinity" for _, rule in broken_rules(pod.spec, node)):
+                found[key] = pod
+    return list(found.values())
+
+
+def _templates(cluster: Cluster) -> list[Pod]:
+    pods = []
+    for manifest in cluster.facts.manifests("DaemonSet"):
+        one = {**manifest, "kind": "ReplicaSet", "spec": {"template": dig(manifest, "spec", "template")}}
+        with suppress(InputError):  # the reader has already named the DaemonSet as skipped
+            for pod in expand_apart(cluster.engine.decoder.context, one, strict=False):
+                if isinstance(pod, Pod) and pod.owner is not None:
+                    owner = "DaemonSet", pod.owner[1]
+                    pods.append(evolve(pod, owner=owner, workload=owner))
+    return pods
+
+
+def on_nodes(daemons: Sequence[Pod], nodes: Sequence[Node]) -> tuple[Pod, ...]:
+    """A running copy of each pod on each node."""
+    return tuple(
+        evolve(pod, name=name, uid=f"Pod|{pod.namespace}/{name}#1", node_name=node.name, status=PodStatus("Running"))
+        for node in nodes
+        for pod in (evolve(each, group_name="", deletion_timestamp=None) for each in daemons)
+        for name in [f"{pod.name}-{node.name}"]
+    )

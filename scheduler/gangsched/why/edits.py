@@ -1,0 +1,121 @@
+"""Where in a workload's manifest a user changes what its pods and groups get. Each function edits in place."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from gangsched.documents.patch import apply_merge_patch
+from gangsched.manifests.facts import dig
+from gangsched.manifests.workloads.gangs import MIN_MEMBER
+from gangsched_framework.objects import Group, Pod
+from gangsched_framework.task_minimums import task_of
+
+Manifest = dict[str, Any]
+_VOLCANO, _KUBEFLOW = "batch.volcano.sh/", "kubeflow.org/"
+_KUBEFLOW_POLICY = ("spec", "runPolicy", "schedulingPolicy")
+
+
+def edit_templates(manifest: Manifest, patch: Mapping[str, Any], pod: Pod) -> None:
+    """Make the merge patch of the spec of ``pod`` in every pod template."""
+    # Admission sets the priority from the class, and a template keeps its own tolerations.
+    patch = {**patch, "priority": None} if patch.get("priorityClassName") else dict(patch)
+    added = patch.pop("tolerations", [])[len(set(pod.spec.tolerations)) :]
+    for template in _templates(manifest["spec"]):
+        spec = template["spec"] = apply_merge_patch(template["spec"], _effective(patch, template["spec"]))
+        if new := [each for each in added if each not in (spec.get("tolerations") or ())]:
+            spec["tolerations"] = [*(spec.get("tolerations") or ()), *new]
+    if manifest["apiVersion"].startswith(_VOLCANO) and "schedulerName" in patch:
+        manifest["spec"]["schedulerName"] = patch["schedulerName"]
+
+
+def _effective(patch: Mapping[str, Any], spec: Mapping[str, Any]) -> dict[str, Any]:
+    """Without removals from maps that the template lacks, which would leave empty maps behind."""
+    return {name: value for name, value in patch.items() if name in spec or not isinstance(value, Mapping)}
+
+
+def _templates(value: Any) -> Iterator[Manifest]:
+    if isinstance(dig(value, "spec", "containers"), list):
+        yield value
+    elif isinstance(value, dict | list):
+        for inner in value.values() if isinstance(value, dict) else value:
+            yield from _templates(inner)
+
+
+def edit_group(manifest: Manifest, patch: Mapping[str, Any], group: Group) -> None:
+    """Make the merge patch of the spec of ``group`` in the fields that the group is made from, if the kind has any."""
+    api, spec = manifest["apiVersion"], manifest["spec"]
+    minimum = patch.get("minMember") or dig(patch, "schedulingPolicy", "gang", "minCount")
+    priority = patch.get("priorityClassName")
+    if api.startswith(_VOLCANO):
+        _put(manifest, ("spec", "minAvailable"), minimum)
+        _put(manifest, ("spec", "priorityClassName"), priority)
+        if "networkTopology" in patch:
+            manifest["spec"] = apply_merge_patch(spec, {"networkTopology": patch["networkTopology"]})
+        if minimum and len(spec["tasks"]) == 1 and spec["tasks"][0].get("minAvailable") is not None:
+            spec["tasks"][0]["minAvailable"] = minimum
+    elif api.startswith(_KUBEFLOW):
+        _put(manifest, (*_KUBEFLOW_POLICY, "minAvailable"), minimum)
+        _put(manifest, (*_KUBEFLOW_POLICY, "priorityClass"), priority)
+        if dig(manifest, *_KUBEFLOW_POLICY, "minResources"):
+            _put(manifest, (*_KUBEFLOW_POLICY, "minResources"), patch.get("minResources"))
+    elif api.startswith("ray.io/"):
+        _put(manifest, ("metadata", "labels", "ray.io/priority-class-name"), priority)
+    elif (scheduling := _scheduling(manifest, group)) is not None:
+        _put(scheduling, ("schedulingPolicy", "gang", "minCount"), minimum)
+        if "schedulingConstraints" in patch:
+            scheduling.pop("schedulingConstraints", None)
+    elif minimum and dig(manifest, "metadata", "annotations", MIN_MEMBER):
+        manifest["metadata"]["annotations"][MIN_MEMBER] = str(minimum)
+
+
+def _scheduling(manifest: Manifest, group: Group) -> Any:
+    """``spec.scheduling`` of a Job or JobSet, or the entry in it that makes the group."""
+    scheduling = manifest["spec"].get("scheduling")
+    for entry in dig(scheduling, "replicatedJobs") or ():
+        name = group.name if entry.get("job") is None else group.name.rpartition("-")[0]
+        if name.removeprefix(f"{manifest['metadata']['name']}-") in (entry.get("targetReplicatedJobs") or ()):
+            return entry if entry.get("job") is None else entry["job"]
+    return scheduling
+
+
+def add_replicas(manifest: Manifest, like: Pod, now: int, more: int) -> None:
+    """``now`` is the number of pods that the workload has."""
+    spec = manifest["spec"]
+    if manifest["apiVersion"] == "batch/v1":
+        for name in ("parallelism", *(["completions"] if spec.get("completions") is not None else [])):
+            spec[name] = max(spec.get(name) or 0, now + more)
+    elif manifest["apiVersion"] in ("v1", "apps/v1"):
+        spec["replicas"] = now + more
+    for roles in [value for name, value in spec.items() if name.endswith("ReplicaSpecs")]:
+        for role in [value for name, value in roles.items() if name.lower() == task_of(like) == "worker"]:
+            role["replicas"] = (role.get("replicas") or 1) + more
+
+
+def _put(target: Manifest, path: tuple[str, ...], value: object) -> None:
+    if value is not None:
+        for step in path[:-1]:
+            target[step] = target.get(step) or {}
+            target = target[step]
+        target[path[-1]] = value
+
+
+def json_patch(old: Any, new: Any, path: str = "") -> Iterator[dict[str, Any]]:
+    """The RFC 6902 operations from ``old`` to ``new``.
+
+    A merge patch would replace whole lists of tasks, and so erase the commands that a live snapshot has redacted.
+    """
+    if isinstance(old, dict) and isinstance(new, dict):
+        for name in old | new:
+            below = f"{path}/{name.replace('~', '~0').replace('/', '~1')}"
+            if name not in new:
+                yield {"op": "remove", "path": below}
+            elif name not in old:
+                yield {"op": "add", "path": below, "value": new[name]}
+            else:
+                yield from json_patch(old[name], new[name], below)
+    elif isinstance(old, list) and isinstance(new, list) and len(old) == len(new):
+        for at, pair in enumerate(zip(old, new, strict=True)):
+            yield from json_patch(*pair, f"{path}/{at}")
+    elif old != new:
+        yield {"op": "replace", "path": path, "value": new}

@@ -1,0 +1,197 @@
+"""When a waiting job would start: runs a fork forward, and ends each pod at its known end."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from heapq import heappop, heappush
+
+from attrs import evolve
+
+from gangsched.documents.errors import InputError
+from gangsched.engine.inspection import Inspector
+from gangsched.engine.model.decisions import Bind, Evict
+from gangsched.engine.model.report import CycleReport
+from gangsched.manifests.facts import dig, has_server_uid, text_at, workload_key
+from gangsched.why.cluster import Cluster
+from gangsched.why.jobs import Goal, belongs_to_node
+from gangsched.why.model import Forecast
+from gangsched_framework.durations import FOREVER, SECOND, duration_of, estimate_of
+from gangsched_framework.objects import EntityKey, Pod, PodStatus
+
+MAX_CYCLES = 20_000
+_SERVICES = (
+    *("Deployment", "ReplicaSet", "ReplicationController", "StatefulSet", "LeaderWorkerSet", "RayCluster"),
+    *("RayService", "InferenceService", "Notebook"),
+)
+
+
+def never_ends(pod: Pod) -> bool:
+    """Whether the pod is restarted or replaced for ever. A duration annotation says that it is not."""
+    if pod.deleting or estimate_of(pod) != FOREVER:
+        return False
+    service = pod.workload is not None and pod.workload[0].rpartition("/")[2] in _SERVICES
+    restarts = pod.workload is None and pod.spec.restart_policy == "Always" and pod.spec.active_deadline is None
+    return belongs_to_node(pod) or service or restarts
+
+
+def forecast(given: Cluster, after_run: Cluster, goal: Goal) -> Forecast:
+    place = _place(after_run, goal)
+    ends = _Ends(given)
+    if not any(ends.of(pod) != FOREVER for pod in after_run.view.pods.values() if pod.node_name):
+        return evolve(place, reason="no running job has a known end")
+    run = _Run(given, ends, goal)
+    start = run.play()
+    if start is None and run.cycles > MAX_CYCLES:
+        return evolve(place, reason=f"it does not start within {MAX_CYCLES:,} scheduling cycles")
+    if start is None:
+        return evolve(place, reason="it still waits after all jobs with a known end have ended")
+    if start >= min(map(ends.of_workload, goal.pending)):
+        return evolve(place, reason="its own activeDeadlineSeconds passes before it would start")
+    seconds, rest = divmod(start - given.engine.now, SECOND)
+    return evolve(place, starts_in_seconds=seconds + rest / SECOND if rest else seconds, after=run.freed_by())
+
+
+def _place(cluster: Cluster, goal: Goal) -> Forecast:
+    """Among the waiting jobs of its scheduler, and of its queue if that scheduler has queues."""
+    jobs = cluster.jobs
+
+    def line(pod: Pod) -> tuple[bool, str]:
+        in_sessions = jobs.in_sessions(pod)
+        return in_sessions, cluster.queue_of(pod) if in_sessions or cluster.has_queue_limits(pod) else ""
+
+    own = line(goal.pending[0])
+    pending = jobs.pending(cluster.pods.values())
+    rivals = {job.root or pod.entity_key: job for pod in pending if line(pod) == own for job in [jobs.of_pod(pod)]}
+    order = list(rivals) if len(rivals) == 1 else Inspector(cluster.engine.fork().core).activate_in_order()
+    ordered = list(dict.fromkeys(rivals[key] for key in order if key in rivals))
+    position = ordered.index(goal.job) + 1 if goal.job in ordered else None
+    return Forecast(queue=own[1], position=position, waiting=len(ordered))
+
+
+class _Ends:
+    """When pods end, in engine time. The times of a dump are shifted, so that its newest one is the engine's now."""
+
+    def __init__(self, given: Cluster) -> None:
+        self._given, self._now = given, given.engine.now
+        self._workloads: dict[str, tuple[int, bool]] = {}
+        times = [] if given.facts.latest_time is None else [given.facts.latest_time]
+        for pod in filter(has_server_uid, given.view.pods.values()) if given.facts.is_dump else ():
+            changes = (each.last_transition_time for each in pod.status.conditions)
+            times += filter(None, (pod.creation_timestamp, pod.status.start_time, *changes))
+        self._shift = self._now - max(times) if times and given.facts.is_dump else 0
+
+    def of(self, pod: Pod) -> int:
+        """The end of a bound pod, or FOREVER."""
+        start, before = pod.status.start_time, self._given.view.pods.get(pod.key)
+        read = before is not None and before.node_name and before.uid == pod.uid and has_server_uid(pod)
+        shift = self._shift if read else 0
+        if pod.deletion_timestamp is not None:
+            return pod.deletion_timestamp + shift
+        start = self._now if start is None else start + (shift if start else 0)
+        deadline, repeats = self._workload(pod)
+        if repeats:
+            return deadline
+        length = duration_of(pod)
+        # A time limit is an estimate: a pod that has passed it may run for any time.
+        if length == FOREVER and start + estimate_of(pod) >= self._now:
+            length = estimate_of(pod)
+        if pod.spec.active_deadline is not None:
+            length = min(length, pod.spec.active_deadline * SECOND)
+        return deadline if length == FOREVER else min(deadline, start + length)
+
+    def of_workload(self, pod: Pod) -> int:
+        return self._workload(pod)[0]
+
+    def _workload(self, pod: Pod) -> tuple[int, bool]:
+        """The deadline of the pod's workload, and whether that is a Job with more completions than pods."""
+        key = workload_key(pod)
+        if key not in self._workloads:
+            manifest = self._given.manifest(key)
+            spec, succeeded = dig(manifest, "spec"), dig(manifest, "status", "succeeded")
+            seconds = dig(spec, "activeDeadlineSeconds") or dig(spec, "runPolicy", "activeDeadlineSeconds")
+            start = pod.creation_timestamp
+            if self._given.facts.is_observed(pod):
+                with suppress(InputError):
+                    start = self._given.engine.decoder.context.engine_time(text_at(manifest, "status", "startTime"))
+                start += self._shift if start else 0
+            left = (dig(spec, "completions") or 0) - (succeeded if isinstance(succeeded, int) else 0)
+            deadline = start + seconds * SECOND if isinstance(seconds, int) else FOREVER
+            self._workloads[key] = deadline, left > (dig(spec, "parallelism") or 1)
+        return self._workloads[key]
+
+
+class _Run:
+    """The rules are those of a replay without arrivals: timers fire on time, and a victim starts anew."""
+
+    def __init__(self, given: Cluster, ends: _Ends, goal: Goal) -> None:
+        self._given, self._ends, self._goal = given, ends, goal
+        self._engine = given.engine.fork()
+        self._engine.reconfigure(self._engine.config, idle=True)
+        self._engine.on_report.append(self._on_report)
+        self._view = Inspector(self._engine.core)
+        self._departures: list[tuple[int, str, str]] = []
+        self._ended: list[tuple[int, Pod]] = []
+        self._tried: set[EntityKey] = set()
+        self._engine.on_skipped.append(lambda retries: self._note_skipped(retries.entity, retries.serial))
+        self._own = {pod.key for pod in goal.pending}
+        self._started, self.cycles, self._retries = False, 0, 0
+        for pod in self._view.pods.values():
+            self._expect(pod)
+
+    def play(self) -> int | None:
+        """The time at which the job starts."""
+        engine = self._engine
+        time: int | None = engine.now
+        while time is not None and self.cycles <= MAX_CYCLES:
+            engine.run_until(time, self._depart, jump=True)
+            if self._started:
+                return time
+            coming = [max(self._departures[0][0], time)] if self._departures else []
+            if (coming or engine.has_untried(self._tried)) and (due := engine.core.next_due()) is not None:
+                coming.append(due)
+            time = min(coming, default=None)
+        return None
+
+    def freed_by(self) -> tuple[str, ...]:
+        """The jobs that ended last, and those that left its nodes. If none did, a limit held it, so all count."""
+        nodes = {pod.node_name for key in self._own if (pod := self._view.pods.get(key))}
+        limited = all(pod.node_name not in nodes for _, pod in self._ended)
+        last = self._ended[-1][0] if self._ended else None
+        pods = (pod for time, pod in reversed(self._ended) if limited or time == last or pod.node_name in nodes)
+        return tuple(dict.fromkeys(self._given.jobs.of_pod(pod).name for pod in pods))
+
+    def _expect(self, pod: Pod) -> None:
+        if pod.node_name and (end := self._ends.of(pod)) != FOREVER:
+            heappush(self._departures, (end, pod.key, pod.uid))
+
+    def _changed(self) -> None:
+        self._tried.clear()
+        self._retries = self._engine.core.idle_retries
+
+    def _note_skipped(self, entity: EntityKey, serial: int) -> None:
+        if serial > self._retries:
+            self._tried.add(entity)
+
+    def _depart(self) -> None:
+        while self._departures and self._departures[0][0] <= self._engine.now:
+            _, key, uid = heappop(self._departures)
+            if (pod := self._view.pods.get(key)) is not None and pod.uid == uid:
+                self._changed()
+                self._ended.append((self._engine.now, pod))
+                self._engine.delete(pod)
+                if self._view.in_sessions(pod) and not pod.deleting:  # it still counts towards its gang's minimum
+                    self._engine.apply(pod.with_status(PodStatus("Succeeded")))
+
+    def _on_report(self, report: CycleReport) -> None:
+        self.cycles += 1
+        self._changed() if report.changed else self._tried.add(report.entity)
+        bound = [each.pod for each in report.decisions if isinstance(each, Bind) and each.pod in self._view.pods]
+        for key in bound:
+            self._expect(self._view.pods[key])
+        if not self._started and not self._own.isdisjoint(bound):
+            ended = {pod.key for _, pod in self._ended}
+            goal = evolve(self._goal, pending=[pod for pod in self._goal.pending if pod.key not in ended])
+            self._started = goal.is_met(self._engine.core)
+        for key in sorted(each.pod for each in report.decisions if isinstance(each, Evict)):
+            new = evolve(self._given.pods[key], node_name="", status=PodStatus(), deletion_timestamp=None)
+            self._engine.apply(evolve(new, uid=f"Pod|{key}#restart-{self.cycles}", creation_timestamp=report.time))

@@ -1,0 +1,76 @@
+"""Reports what Kueue's own objects say about a job. Kueue's admission is not simulated."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from gangsched.manifests.facts import dig, items_at, key_of, keys_of, text_at, workload_key
+from gangsched.manifests.fields import Raw
+from gangsched.manifests.marks import KUEUE_QUEUE
+from gangsched.why.cluster import Cluster
+from gangsched.why.jobs import Job
+from gangsched.why.nodes import total_of
+from gangsched.why.wording import listed, number
+
+
+def _workload(cluster: Cluster, job: Job) -> Raw | None:
+    keys = (key for pod in job.pods[:1] for key in keys_of(pod))
+    return next(filter(None, (cluster.facts.manifest(f"Workload/{key}") for key in keys)), None)
+
+
+def local_queue(cluster: Cluster, job: Job) -> str:
+    """The job's LocalQueue; '' if Kueue does not manage the job."""
+    if not job.pods:
+        return ""
+    return (
+        text_at(_workload(cluster, job), "spec", "queueName")
+        or text_at(cluster.manifest(workload_key(job.pods[0])), "metadata", "labels", KUEUE_QUEUE)
+        or job.pods[0].labels.get(KUEUE_QUEUE, "")
+    )
+
+
+def workload_conditions(cluster: Cluster, job: Job) -> Iterator[str]:
+    """The conditions of the job's Workload, and the admission checks that have not passed."""
+    workload = _workload(cluster, job)
+    name = f"workload/{text_at(workload, 'metadata', 'name')}"
+    for each in items_at(workload, "status", "conditions"):
+        message = text_at(each, "message") or text_at(each, "reason")
+        yield f"{name}: {text_at(each, 'type')}={text_at(each, 'status')}: {message}"
+    for each in items_at(workload, "status", "admissionChecks"):
+        if (state := text_at(each, "state")) != "Ready":
+            yield f"{name}: admission check {text_at(each, 'name')} is {state}: {text_at(each, 'message')}"
+
+
+def quota_lines(cluster: Cluster, job: Job) -> list[str]:
+    """The quota and usage of the job's ClusterQueue, for the resources that the job requests."""
+    if not (local := local_queue(cluster, job)):
+        return []
+    name = text_at(cluster.facts.manifest(key_of("LocalQueue", job.pods[0].namespace, local)), "spec", "clusterQueue")
+    queue = cluster.facts.manifest(key_of("ClusterQueue", "", name))
+    if queue is None:
+        return [f"Kueue's {f'ClusterQueue {name}' if name else f'LocalQueue {local}'} is not in the input."]
+    usage = items_at(queue, "status", "flavorsReservation") or items_at(queue, "status", "flavorsUsage")
+    flavors = [flavor for group in items_at(queue, "spec", "resourceGroups") for flavor in items_at(group, "flavors")]
+    used, quotas = _by_flavor(usage, "total"), _by_flavor(flavors, "nominalQuota")
+    texts = [
+        f"{resource} in flavor {flavor} has a quota of {quota}"
+        + (f" with {used[flavor, resource]} in use" if (flavor, resource) in used else "")
+        + f" (the job needs {number(resource, value)})"
+        for resource, value in total_of(job.pods).items()
+        for (flavor, limited), quota in quotas.items()
+        if limited == resource
+    ]
+    line = f"Kueue's ClusterQueue {name}: {listed(texts, 4) or 'no quota covers its requests'}."
+    if cohort := text_at(queue, "spec", "cohortName") or text_at(queue, "spec", "cohort"):
+        line += f" It may borrow in cohort {cohort}."
+    if dig(queue, "spec", "stopPolicy") in ("Hold", "HoldAndDrain"):
+        line += f" Its stopPolicy is {queue['spec']['stopPolicy']}."
+    return [line]
+
+
+def _by_flavor(flavors: list[Raw], field: str) -> dict[tuple[str, str], str]:
+    return {
+        (text_at(flavor, "name"), text_at(each, "name")): text_at(each, field) or "0"
+        for flavor in flavors
+        for each in items_at(flavor, "resources")
+    }

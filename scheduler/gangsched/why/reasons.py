@@ -1,0 +1,39 @@
+"""The reasons that Filter plugins give, as keys. Upstream has no other code for them than these fixed texts."""
+
+from __future__ import annotations
+
+_BY_RULE = {
+    "pod affinity": ("node(s) didn't match pod affinity rules",),
+    "pod anti-affinity": ("node(s) didn't match pod anti-affinity rules",),
+    "topology spread": (
+        "node(s) didn't match pod topology spread constraints",
+        "node(s) didn't match pod topology spread constraints (missing required label)",
+    ),
+    "free ports": ("node(s) didn't have free ports for the requested pod ports",),
+    "volume": (
+        "pod has unbound immediate PersistentVolumeClaims",
+        "node(s) exceed max volume count",
+        "node(s) didn't match PersistentVolume's node affinity",
+        "node(s) didn't find available persistent volumes to bind",
+        "node(s) did not have enough free storage",
+        "node(s) had no available volume zone",
+        "node(s) unavailable due to PersistentVolumeClaim with ReadWriteOncePod access mode "
+        "already in-use by another pod",
+    ),
+    "claim": ("cannot allocate all claims", "resourceclaim not available on the node"),
+    "node": (
+        "Too many pods",
+        "node(s) pod number exceeded",
+        "node(s) had untolerated taint(s)",
+        "node(s) were unschedulable",
+        "node(s) didn't match Pod's node affinity/selector",
+        "node(s) didn't satisfy plugin(s) [NodeAffinity]",
+    ),
+}
+RULES = {reason: rule for rule, reasons in _BY_RULE.items() for reason in reasons}
+"""Reason -> the part of a pod's spec that it is about."""
+
+
+def is_counted(reason: str) -> bool:
+    """Whether ``Nodes`` reports it in more detail. A shortage is ``Insufficient`` and the name of one resource."""
+    return RULES.get(reason) == "node" or reason.rpartition(" ")[0] == "Insufficient"

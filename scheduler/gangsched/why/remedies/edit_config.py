@@ -1,0 +1,102 @@
+"""Remedies that change the scheduler's configuration, so that it binds, preempts or reclaims."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import product
+
+from attrs import evolve
+
+from gangsched.config import default_config
+from gangsched.why.cluster import Cluster, Finding
+from gangsched.why.model import Change, ConfigEdit, Remedy
+from gangsched.why.proof import Prover
+from gangsched_framework.objects import Pod
+from gangsched_framework.profile import PluginRef
+from gangsched_framework.volcano.tiers import VolcanoConfig
+
+_PREEMPTION = "DefaultPreemption"
+_SWITCHES = {"preempt": "enablePreemptable", "reclaim": "enableReclaimable"}
+_MAY_BE_SWITCHED_OFF = ("gang", "drf")
+"""Volcano's Helm chart turns off their vetoes of preempt. Those of conformance and pdb must stay."""
+
+
+def change_config(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
+    pod, config = prover.goal.pending[0], cluster.view.volcano_config
+    if config is None or not cluster.jobs.in_sessions(pod):
+        yield from _enable_preemption(cluster, pod, prover)
+        return
+    for action, drop, switched in _candidates(cluster, finding, config, pod):
+        if (remedy := _edited(cluster, config, action, drop, switched)) is not None:
+            yield prover.proved(remedy)
+
+
+def _candidates(
+    cluster: Cluster, finding: Finding, config: VolcanoConfig, pod: Pod
+) -> Iterator[tuple[str, str, tuple[str, ...]]]:
+    """The action to have, the plugin or action to remove, and the plugins whose veto to turn off; smallest first."""
+    if finding.cause == "no-scheduler":
+        yield from ((action, "", ()) for action in ("allocate", "backfill"))
+        return
+    drop = "overcommit" if finding.attempt.plugin == "overcommit" else ""
+    own = cluster.queue_of(pod)
+    actions = ["preempt"] if cluster.outranks_a_pod(pod) else []
+    if len(cluster.view.queues.keys() | {"default"}) > 1:
+        if any(share.allocated for name, share in cluster.shares.items() if name not in (own, "root")):
+            actions.append("reclaim")
+    yield "", drop, ()
+    # Only an admitted job may evict, and proportion and capacity admit none to a full queue.
+    drops = [""] if finding.attempt.enqueued else [drop, "enqueue"] if drop else ["enqueue"]
+    for each, action in product(drops, actions):
+        if each == "enqueue" or action not in config.actions:
+            yield action, each, ()
+        options = (config.plugins[name] for name in _MAY_BE_SWITCHED_OFF if name in config.plugins)
+        vetoing = tuple(option.name for option in options if _SWITCHES[action] not in option.disabled)
+        for switched in dict.fromkeys((*((name,) for name in vetoing), vetoing)) if vetoing else ():
+            yield action, each, switched
+
+
+def _edited(
+    cluster: Cluster, config: VolcanoConfig, action: str, drop: str, switched: tuple[str, ...]
+) -> Remedy | None:
+    steps, actions, switch = [], [each for each in config.actions if each != drop], _SWITCHES.get(action, "")
+    if action and action not in actions:
+        actions.insert(int("enqueue" in actions) if action == "allocate" else len(actions), action)
+        steps.append(f"add the action {action}")
+    if drop:
+        steps.append(f"remove the {'action' if drop in config.actions else 'plugin'} {drop}")
+    if switched:
+        steps.append(f"set {switch}: false for {' and '.join(switched)}")
+    if not steps:
+        return None
+    tiers = tuple(
+        tuple(evolve(o, disabled=(*o.disabled, switch)) if o.name in switched else o for o in tier if o.name != drop)
+        for tier in config.tiers
+    )
+    document = {
+        "scheduler": "volcano",
+        "addActions": [each for each in actions if each not in config.actions],
+        "removeActions": [drop] if drop in config.actions else [],
+        "removePlugins": [drop] if drop in config.plugins else [],
+        "setOptions": {name: {switch: False} for name in switched},
+    }
+    new = evolve(cluster.engine.config, volcano=evolve(config, actions=tuple(actions), tiers=tiers))
+    text = f"in Volcano's configuration, {' and '.join(steps)}"
+    return Remedy("change-config", text, Change(configs=(ConfigEdit(new, document),)))
+
+
+def _enable_preemption(cluster: Cluster, pod: Pod, prover: Prover) -> Iterator[Remedy | None]:
+    config = cluster.engine.config
+    profile = next((each for each in config.profiles if each.scheduler_name == pod.scheduler_name), None)
+    if profile is None or not cluster.outranks_a_pod(pod):
+        return
+    default, points = default_config(config.gates).profiles[0], dict(profile.points)
+    for point, plugins in default.points.items():
+        if PluginRef(_PREEMPTION) in plugins and PluginRef(_PREEMPTION) not in points.get(point, ()):
+            points[point] = (*points.get(point, ()), PluginRef(_PREEMPTION))
+    if points != profile.points:
+        new = evolve(profile, points=points, args={_PREEMPTION: default.args.get(_PREEMPTION, {}), **profile.args})
+        config = evolve(config, profiles=tuple(new if each is profile else each for each in config.profiles))
+        edit = ConfigEdit(config, {"scheduler": pod.scheduler_name, "enablePlugins": [_PREEMPTION]})
+        text = f"in the configuration of {pod.scheduler_name}, enable the plugin {_PREEMPTION}"
+        yield prover.proved(Remedy("change-config", text, Change(configs=(edit,))))
