@@ -1,4 +1,4 @@
-"""The stream of events every trace format is read into (architecture.md §8)."""
+"""The stream of events every trace format is read into."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The native trace: a header line, then one event a line (architecture.md §8)."""
+"""The native trace: a header line, then one event a line."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Times of traces: decimal texts to integer engine nanoseconds, never through a float (architecture.md §4)."""
+"""Times of traces: decimal texts to integer engine nanoseconds, never through a float."""
 
 from __future__ import annotations
 

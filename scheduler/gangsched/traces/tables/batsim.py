@@ -81,8 +81,8 @@ def _delay(name: str, profiles: Mapping[str, Any], known: dict[str, Decimal | in
             known[name] = once * _number(profile.get("repeat", profile.get("nb", 1)), "repeat")
         else:
             raise InputError(
-                f'the profile "{name}" has the type {profile.get("type")}, whose run time depends on a platform; '
-                "use delay profiles, or replay Batsim's out_jobs.csv with --columns cpu=requested_number_of_resources"
+                f'the type of the profile "{name}" is {describe(profile.get("type"))}; use delay or DelayProfile, '
+                "because the run time of other profiles depends on a platform"
             )
     return known[name]
 

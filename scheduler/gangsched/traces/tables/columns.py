@@ -122,7 +122,7 @@ def find_columns(header: Sequence[str], preset: Mapping[str, str], given: Mappin
                 hint = closest(text, header)
                 raise found(f"no column {describe(text)}", ", ".join(header), "--columns", field, hint=hint)
             chosen[field] = column
-    taken = {column.index for column in chosen.values()}
+    taken = {column.index for field, column in chosen.items() if field != "partition"}
     decided = {field.removesuffix("_per_pod") for field in given} | ({"duration"} if "end" in chosen else set())
     for field, column in _candidates(header, preset):
         if column is not None and column.index not in taken and field.removesuffix("_per_pod") not in decided:

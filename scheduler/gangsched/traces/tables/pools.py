@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import unicodedata
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
@@ -104,6 +105,7 @@ def partition_names(text: str) -> tuple[str, ...]:
 
 def partition_label(name: str) -> str:
     """Characters that a label's name cannot have are written as their code."""
+    name = unicodedata.normalize("NFKC", name)
     return PARTITION + re.sub(r"[^-a-z0-9_.]|^[-_.]|[-_.]$", lambda match: f"x{ord(match[0]):x}", name.lower())
 
 

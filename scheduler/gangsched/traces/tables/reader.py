@@ -4,43 +4,32 @@ from __future__ import annotations
 
 import unicodedata
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from itertools import pairwise
-from math import ceil
 from operator import attrgetter
 
-from gangsched.documents.errors import InputError, describe, found
+from gangsched.documents.errors import InputError, found
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.tables.cells import (
     UNIX_FROM,
     Ambiguous,
     Notation,
     is_date,
-    is_missing,
     is_time_of_day,
     may_be_packed_date,
 )
 from gangsched.traces.tables.columns import RESOURCES, date_columns, find_columns, meaning_of, normal
 from gangsched.traces.tables.extras import Extras
-from gangsched.traces.tables.jobs import MOST_GPUS, MOST_PODS, UNLIMITED, Job, Size
+from gangsched.traces.tables.fields import FieldParser
+from gangsched.traces.tables.jobs import UNLIMITED, Job
 from gangsched.traces.tables.layouts import Layout
-from gangsched.traces.tables.pools import partition_names
 from gangsched.traces.tables.rows import Row, Table, is_statistic, is_totals
-from gangsched.traces.times import DAY, LATEST, SECOND
+from gangsched.traces.tables.sizes import SizeReader
+from gangsched.traces.times import DAY, SECOND
 
 MOST_ROWS = 5_000_000
-LONGEST_NAME = 1024
 
 _TELL_EVERY = 250_000
-_SIZE_FIELDS = (
-    *RESOURCES,
-    *(f"{name}_per_pod" for name in RESOURCES),
-    "pods",
-    "minimum",
-    "gpu_milli",
-    "gpu_model",
-    "partition",
-)
 _LIMIT_WORDS = {
     **dict.fromkeys(("unlimited", "infinite", "inf", "partition_limit"), UNLIMITED),
     **dict.fromkeys(("invalid", "-1")),
@@ -72,21 +61,16 @@ class JobReader:
         self._counts_nodes = counts_nodes or layout.counts_nodes
         self._switched_off = {field for field, text in given.items() if not text}
         self._indices = [(field, column.index) for field, column in self._columns.items()]
-        self._units = {field: column.unit or SECOND for field, column in self._columns.items()}
         self._has_history = not self._columns.keys().isdisjoint(("eligible", "start", "wait"))
         read = [column.name for field, column in self._columns.items() if field != "partition"]
         self.extras = Extras(table.header, {*read, *layout.dropped})
         self._held: list[tuple[Job, int]] = []  # jobs that became eligible after their submission, and how long after
         self._unusable: Counter[str] = Counter()
         self._dates_read: dict[str, str] = {}
-        self._size_fields = [field for field in _SIZE_FIELDS if field in self._columns]
-        self._notation = Notation(given.get("decimal", ""), given.get("dates", ""))
-        self._sizes: dict[tuple[str, ...], Size] = {}
+        self._fields = FieldParser(self._columns, layout, Notation(given.get("decimal", ""), given.get("dates", "")))
+        self._sizes = SizeReader(self._fields, self._columns, layout, self._counts_nodes)
         self._queues: dict[str, str] = {}
-        self._dated: dict[bool, int] = {}  # the first line whose submit time is a date, and the first where it is not
         self._first_cells: tuple[int, dict[str, str]] = 0, {}
-        self._last_pass = False
-        self._with_gaps: set[str] = set()
         self.left_out: Counter[str] = Counter()
 
     def read(self) -> list[Job]:
@@ -101,8 +85,8 @@ class JobReader:
                 self._add(jobs, line, row, cells)
             except Ambiguous:  # a later row may show how this table writes its numbers or dates
                 postponed.append((line, row, cells))
-        self._last_pass = True
-        self._notation.prefer_point = self._table.separator not in ";\t"
+        self._fields.last_pass = True
+        self._fields.notation.prefer_point = self._table.separator not in ";\t"
         for line, row, cells in postponed:
             self._add(jobs, line, row, cells)
         jobs.sort(key=attrgetter("row"))
@@ -166,17 +150,16 @@ class JobReader:
     # --- one row ------------------------------------------------------------------------------------------------------
 
     def _job(self, line: int, row: int, cells: dict[str, str]) -> Job:
-        duration, submit = self._duration(cells), self._moment(cells, "submit")
+        duration, submit = self._duration(cells), self._fields.moment(cells, "submit")
         if submit is None and not self._layout.window:
-            raise self._bad(cells, "submit", "a time")
+            raise self._fields.bad(cells, "submit", "a time")
         limit = None
         if word := cells.get("time_limit", "").lower():
-            limit = _LIMIT_WORDS[word] if word in _LIMIT_WORDS else self._span(cells, "time_limit") or None
-        key = tuple([cells[field] for field in self._size_fields])
-        size = self._sizes.get(key) or self._sizes.setdefault(key, self._size(cells))
-        priority = self._whole(cells, "priority", -(2**31), 2**31 - 1) or 0 if "priority" in cells else None
-        name, queue = self._text(cells, "name") if "name" in cells else "", self._queue(cells)
-        self._dated.setdefault(is_date(cells["submit"]), line)
+            limit = _LIMIT_WORDS[word] if word in _LIMIT_WORDS else self._fields.span(cells, "time_limit") or None
+        size = self._sizes.of(cells)
+        priority = self._fields.whole(cells, "priority", -(2**31), 2**31 - 1) or 0 if "priority" in cells else None
+        name, queue = self._fields.text(cells, "name") if "name" in cells else "", self._queue(cells)
+        self._fields.dated.setdefault(is_date(cells["submit"]), line)
         job = Job(line, row, submit or 0, duration, limit, size, name, queue, priority)
         if self._has_history and submit is not None:
             self._add_history(job, cells)
@@ -196,7 +179,7 @@ class JobReader:
     def _since_submit(self, job: Job, cells: dict[str, str], field: str) -> int | None:
         """A job can be replayed without these times, so a bad one is counted and does not stop the reader."""
         try:
-            time = self._span(cells, field) if field == "wait" else self._moment(cells, field)
+            time = self._fields.span(cells, field) if field == "wait" else self._fields.moment(cells, field)
         except InputError:
             time = -1
         if time is None:
@@ -209,109 +192,27 @@ class JobReader:
 
     def _duration(self, cells: dict[str, str]) -> int | None:
         if "duration" in cells:
-            duration = self._span(cells, "duration")
+            duration = self._fields.span(cells, "duration")
             if duration is None:
-                raise self._bad(cells, "duration", "a duration (--lenient skips such rows)")
+                raise self._fields.bad(cells, "duration", "a duration (--lenient skips such rows)")
             return duration
-        start, end = self._moment(cells, "start"), self._moment(cells, "end")
-        if start == 0 and (self._moment(cells, "submit") or 0) >= UNIX_FROM * SECOND:
+        start, end = self._fields.moment(cells, "start"), self._fields.moment(cells, "end")
+        if start == 0 and (self._fields.moment(cells, "submit") or 0) >= UNIX_FROM * SECOND:
             start = None  # among Unix times, 0 stands for none
         if (start is None or end is None) and not self._layout.window:
             raise _CannotRun("never started" if start is None else "still running")
         if end is not None and end < (start or 0):
-            raise self._bad(cells, "end", "a time that is not before the start")
+            raise self._fields.bad(cells, "end", "a time that is not before the start")
         return None if end is None else end - (start or 0)
-
-    def _size(self, cells: dict[str, str]) -> Size:
-        notation = self._notation
-        pods = self._whole(cells, "pods", 0 if self._layout.columns else 1, MOST_PODS) or 0
-        milli = self._whole(cells, "gpu_milli", 0, 1000) or 0
-        milli = self._round_up_gpus(cells, pods or 1) or milli
-        parsers = (lambda text, _: notation.whole(text, 0, MOST_GPUS), notation.milli_cpu, notation.memory)
-        amounts = []
-        for name, parse in zip(RESOURCES, parsers, strict=True):
-            each = self._value(cells, f"{name}_per_pod", parse, "an amount")
-            if each is not None:
-                pods = pods or 1
-            amounts.append(self._value(cells, name, parse, "an amount") if each is None else each * pods)
-        if amounts == [None] * 3:
-            raise self._bad(cells, self._size_fields[0], "an amount, 0 for none")
-        self._with_gaps.update(field for field in self._size_fields if is_missing(cells[field]))
-        gpus, cpu, memory = (amount or 0 for amount in amounts)
-        if 0 < gpus < pods and not self._layout.columns:
-            fix = f"if it counts per pod, add --columns gpus_per_pod={self._columns['gpus'].name}"
-            raise self._bad(cells, "gpus", f"the GPUs of all {pods} pods together; {fix}")
-        minimum = self._whole(cells, "minimum", 1, pods or MOST_PODS) or 0
-        model = cells.get("gpu_model", "")
-        models = () if is_missing(model) or not gpus else tuple(sorted(set(map(str.strip, model.split("|")))))
-        partitions = () if is_missing(cells.get("partition", "")) else partition_names(self._text(cells, "partition"))
-        part = milli if gpus and milli < 1000 else 0
-        return Size(gpus, cpu, memory, pods, minimum, part, models, partitions, self._counts_nodes)
-
-    def _round_up_gpus(self, cells: dict[str, str], pods: int) -> int:
-        """If the GPUs are a fraction, write whole ones into ``cells`` and return each pod's thousandths."""
-        field, sharing = ("gpus", pods) if "gpus" in cells else ("gpus_per_pod", 1)
-        milli = self._value(cells, field, lambda text, _: ceil(self._notation.number(text) * 1000), "an amount") or 0
-        if milli <= 0 or milli % 1000 == 0:
-            return 0
-        each = -(-milli // sharing)
-        if each > 1000 and self._layout.name != "spot-gpu":
-            raise self._bad(cells, field, "a whole number, or a fraction that gives each pod less than one GPU")
-        cells[field] = str(-(-each // 1000) * sharing)
-        return each
 
     def _queue(self, cells: dict[str, str]) -> str:
         text = cells.get("queue", "")
         if text not in self._queues:
-            name = unicodedata.normalize("NFKC", self._text(cells, "queue"))
+            name = unicodedata.normalize("NFKC", self._fields.text(cells, "queue"))
             if any(unicodedata.category(character) in ("Cc", "Cs") for character in name):
-                raise self._bad(cells, "queue", "a name without control characters")
+                raise self._fields.bad(cells, "queue", "a name without control characters")
             self._queues[text] = name
         return self._queues[text]
-
-    def _text(self, cells: dict[str, str], field: str) -> str:
-        text = cells.get(field, "")
-        if len(text) > LONGEST_NAME:
-            raise self._bad(cells, field, f"at most {LONGEST_NAME} characters")
-        # pandas saves a column of ids with a gap in it as floats. In a Philly table, "1.0" has always named a queue.
-        is_float = text.endswith(".0") and text[:-2].isdigit() and self._layout.name != "philly"
-        return text[:-2] if is_float else unicodedata.normalize("NFC", text)
-
-    def _moment(self, cells: dict[str, str], field: str) -> int | None:
-        text = cells.get(field, "")
-        if len(text) <= 10 and text.isdigit() and text.isascii() and self._notation.dates != "ymd":
-            if (time := int(text) * self._units[field]) <= LATEST:  # the usual cell needs none of the parsers
-                return time
-        return self._value(cells, field, self._notation.moment, "seconds or a date")
-
-    def _span(self, cells: dict[str, str], field: str) -> int | None:
-        text = cells[field]
-        if len(text) <= 10 and text.isdigit() and text.isascii() and (time := int(text) * self._units[field]) <= LATEST:
-            return time
-        return self._value(cells, field, self._notation.duration, "a duration")
-
-    def _whole(self, cells: dict[str, str], field: str, least: int, most: int) -> int | None:
-        return self._value(cells, field, lambda text, _: self._notation.whole(text, least, most), "a number")
-
-    def _value(
-        self, cells: dict[str, str], field: str, parse: Callable[[str, int | None], int], allowed: str
-    ) -> int | None:
-        """The parsed cell, None if it has no value."""
-        if is_missing(cells.get(field, "")):
-            return None
-        try:
-            return parse(cells[field], self._columns[field].unit)
-        except ValueError as problem:
-            if isinstance(problem, Ambiguous) and not self._last_pass:
-                raise
-            is_time = field in ("submit", "duration", "start", "end", "time_limit")
-            fix = f"; {self._if_milliseconds()}" if is_time and str(problem) == "too large" else ""
-            raise self._bad(cells, field, f"{allowed} ({problem}){fix}") from None
-
-    def _bad(self, cells: dict[str, str], field: str, allowed: str) -> InputError:
-        if field in ("pods", "priority", "time_limit"):
-            allowed += f"; --columns {field}= ignores the column"
-        return found(describe(cells[field]) if cells[field] else "nothing", allowed, self._columns[field].name)
 
     # --- the whole table ----------------------------------------------------------------------------------------------
 
@@ -319,12 +220,12 @@ class JobReader:
         """Time 0 of the replay: the first arrival if the times are dates or Unix times."""
         first, last, column = jobs[0], jobs[-1], self._columns["submit"]
         absolute = first.submit >= UNIX_FROM * SECOND
-        if len(self._dated) > 1 and not absolute:
+        if len(self._fields.dated) > 1 and not absolute:
             raise self._complaints.at(
-                self._dated[False],
+                self._fields.dated[False],
                 found("a number among dates", "only dates or only numbers in this column", column.name),
             )
-        if True in self._dated or absolute:
+        if True in self._fields.dated or absolute:
             return first.submit
         if column.unit is None and first.submit in _SERIAL_DATES and last.submit in _SERIAL_DATES:
             fix = f"--columns submit={column.name}:days or submit={column.name}:s to say which"
@@ -335,7 +236,7 @@ class JobReader:
             raise self._complaints.at(first.line, found("numbers that may be dates or seconds", fix, column.name))
         if column.unit is None and any(b.submit - a.submit >= UNIX_FROM * SECOND for a, b in pairwise(jobs)):
             fix = f"one of the two; --columns submit={column.name}:s reads all as seconds since the start"
-            fix += f"; {self._if_milliseconds()}"
+            fix += f"; {self._fields.if_milliseconds()}"
             raise self._complaints.at(first.line, found("a small number among Unix times", fix, column.name))
         return 0
 
@@ -357,11 +258,6 @@ class JobReader:
                     )
                 self._complaints.tell(f"  {column.name} is read as seconds, although times are in {unit} ({fix})")
 
-    def _if_milliseconds(self) -> str:
-        fields = ("submit", "duration", "time_limit")[True in self._dated :]
-        units = ",".join(f"{field}={column.name}:ms" for field, column in self._columns.items() if field in fields)
-        return f"if the times are milliseconds, add --columns {units}"
-
     def _report_times(self, jobs: list[Job]) -> None:
         tell = self._complaints.tell
         if self._held:
@@ -382,7 +278,7 @@ class JobReader:
         ):
             text = self._first_cells[1][field]
             if span > plausible and self._columns[field].unit is None and not (is_date(text) or ":" in text):
-                tell(f"  warning: {what} {span / _YEAR:.1f} years; {self._if_milliseconds()}")
+                tell(f"  warning: {what} {span / _YEAR:.1f} years; {self._fields.if_milliseconds()}")
                 break
 
     def _report(self, jobs: list[Job], origin: int) -> None:
@@ -404,7 +300,7 @@ class JobReader:
             others = [name for name in self._table.header if name not in read]
             if unread := [name for name in others if meaning_of(name)[0].removesuffix("_per_pod") not in covered]:
                 tell(f"  not read in this format: {', '.join(unread)} (--columns adds a field)")
-        if gaps := sorted(field for field in self._with_gaps if field.removesuffix("_per_pod") in RESOURCES):
+        if gaps := sorted(field for field in self._sizes.with_gaps if field.removesuffix("_per_pod") in RESOURCES):
             tell(f"  cells without a value count as 0: {', '.join(gaps)}")
         if origin:
             tell("  times count from the first job")

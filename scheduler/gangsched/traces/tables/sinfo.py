@@ -62,7 +62,7 @@ def node_table(table: Table, complaints: Complaints, most: int) -> Table:
 
 def _amounts(row: Mapping[str, str], hosts: int) -> dict[str, str]:
     for column in ("cpus", "memory", "sct"):
-        if "+" in row.get(column, ""):
+        if re.search(r"\d\+", row.get(column, "")):
             raise InputError(f"sinfo has merged nodes of different sizes into {describe(row[column])}; run {COMMAND}")
     amounts = {}
     if "cpus" in row:

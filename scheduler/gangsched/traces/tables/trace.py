@@ -119,6 +119,8 @@ class TableTrace:
         if not self.shares_gpus and (shared := sum(count for size, count in sizes.items() if size.gpu_milli)):
             yield f"jobs that ask for part of a GPU and get a whole one: {shared:,}"
             yield "(--plugin GPUSharing lets them share, except in Volcano sessions)"
+        if self._pod_per_gpu and any(size.distinct_nodes and size.pods and size.gpus for size in sizes):
+            yield "--pod-per-gpu ignores the number of nodes of jobs with GPUs"
         yield from self._pools.notes(sizes)
         if wide := sum(count for size, count in sizes.items() if self._lacks_nodes(size)):
             yield f"warning: jobs that never start, because they ask for more nodes than they may use: {wide:,}"

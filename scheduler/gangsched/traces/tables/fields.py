@@ -1,0 +1,82 @@
+"""Parse one field of a job's row, in the unit of its column."""
+
+from __future__ import annotations
+
+import unicodedata
+from collections.abc import Callable, Mapping
+
+from gangsched.documents.errors import InputError, describe, found
+from gangsched.traces.tables.cells import (
+    Ambiguous,
+    Notation,
+    is_missing,
+)
+from gangsched.traces.tables.columns import Column
+from gangsched.traces.tables.layouts import Layout
+from gangsched.traces.times import LATEST, SECOND
+
+LONGEST_NAME = 1024
+
+
+class FieldParser:
+    """Each method takes a row's cells by field, and raises an InputError that names the column.
+
+    Until ``last_pass`` is set, a cell with two readings raises Ambiguous instead.
+    """
+
+    def __init__(self, columns: Mapping[str, Column], layout: Layout, notation: Notation) -> None:
+        self._columns, self._layout = columns, layout
+        self._units = {field: column.unit or SECOND for field, column in columns.items()}
+        self.notation = notation
+        self.last_pass = False
+        self.dated: dict[bool, int] = {}
+        """The first line whose submit time is a date, and the first where it is not."""
+
+    def text(self, cells: dict[str, str], field: str) -> str:
+        text = cells.get(field, "")
+        if len(text) > LONGEST_NAME:
+            raise self.bad(cells, field, f"at most {LONGEST_NAME} characters")
+        # pandas saves a column of ids with a gap in it as floats. In a Philly table, "1.0" has always named a queue.
+        is_float = text.endswith(".0") and text[:-2].isdigit() and self._layout.name != "philly"
+        return text[:-2] if is_float else unicodedata.normalize("NFC", text)
+
+    def moment(self, cells: dict[str, str], field: str) -> int | None:
+        text = cells.get(field, "")
+        if len(text) <= 10 and text.isdigit() and text.isascii() and self.notation.dates != "ymd":
+            if (time := int(text) * self._units[field]) <= LATEST:  # the usual cell needs none of the parsers
+                return time
+        return self.value(cells, field, self.notation.moment, "seconds or a date")
+
+    def span(self, cells: dict[str, str], field: str) -> int | None:
+        text = cells[field]
+        if len(text) <= 10 and text.isdigit() and text.isascii() and (time := int(text) * self._units[field]) <= LATEST:
+            return time
+        return self.value(cells, field, self.notation.duration, "a duration")
+
+    def whole(self, cells: dict[str, str], field: str, least: int, most: int) -> int | None:
+        return self.value(cells, field, lambda text, _: self.notation.whole(text, least, most), "a number")
+
+    def value(
+        self, cells: dict[str, str], field: str, parse: Callable[[str, int | None], int], allowed: str
+    ) -> int | None:
+        """The parsed cell, None if it has no value."""
+        if is_missing(cells.get(field, "")):
+            return None
+        try:
+            return parse(cells[field], self._columns[field].unit)
+        except ValueError as problem:
+            if isinstance(problem, Ambiguous) and not self.last_pass:
+                raise
+            is_time = field in ("submit", "duration", "start", "end", "time_limit")
+            fix = f"; {self.if_milliseconds()}" if is_time and str(problem) == "too large" else ""
+            raise self.bad(cells, field, f"{allowed} ({problem}){fix}") from None
+
+    def bad(self, cells: dict[str, str], field: str, allowed: str) -> InputError:
+        if field in ("pods", "priority", "time_limit"):
+            allowed += f"; --columns {field}= ignores the column"
+        return found(describe(cells[field]) if cells[field] else "nothing", allowed, self._columns[field].name)
+
+    def if_milliseconds(self) -> str:
+        fields = ("submit", "duration", "time_limit")[True in self.dated :]
+        units = ",".join(f"{field}={column.name}:ms" for field, column in self._columns.items() if field in fields)
+        return f"if the times are milliseconds, add --columns {units}"
