@@ -84,6 +84,8 @@ class WaitingJob:
 
     job: Job
     shape: JobShape
+    rounded_shape: JobShape
+    """A smaller shape that many jobs share, so that one check can rule them all out."""
     minimum: int
     """How many of its waiting pods must get a node."""
     duration: int

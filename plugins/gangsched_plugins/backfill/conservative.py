@@ -25,7 +25,7 @@ _KNOWN_FILTERS = {
     *(names.NODE_NAME, names.NODE_UNSCHEDULABLE, names.TAINT_TOLERATION, names.NODE_AFFINITY, names.NODE_PORTS),
     *(names.NODE_RESOURCES_FIT, names.POD_TOPOLOGY_SPREAD, names.INTER_POD_AFFINITY, names.DYNAMIC_RESOURCES),
     *(names.VOLUME_RESTRICTIONS, names.NODE_VOLUME_LIMITS, names.VOLUME_BINDING, names.VOLUME_ZONE),
-    names.CONSERVATIVE_BACKFILL,
+    *(names.NODE_DECLARED_FEATURES, names.CONSERVATIVE_BACKFILL),
 }
 
 
@@ -114,6 +114,8 @@ class ConservativeBackfill(ReservingBackfill):
     def _follow_jobs(self, waiting: Sequence[WaitingJob]) -> tuple[Plan, dict[str, int]]:
         """Make ``_jobs`` equal ``waiting``. Returns the plan, and the start of each promise it had to book again."""
         space, plan, old = self._space(waiting[0].shape), self._plan, self._jobs
+        if plan is not None and plan.classes is space.table.classes and waiting == [j.waiting for j in old.values()]:
+            return plan, {}
         changed = [each for each in waiting if each.job.key not in old or old[each.job.key].waiting is not each]
         specs = {pod.spec for each in changed for pod in each.job.pods}
         resources = {name for spec in specs for name, _ in request_of(spec.requests.requested)}
@@ -149,7 +151,7 @@ class ConservativeBackfill(ReservingBackfill):
         self._starting = [pod.key for pod in planned.pods] if rows else []
         if not rows and len(planned.demands) > 1:  # by score, one pod might take the only node of another
             rows = plan.timeline.place(planned.demands, now, planned.length)
-        if rows and self._plan_suffices(planned):
+        if rows and self._plan_suffices(planned, rows):
             if planned.rows:
                 plan.start(planned)
             row_of = {pod.uid: row for pod, row in zip(planned.pods, rows, strict=True)}
@@ -161,21 +163,24 @@ class ConservativeBackfill(ReservingBackfill):
             if fits and any(other.rows for other in self._jobs.values()):
                 self._restrict(job, self._unreserved_rows(plan, planned))
 
-    def _plan_suffices(self, job: PlannedJob) -> bool:
+    def _plan_suffices(self, job: PlannedJob, rows: Sequence[int]) -> bool:
         """False if a rule that the plan does not know may refuse the nodes that it chose."""
-        waiting, forest = job.waiting, self._handle.forest
+        waiting, forest, table = job.waiting, self._handle.forest, self._handle.snapshot.table
         framework = self._handle.framework_for(waiting.shape.scheduler_name)
         assert framework is not None
-        if not waiting.untried or len(job.pods) < len(waiting.job.pods) or self._handle.snapshot.table.affinity_pods:
-            return False
-        if forest.group(waiting.job.key) and any(
-            each.group.topology_key for each in forest.tree(waiting.job.key).walk()
-        ):
-            return False
-        if any(plugin.name not in _KNOWN_FILTERS for plugin in framework.filter_plugins):
-            return False
+        groups = forest.tree(waiting.job.key).walk() if forest.group(waiting.job.key) else ()
         specs = {pod.spec for pod in job.pods}
-        return not any(spec.has_affinity or spec.has_claims or spec.topology_spread_constraints for spec in specs)
+        ports = {port for spec in specs for port in spec.host_ports}
+        neighbours = (pod for row in rows if ports for pod in table.pods[row].values())
+        return (
+            waiting.untried
+            and len(job.pods) == len(waiting.job.pods)
+            and not table.affinity_pods
+            and all(plugin.name in _KNOWN_FILTERS for plugin in framework.filter_plugins)
+            and not any(each.group.topology_key for each in groups)
+            and not any(spec.has_affinity or spec.has_claims or spec.topology_spread_constraints for spec in specs)
+            and all(ports.isdisjoint(pod.spec.host_ports) for pod in neighbours)
+        )
 
     def _unreserved_rows(self, plan: Plan, job: PlannedJob) -> Callable[[Pod], Mask]:
         space, now = self._space(job.waiting.shape), self._handle.clock.time

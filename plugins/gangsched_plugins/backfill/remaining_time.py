@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from math import inf
 from typing import Any
 
 from gangsched_framework.backfill import JobShape, WaitingJob, missing_pods
 from gangsched_framework.cycle_state import CycleState, PodGroupCycleState
-from gangsched_framework.durations import FOREVER, duration_of
+from gangsched_framework.durations import duration_of
 from gangsched_framework.fair_order import Job
 from gangsched_framework.framework import Framework
 from gangsched_framework.handle import Handle
@@ -71,14 +72,17 @@ class RemainingTimePreemption(NoBackfill):
             yield from waiting
             return
         for each in waiting:
-            if each.untried:
+            if each.untried or (self._may_fit(each, each.rounded_shape) and self._may_fit(each, each.shape)):
                 yield each
-            elif each.duration < self._hopeless.get(each.shape, FOREVER + 1):
-                running = self._running(each.shape)
-                if self._fits_without(each.shape, running.longer_than(each.job.key, each.duration)):
-                    yield each
-                elif each.job.key not in running:
-                    self._hopeless[each.shape] = each.duration
+
+    def _may_fit(self, waiting: WaitingJob, shape: JobShape) -> bool:
+        if waiting.duration >= self._hopeless.get(shape, inf):
+            return False
+        running = self._running(shape)
+        fits = self._fits_without(shape, running.longer_than(waiting.job.key, waiting.duration))
+        if not fits and waiting.job.key not in running:
+            self._hopeless[shape] = waiting.duration
+        return fits
 
     def released(self) -> None:
         self._hopeless.clear()

@@ -9,13 +9,14 @@ from collections.abc import Callable, Iterable, Iterator
 from functools import cached_property
 from typing import cast
 
-from gangsched_framework.backfill import BackfillPlugin, JobShape, PlanningPlugin, WaitingJob
+from gangsched_framework.backfill import BackfillPlugin, JobShape, PlanningPlugin
 from gangsched_framework.fair_order import FairOrder, Key
 from gangsched_framework.objects import EntityKey
 from gangsched_framework.state.hierarchy import Forest
 from gangsched_queue.entities import Entity, rejectors
+from gangsched_queue.on_release.job_list import JobList
 from gangsched_queue.on_release.lane_tree import Family, LaneTree, Position
-from gangsched_queue.on_release.lanes import Entry, Lane, Traits, missing_of
+from gangsched_queue.on_release.lanes import Entry, Lane, Traits
 from gangsched_queue.wakeup.registrations import Frameworks
 
 Choice = tuple[Position, JobShape | None]
@@ -42,7 +43,7 @@ class Backlog:
         """Jobs that came or changed. They get their lanes at the next read, once for all their pods."""
         self._lanes = LaneTree(self._tenant_key)
         self._places: dict[EntityKey, tuple[Lane, Entry]] = {}
-        self._for_planners: dict[EntityKey, WaitingJob] = {}
+        self._profiles = len(frameworks)
         self._planned: EntityKey | None = None
         """The job that a PlanningPlugin chose last."""
         self._keys_expired = False
@@ -69,6 +70,10 @@ class Backlog:
     def _planners(self) -> dict[str, PlanningPlugin]:
         plugins = self.backfill.items()
         return {name: cast("PlanningPlugin", plugin) for name, plugin in plugins if hasattr(plugin, "plan_jobs")}
+
+    @cached_property
+    def _lists(self) -> dict[str, JobList]:
+        return {name: JobList(self._forest) for name in self._planners}
 
     # --- changes ------------------------------------------------------------------------------------------------------
 
@@ -157,10 +162,14 @@ class Backlog:
 
     def _join(self, traits: Traits, entry: Entry, estimate: int) -> None:
         self._places[entry[2].key] = self._lanes.add(traits, entry, estimate), entry
+        if jobs := self._lists.get(traits.shape.scheduler_name):
+            jobs.add(traits, entry)
 
     def _leave(self, key: EntityKey) -> int:
-        self._for_planners.pop(key, None)
-        return self._lanes.remove(*self._places.pop(key))
+        lane, entry = self._places.pop(key)
+        if jobs := self._lists.get(lane.traits.shape.scheduler_name):
+            jobs.remove(lane.traits, entry)
+        return self._lanes.remove(lane, entry)
 
     def _rekeyed(self, entry: Entry) -> Entry:
         _, sequence, entity = entry
@@ -186,6 +195,8 @@ class Backlog:
         if self._keys_expired:
             self._keys_expired = False
             self._lanes.rekey(self._rekeyed)
+            for jobs in self._lists.values():
+                jobs.rekey(lambda key: self._places[key][1])
         for key in self._stale:
             entity = self._entities[key]
             if key in self._places:
@@ -218,7 +229,7 @@ class Backlog:
         if not self._planners:
             return self._search() if self._entities else None
         choices = [self._ask_planner(name, planner) for name, planner in self._planners.items()]
-        if len(self._for_planners) < len(self._entities):
+        if len(self._planners) < self._profiles:
             choices.append(self._search())
         return min(filter(None, choices), default=None)
 
@@ -263,17 +274,11 @@ class Backlog:
         return None
 
     def _ask_planner(self, profile: str, planner: PlanningPlugin) -> Choice | None:
-        by_tenant_key: dict[Key, list[Entry]] = {}
-        for lane in self._lanes:
-            traits = lane.traits
-            if traits.shape.scheduler_name == profile and not traits.awaits_release and not self._over_quota(traits):
-                by_tenant_key.setdefault(self._lanes.tenant_keys[traits.tenant], []).extend(lane.entries)
-        known = self._for_planners
-        waiting = [
-            known.get(entity.key) or self._describe(entity)
-            for key in sorted(by_tenant_key)
-            for _, _, entity in sorted(by_tenant_key[key])
-        ]
+        waiting = self._lists[profile].read()
+        if self._fair is not None:
+            traits = {each: self._places[each.job.key][0].traits for each in waiting}
+            waiting = [each for each in waiting if not self._over_quota(traits[each])]
+            waiting.sort(key=lambda each: self._lanes.tenant_keys[traits[each].tenant])
         self._planned = None
         for chosen in planner.plan_jobs(waiting):
             key = chosen.job.key
@@ -281,13 +286,6 @@ class Backlog:
                 self._planned = key
                 return self._position(self._entities[key]), None
         return None
-
-    def _describe(self, entity: Entity) -> WaitingJob:
-        traits, minimum = self._places[entity.key][0].traits, max(1, missing_of(entity, self._forest))
-        nominated = any(pod.status.nominated_node_name for pod in entity.pods)
-        job = WaitingJob(entity, traits.shape, minimum, entity.duration, entity.time_limit, traits.must_try, nominated)
-        self._for_planners[entity.key] = job
-        return job
 
     def _tenant_key(self, tenant: str) -> Key:
         """Without the queue's age and name: between equal shares, the order of the jobs decides."""

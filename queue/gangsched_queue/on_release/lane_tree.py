@@ -63,9 +63,6 @@ class LaneTree:
         self._of_tenant: dict[str, dict[Family, None]] = {}
         self.tenant_keys: dict[str, Key] = {}
 
-    def __iter__(self) -> Iterator[Lane]:
-        return (leaf.lane for leaf in self._leaves.values() if leaf.lane is not None)
-
     def add(self, traits: Traits, entry: Entry, estimate: int) -> Lane:
         leaf = self._leaves.get(traits) or self._new_leaf(traits)
         assert leaf.lane is not None
@@ -161,5 +158,6 @@ class LaneTree:
                 del self._of_tenant[name], self.tenant_keys[name]
 
     def _check(self) -> None:
-        expected = sorted(((self._tenant_key(lane.traits.tenant), lane.entries[0]), lane) for lane in self)
+        lanes = [leaf.lane for leaf in self._leaves.values() if leaf.lane is not None]
+        expected = sorted(((self._tenant_key(lane.traits.tenant), lane.entries[0]), lane) for lane in lanes)
         assert list(self.search(lambda _position, _family: True)) == expected

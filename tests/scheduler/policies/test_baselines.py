@@ -12,7 +12,7 @@ from tests.scheduler.policies.simulator import start_times
 from tests.scheduler.policies.test_presets import HEAD, starts, table
 
 SEEDS = pytest.mark.parametrize(
-    "seeds", [range(6), pytest.param(range(6, 100), marks=pytest.mark.slow)], ids=["few", "many"]
+    "seeds", [(0, 1, 2, 3, 35), pytest.param(range(4, 100), marks=pytest.mark.slow)], ids=["few", "many"]
 )
 
 

@@ -101,6 +101,7 @@ def story(engine, seed, copy):
     "options",
     [
         {"policy": "conservative"},
+        {"policy": "conservative", "plugins": [Ageing]},
         {"policy": "srtf"},
         {"policy": "fairshare", "config": arguments("DecayedUsage", halfLife="20s")},
         {"policy": "easy", "config": arguments("EasyBackfill", shortestFirst=True), "plugins": [Ageing]},
