@@ -441,7 +441,12 @@ class Engine:
     @property
     def warnings(self) -> list[str]:
         """What the configuration and the manifests read so far hold that has no effect."""
-        return [*self.config.warnings, *self.decoder.warnings]
+        return [*self.config.warnings, *self.decoder.warnings, *self.surprises]
+
+    @property
+    def surprises(self) -> list[str]:
+        """The surprising rules of Volcano that have decided a result so far, such as a constraint that did nothing."""
+        return [] if self.core.volcano is None else self.core.volcano.surprises()
 
     @property
     def evicted(self) -> dict[str, EntityKey]:

@@ -76,7 +76,7 @@ class Session(Callbacks):
         self.nominated: dict[TaskInfo, None] = {}
         self.conditions: dict[JobInfo, dict[str, Condition]] = {}
         self.wake_at: int | None = None
-        self.warnings: dict[str, str] = {}
+        self.warnings: dict[tuple[str, str], str] = {}
         self._handle = handle
 
     @property
@@ -135,7 +135,7 @@ class Session(Callbacks):
         """Tell the user that a surprising rule decides about the job. A run reports each ``subject`` once."""
         if job in self.changed and text not in self.changed[job].warnings:
             self.changed[job].warnings.append(text)
-            self.warnings.setdefault(subject, f"job {job.uid}: {text}")
+            self.warnings.setdefault((subject, job.uid), text)
 
     def trace(self, text: str) -> None:
         """Add a line to ``--trace``. Check ``tracing`` first if the text is costly."""

@@ -71,7 +71,7 @@ class Topology:
             for parent in info.path[1:2]:
                 parent.children.append(info)
         rows: dict[HyperNodeInfo, set[int]] = {info: set() for info in infos.values()}
-        for info, own in zip(rows, _selected(ordered, nodes), strict=False):
+        for info, own in zip(rows, selected_rows(ordered, nodes), strict=False):
             for above in info.path[:-1]:
                 rows[above] |= own
         for info, below in rows.items():
@@ -132,7 +132,7 @@ class Topology:
         return self._below[within, tier]
 
 
-def _selected(hypernodes: Sequence[HyperNode], nodes: Sequence[Node]) -> Iterable[set[int]]:
+def selected_rows(hypernodes: Sequence[HyperNode], nodes: Sequence[Node]) -> Iterable[set[int]]:
     """For each HyperNode, the rows of the nodes that it selects itself."""
     row_of = {node.name: row for row, node in enumerate(nodes)}
     names = tuple(row_of)

@@ -36,7 +36,7 @@ def record(entries: Sequence[Entry]) -> dict[str, Any]:
     engine.play()
     waiting = recorder.finish()
     rows = {entry.key.replace("node/default/", "node/"): entry.row["id"] for entry in entries}
-    warnings = engine.input_warnings
+    warnings = [*engine.input_warnings, *engine.surprises]
     if engine.volcano_note:
         warnings.append("Volcano runs with its default configuration, which neither preempts nor reclaims.")
     elif any(entry.row["kind"] == "queue" for entry in entries):

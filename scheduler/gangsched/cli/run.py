@@ -9,6 +9,7 @@ from attrs import asdict
 
 from gangsched.api import Engine
 from gangsched.cli.cluster_options import ClusterOptions, cluster_options
+from gangsched.cli.inputs import warn
 from gangsched.cli.logs import configure_logging
 from gangsched.cli.options import (
     Words,
@@ -56,6 +57,7 @@ def run(context: click.Context, /, once: bool, output: str, trace: bool, verbose
     had_pods = {pod.group_key for pod in Inspector(engine.core).pods.values()}
     rules, width = Caveats(engine).of_pending(), screen_width()
     reports = _one_cycle(engine) if once else engine.run()
+    warn(engine.surprises)
     skipped = [asdict(workload) for workload in engine.decoder.context.skipped_workloads.values()]
     if machine:
         document = {**view_run(engine, reports).document(), "notModelled": list(rules)}

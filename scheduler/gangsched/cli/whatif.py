@@ -79,7 +79,7 @@ def whatif(
         document["fit"] = asdict(found, filter=lambda field, _: field.name != "not_modelled")
         rules += found.not_modelled
         parts.append(found.text())
-    warn(changed.decoder.warnings[told:])
+    warn([*changed.decoder.warnings[told:], *changed.surprises])
     document["notModelled"] = rules = list(dict.fromkeys(rules))
     text = with_caveats("\n\n".join(parts), rules, screen_width())
     print_text(text) if output == "table" else print_document(document, output)

@@ -13,7 +13,7 @@ from gangsched.engine.placing.pod_algorithm import PodAlgorithm
 from gangsched.engine.scheduler import Scheduler
 from gangsched_framework.columns import ColumnarPlugin, ParticularColumns
 from gangsched_framework.framework import Framework
-from gangsched_framework.objects import EntityKey, Node, Pod, PriorityClass, Queue
+from gangsched_framework.objects import EntityKey, HyperNode, Node, Pod, PriorityClass, Queue
 from gangsched_framework.resource_quota import ResourceQuota
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.volcano import Diagnosis, Session
@@ -30,6 +30,7 @@ class Inspector:
         self.queues: Mapping[str, Queue] = world.queues
         self.priority_classes: Mapping[str, PriorityClass] = world.priority_classes
         self.resource_quotas: Mapping[str, ResourceQuota] = world.resource_quotas
+        self.hypernodes: Mapping[str, HyperNode] = world.hypernodes
         self.forest = world.forest
         self.profiles: Mapping[str, Framework] = core.frameworks
 
@@ -143,6 +144,11 @@ class Inspector:
     def session_diagnoses(self) -> dict[EntityKey, Diagnosis]:
         """Why each waiting job waits, according to a session held now."""
         return {} if self._core.volcano is None else self._core.volcano.diagnose()
+
+    def surprises_of(self, job: EntityKey) -> list[str]:
+        """The surprising rules of Volcano that have decided about the job so far."""
+        warnings = self._core.volcano.warnings.values() if self._core.volcano else ()
+        return [jobs[job.full_name] for jobs in warnings if job.full_name in jobs]
 
     def session_steps(self, job: EntityKey) -> tuple[TraceStep, ...]:
         return () if self._core.volcano is None else self._core.volcano.steps_of(job)

@@ -62,6 +62,7 @@ class Notes:
         objects = [*limited, *self._work, *self._schedulers.values()]
         for warning in (*decoder.warnings, *unheeded_queues(engine, objects), *unheeded_by_volcano(engine, objects)):
             yield f"warning: {warning}"
+        yield from (f"warning: {text}" for text in engine.surprises)
         if decoder.skipped:
             kinds = ", ".join(f"{kind} ({count})" for kind, count in sorted(decoder.skipped.items()))
             yield f"skipped objects of other kinds: {kinds}"

@@ -12,6 +12,7 @@ from gangsched.why.admission import not_admitted
 from gangsched.why.cluster import Cluster, Finding
 from gangsched.why.diagnosis import diagnose
 from gangsched.why.forecast import forecast
+from gangsched.why.hypernodes import surprises
 from gangsched.why.jobs import Goal, Job, state_of
 from gangsched.why.kueue import quota_lines
 from gangsched.why.model import Answer, Forecast, Simulator
@@ -102,6 +103,7 @@ class _Question:
     def _completed(self, answer: Answer, goal: Goal, pods: list[Pod]) -> Answer:
         """With its caveats. For a job of a dump, the state and the counts are the cluster's, not the model's."""
         given = self.given
+        answer = evolve(answer, details=(*answer.details, *surprises(self.cluster, goal, waits=bool(answer.cause))))
         answer = evolve(answer, not_modelled=given.caveats.of(pods, () if pods else goal.job.groups))
         if not is_observed(given, goal.job):
             return answer

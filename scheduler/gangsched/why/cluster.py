@@ -18,7 +18,7 @@ from gangsched.why.nodes import Exclusion, Nodes
 from gangsched_framework.accounting.shares import QueueShare
 from gangsched_framework.objects import DEFAULT_QUEUE, QUEUE_NAME, EntityKey, Group, Pod
 from gangsched_framework.queue_state import EntityState, QueueState
-from gangsched_framework.volcano import Diagnosis
+from gangsched_framework.volcano import Diagnosis, Topology
 from gangsched_framework.volcano.infos import INQUEUE
 from gangsched_framework.volcano.tiers import VOLCANO
 
@@ -82,6 +82,10 @@ class Cluster:
     def entities(self) -> dict[EntityKey, EntityState]:
         state = self.queue_state
         return {entity.key: entity for entity in (*state.active, *state.backoff, *state.parked)}
+
+    @cached_property
+    def topology(self) -> Topology:
+        return Topology(self.view.hypernodes.values(), [info.node for info in self.nodes.infos])
 
     @cached_property
     def session(self) -> dict[EntityKey, Diagnosis]:

@@ -8,6 +8,7 @@ from __future__ import annotations
 from gangsched.why.admission import not_admitted
 from gangsched.why.attempt import Attempt
 from gangsched.why.cluster import Cluster, Finding
+from gangsched.why.hypernodes import topology_finding, with_sub_groups
 from gangsched.why.jobs import Goal, size_of
 from gangsched.why.model import Cause
 from gangsched.why.nodes import Exclusion, requests_of, shapes_of, total_of
@@ -24,7 +25,7 @@ Verdict = tuple[Cause, str]
 
 def diagnose(cluster: Cluster, goal: Goal) -> Finding:
     """Changes no later decision of the engine."""
-    if (finding := not_admitted(cluster, goal)) is not None:
+    if (finding := not_admitted(cluster, goal) or topology_finding(cluster, goal)) is not None:
         return finding
     attempt = cluster.attempt(goal)
     if attempt.error:
@@ -40,6 +41,7 @@ class _Shortage:
     def __init__(self, cluster: Cluster, goal: Goal, attempt: Attempt) -> None:
         self.cluster, self.nodes, self.goal, self.attempt = cluster, cluster.nodes, goal, attempt
         self.needed = (cluster.jobs.needed(goal.group) if goal.group else []) or goal.pending
+        self.needed = with_sub_groups(cluster, goal, self.needed)
         self.shapes = self._hardest_first(self.needed)
         self.total = total_of(self.needed)
         self.left = self.nodes.pack(self.shapes, rules=True)

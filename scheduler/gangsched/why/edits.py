@@ -50,6 +50,11 @@ def edit_group(manifest: Manifest, patch: Mapping[str, Any], group: Group) -> No
     if api.startswith(_VOLCANO):
         _put(manifest, ("spec", "minAvailable"), minimum)
         _put(manifest, ("spec", "priorityClassName"), priority)
+        for policy in patch.get("subGroupPolicy", ()):
+            for at, task in enumerate(spec["tasks"]):
+                if (task.get("name") or f"default{at}") == policy["name"] and task.get("partitionPolicy"):
+                    task["partitionPolicy"].pop("networkTopology", None)
+                    _put(task, ("partitionPolicy", "networkTopology"), policy.get("networkTopology"))
         if "networkTopology" in patch:
             manifest["spec"] = apply_merge_patch(spec, {"networkTopology": patch["networkTopology"]})
         if minimum and len(spec["tasks"]) == 1 and spec["tasks"][0].get("minAvailable") is not None:

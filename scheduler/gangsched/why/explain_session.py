@@ -6,11 +6,13 @@ from gangsched.engine.volcano.cache import job_key
 from gangsched.engine.volcano.scheduler import VolcanoScheduler
 from gangsched.engine.volcano.search import Search, node_refusal
 from gangsched.why.explain import Explanation, NodeExplanation, PluginScore
+from gangsched.why.explain_hypernodes import allowed_nodes
 from gangsched.why.waiting import Waiting
 from gangsched_framework.accounting.vectors import plus
 from gangsched_framework.objects import Pod
 from gangsched_framework.volcano import Diagnosis, Session, TaskInfo
 from gangsched_framework.volcano.infos import RELEASING
+from gangsched_framework.volcano.reasons import FitErrors
 
 
 def explain_in_session(volcano: VolcanoScheduler, pod: Pod) -> Explanation:
@@ -35,12 +37,18 @@ def explain_in_session(volcano: VolcanoScheduler, pod: Pod) -> Explanation:
 
 def _look(session: Session, task: TaskInfo) -> tuple[tuple[NodeExplanation, ...], str, str]:
     """The nodes, best first, the chosen one, and the reason if there is none."""
+    search = Search()
+    search.begin_action(session)
+    within, outside = allowed_nodes(session, search, task)
     if (own := session.node(task.node_name)) is not None:  # a placed pod is explained as if it were not there
         session.snapshot.remove(task.pod, own.name)
         own.idle = plus(own.idle, task.request)
         own.future_idle = own.future_idle if task.status == RELEASING else plus(own.future_idle, task.request)
     early = session.pre_predicate(task)
     verdicts = {node: early or node_refusal(session, task, node) for node in session.nodes}
+    if within.rows is not None:
+        rows = set(within.rows)
+        verdicts = {node: status or (None if node.row in rows else outside) for node, status in verdicts.items()}
     feasible = [node for node, status in verdicts.items() if status is None]
     table = session.node_scores(task, feasible) if feasible else {}
     nodes = []
@@ -49,7 +57,6 @@ def _look(session: Session, task: TaskInfo) -> tuple[tuple[NodeExplanation, ...]
         nodes.append(NodeExplanation(node.name, scores=scores, total=sum(score.raw for score in scores)))
     nodes.sort(key=lambda node: -(node.total or 0))
     nodes += [NodeExplanation(n.name, s.code, s.plugin or "allocate", s.message) for n, s in verdicts.items() if s]
-    search = Search()
-    search.begin_action(session)
-    best = search.best_node(task, None)
-    return (tuple(nodes), "", str(search.fit_errors(task, None))) if best is None else (tuple(nodes), best.name, "")
+    best = search.best_node(task, None, within)
+    errors = FitErrors.of(len(verdicts), [(status, 1) for status in verdicts.values() if status])
+    return (tuple(nodes), "", str(errors)) if best is None else (tuple(nodes), best.name, "")

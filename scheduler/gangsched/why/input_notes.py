@@ -67,16 +67,20 @@ def unheeded_queues(engine: Simulator, objects: Sequence[ClusterObject]) -> Iter
 
 def unheeded_by_volcano(engine: Simulator, objects: Sequence[ClusterObject]) -> Iterator[str]:
     """Warnings about a Volcano configuration that serves no pod, and about groups that sessions only partly read."""
-    if VOLCANO in Inspector(engine.core).profiles:
-        return
     served = {pod.group_key for pod in objects if isinstance(pod, Pod) and pod.scheduler_name == VOLCANO}
-    if not served and engine.config.volcano is not None:
+    if not served and engine.config.volcano is not None and VOLCANO not in Inspector(engine.core).profiles:
         yield f"the Volcano configuration decides nothing, as no pod has schedulerName {VOLCANO}"
     yield from unheeded_groups(engine, objects)
 
 
 def unheeded_groups(engine: Simulator, objects: Sequence[ClusterObject]) -> Iterator[str]:
-    """Warnings about the fields of groups that sessions do not read."""
+    """Warnings about the fields of groups that their scheduler does not read."""
+    wishing = {obj.key for obj in objects if isinstance(obj, PodGroup) and (obj.network_topology or obj.sub_groups)}
+    for pod in objects if wishing else ():
+        if isinstance(pod, Pod) and pod.group_key in wishing and pod.scheduler_name in Inspector(engine.core).profiles:
+            fields = "networkTopology and subgroups are not heeded"
+            yield f"PodGroup/{pod.group_name}: {fields} by the kube profile {pod.scheduler_name}"
+            break
     if VOLCANO in Inspector(engine.core).profiles:
         return
     served = {pod.group_key for pod in objects if isinstance(pod, Pod) and pod.scheduler_name == VOLCANO}

@@ -48,14 +48,15 @@ def _in_cycle(cluster: Cluster, goal: Goal, finding: Finding) -> str:
 def _in_session(cluster: Cluster, diagnosis: Diagnosis, queue: str) -> str:
     assert cluster.view.volcano_config is not None
     actions = cluster.view.volcano_config.actions
-    if "preempt" not in actions and "reclaim" not in actions:
+    if not any(action.endswith(("preempt", "reclaim")) for action in actions):
         return "Nothing is evicted: Volcano's actions include neither preempt nor reclaim."
     if diagnosis.refusals.keys() & {"session", "enqueue"}:
         return "Nothing is evicted: preempt and reclaim serve only jobs that their queue has admitted."
     if PIPELINED in diagnosis.kept.values() and not diagnosis.message:
         return "It needs no further eviction: it is pipelined, and starts when the terminating pods have gone."
     sentences = []
-    for action in ("preempt", "reclaim"):
+    kinds = ([each for each in actions if each.endswith(kind)] or [kind] for kind in ("preempt", "reclaim"))
+    for action in (action for kind in kinds for action in kind):
         vetoes = Counter(veto.plugin for veto in diagnosis.vetoes if veto.action == action and veto.plugin)
         refusal = diagnosis.refusals.get(action)
         if action not in actions:
@@ -66,7 +67,12 @@ def _in_session(cluster: Cluster, diagnosis: Diagnosis, queue: str) -> str:
             reason = listed(f"plugin {plugin} protects {counted(count, 'pod')}" for plugin, count in vetoes.items())
         else:
             reason = str(refusal or "it serves only jobs below their minimum")
-        if action == "reclaim" and refusal == NO_VICTIMS and (closed := _unreclaimable(cluster, queue)):
+        if (
+            action.endswith("reclaim")
+            and refusal
+            and refusal.reason == NO_VICTIMS.reason
+            and (closed := _unreclaimable(cluster, queue))
+        ):
             reason += f"; reclaimable is false in queue {listed(closed)}"
         sentences.append(f"No {action}: {reason}.")
     return " ".join(sentences)

@@ -34,6 +34,8 @@ from gangsched_framework.volcano.tiers import VOLCANO, VolcanoConfig
 _ACTIONS = {
     action.__name__: action for action in (enqueue, allocate, backfill, preempt, reclaim, gangpreempt, gangreclaim)
 }
+_MOST_WARNED = 1000
+"""Jobs that are remembered for each warning, so that a long replay costs no more memory."""
 
 
 class VolcanoScheduler:
@@ -50,8 +52,8 @@ class VolcanoScheduler:
         self.records = Records()
         self.binding: dict[tuple[str, str], tuple[Pod, str]] = {}
         """Pod and node of each unanswered Bind, by the pod's key and uid."""
-        self.warnings: dict[str, str] = {}
-        """The surprising rules of Volcano that have decided something so far, by subject."""
+        self.warnings: dict[str, dict[str, str]] = {}
+        """The surprising rules of Volcano that have decided something so far, by subject and by job."""
         self._registry, self.handle, self._world, self._search = registry, handle, handle.world, search
         self._cache = SessionCache(handle.world, self.records, search, builtin_queues=config.builtin_queues)
         self._changed = self._cache.job_keys()  # the jobs whose status the next session writes
@@ -167,8 +169,9 @@ class VolcanoScheduler:
     def close(self, session: Session, number: int) -> CycleReport:
         """Assume the bound pods and write the statuses. Pipelined tasks are pending again in the next session."""
         self.plugins.close(session)
-        for subject, text in session.warnings.items():
-            self.warnings.setdefault(subject, text)
+        for (subject, uid), text in session.warnings.items():
+            if len(self.warnings.setdefault(subject, {})) < _MOST_WARNED:
+                self.warnings[subject].setdefault(uid, text)
         now, world = self.handle.clock.time, self._world
         outcome = self._outcome(session, self._changed)
         session.snapshot.rollback(0)
@@ -233,6 +236,14 @@ class VolcanoScheduler:
 
     # --- questions: none of them changes anything -------------------------------------------------------------------
 
+    def surprises(self) -> list[str]:
+        """One line for each subject of ``warnings``."""
+        lines = []
+        for jobs in self.warnings.values():
+            uid, text = next(iter(jobs.items()))
+            lines.append(f"job {uid}{' and others' if len(jobs) > 1 else ''}: {text}")
+        return lines
+
     def phase_of(self, key: EntityKey) -> str:
         group = self._world.forest.group(key)
         return (self.records.phases.get(key) if group is None else group.phase) or PENDING
@@ -289,7 +300,7 @@ class VolcanoScheduler:
             "binding": dict(self.binding),
             "changed": sorted(self._changed),
             "queues_changed": self._queues_changed,
-            "warnings": dict(self.warnings),
+            "warnings": {subject: dict(jobs) for subject, jobs in self.warnings.items()},
             "times": (self._due, self._deadline, self._earliest),
         }
 
@@ -298,7 +309,7 @@ class VolcanoScheduler:
         self.records.phases, self.binding = dict(state["phases"]), dict(state["binding"])
         self._changed, self._queues_changed = dict.fromkeys(state["changed"]), state["queues_changed"]
         self._due, self._deadline, self._earliest = state["times"]
-        self.warnings = dict(state.get("warnings", {}))
+        self.warnings = {subject: dict(jobs) for subject, jobs in state.get("warnings", {}).items()}
         restore_plugins(self.plugins.by_name, state.get("plugins", {}))
 
 

@@ -58,12 +58,12 @@ def warn_of_budgets(session: Session, budgets: Sequence[PodDisruptionBudget], fi
             'annotate the pods with volcano.sh/preemptable: "false"'
         )
     else:
-        why = "add the plugin pdb to the first tier of Volcano's configuration"
+        why = "add the plugin pdb, in one tier with all other plugins that choose victims"
     broken = over_budget(budgets, [victim for victim, _ in session.evictions])
     by_budget = {broken[victim]: (victim, by) for victim, by in reversed(session.evictions[first:]) if victim in broken}
     for budget, (victim, by) in by_budget.items():
-        name = f"PodDisruptionBudget {budget.namespace}/{budget.name}"
-        session.warn(by.job, name, f"evicting {victim.pod.key} breaks the disruption budget of {name}: {why}")
+        name = f"{budget.namespace}/{budget.name}"
+        session.warn(by.job, f"budget {name}", f"evicting {victim.pod.key} breaks the disruption budget {name}: {why}")
 
 
 def warn_of_bundles(session: Session, job: JobInfo, victims: Sequence[TaskInfo]) -> None:

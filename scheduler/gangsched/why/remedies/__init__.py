@@ -12,6 +12,7 @@ from gangsched.why.diagnosis import diagnose
 from gangsched.why.model import Cause, Remedy
 from gangsched.why.proof import Prover, settled
 from gangsched.why.remedies.edit_config import change_config
+from gangsched.why.remedies.edit_hypernodes import widen_topology
 from gangsched.why.remedies.edit_job import (
     add_members,
     align_priority,
@@ -52,7 +53,7 @@ _BY_CAUSE: Mapping[Cause | None, tuple[Callable[[Cluster, Finding, Prover], Iter
     "capacity": _FOR_RESOURCES,
     "fragmentation": _FOR_RESOURCES,
     "constraint": (uncordon, relax_node_rules, relax_pod_rules, *_FOR_RESOURCES),
-    "topology": (add_nodes, remove_topology, *_FOR_RESOURCES[1:]),
+    "topology": (add_nodes, widen_topology, remove_topology, *_FOR_RESOURCES[1:]),
 }
 _SECOND_ONLY = ("lower-minimum", "wait-for-jobs")
 """Their size follows from the other change, so a pair does not begin with them."""

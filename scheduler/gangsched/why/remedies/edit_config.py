@@ -54,6 +54,10 @@ def _candidates(
         vetoing = tuple(option.name for option in options if _SWITCHES[action] not in option.disabled)
         for switched in dict.fromkeys((*((name,) for name in vetoing), vetoing)) if vetoing else ():
             yield action, each, switched
+    group = cluster.root_of(pod)
+    if group is not None and (group.network_topology or group.sub_groups):  # only the gang actions heed these
+        missing = [name for action in actions if (name := f"gang{action}") not in config.actions]
+        yield from ((action, each, ()) for each, action in product(drops, missing))
 
 
 def _edited(

@@ -16,6 +16,7 @@ from gangsched.why.documents import amounts_of
 from gangsched.why.model import Change, Remedy
 from gangsched.why.nodes import CORDON, requests_of, shapes_of, total_of
 from gangsched.why.proof import Prover
+from gangsched.why.remedies.edit_hypernodes import joining
 from gangsched.why.wording import amount, counted, listed, per_unit
 from gangsched_framework.objects import Node, Pod
 from gangsched_framework.pod_requests import resources_from_amounts
@@ -80,8 +81,13 @@ def _new_domain(cluster: Cluster, finding: Finding, model: Node) -> dict[str, st
 
 def _added(cluster: Cluster, kind: str, model: Node, like: str, daemons: list[Pod], number: int) -> Remedy:
     nodes = copies_of(model, number, cluster.view.nodes)
+    patch = joining(cluster.view.hypernodes, model, nodes)
+    like += f" to HyperNode {listed(each.name for each, _ in patch)}" if patch else ""
     return Remedy(
-        kind, f"add {counted(number, 'node')} {like}", Change(add=nodes, daemons=on_nodes(daemons, nodes)), number
+        kind,
+        f"add {counted(number, 'node')} {like}",
+        Change(add=nodes, patch=patch, daemons=on_nodes(daemons, nodes)),
+        number,
     )
 
 

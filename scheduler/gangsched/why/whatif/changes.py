@@ -18,6 +18,7 @@ from gangsched.why.daemons import daemons_for, on_nodes
 from gangsched.why.documents import amounts_of
 from gangsched.why.jobs import belongs_to_node
 from gangsched.why.names import Name, names_of, select
+from gangsched.why.remedies.edit_hypernodes import joining
 from gangsched.why.remedies.edit_nodes import MAX_NEW_NODES, copies_of
 from gangsched_framework.errors import GangschedError, did_you_mean
 from gangsched_framework.objects import ClusterObject, Node, Pod, PodStatus
@@ -59,7 +60,8 @@ def add_nodes(engine: Engine, text: str) -> None:
         model = evolve(_described(engine, f"1x{like}")[0], name="node")
     copies = copies_of(model, count, nodes)
     daemons = daemons_for(Cluster(engine), copies[0], model.name if nodes.get(model.name) is model else "")
-    engine.apply(*copies, *on_nodes(daemons, copies))
+    grown = (hypernode for hypernode, _ in joining(Inspector(engine.core).hypernodes, model, copies))
+    engine.apply(*copies, *grown, *on_nodes(daemons, copies))
 
 
 def _described(engine: Engine, text: str) -> list[Node]:

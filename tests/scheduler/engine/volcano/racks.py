@@ -59,4 +59,4 @@ def racks_of(engine, name="j"):
 
 
 def warned(engine):
-    return "\n".join(engine.core.volcano.warnings.values())
+    return "\n".join(engine.surprises)

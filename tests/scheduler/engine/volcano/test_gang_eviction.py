@@ -76,4 +76,4 @@ def test_a_broken_budget_draws_a_warning(action, allowed, victims):
     first = [*racks(a=3), budget, vcjob(3, name="low", minAvailable=1)]
     engine = after(first, [urgent(2)], actions=action, tiers=("priority gang pdb",))
     assert len(engine.evicted) == victims
-    assert ("PodDisruptionBudget default/b" in warned(engine)) == bool(victims)
+    assert ("disruption budget default/b" in warned(engine)) == bool(victims)

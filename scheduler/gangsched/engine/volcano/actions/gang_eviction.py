@@ -22,6 +22,7 @@ from gangsched_framework.volcano.tiers import GANG_ARGUMENTS
 from gangsched_framework.volcano.topology import capped
 
 _NO_VICTIMS = Refusal("NoVictims", "evicting all that may be evicted would not make room for the pending pods")
+_NO_SURPLUS = Refusal("NoVictims", "allowWholeBundle is false, and the pods above the gangs' minimums are too few")
 
 
 def gangpreempt(session: Session, search: Search) -> None:
@@ -76,7 +77,7 @@ class _Attempt:
                 f"{session.action} evicts only if all {len(self._pending)} pending pods get room, not only the minimum"
             )
             session.warn(job, "elastic evictor", f"{text}; lower the replicas")
-        return _NO_VICTIMS
+        return _NO_VICTIMS if self._arguments["allowWholeBundle"] else _NO_SURPLUS
 
     def _candidates(self) -> dict[HyperNodeInfo, dict[JobInfo, list[TaskInfo]]]:
         session, own = self._session, self._job

@@ -89,7 +89,8 @@ def _message(job: JobInfo, short: Shortfall) -> str:
     best = f"{short.hypernode}, where it runs," if running else f"the best, {short.hypernode},"
     text = f"{rule}; {'the whole cluster' if short.hypernode == TOP else best} has room for {short.fits} of"
     if short.fits < short.needed:
-        return f"{text} the {short.needed} needed"
+        beside = ", beside any subgroups placed before it" if short.sub_job and not job.is_ready else ""
+        return f"{text} the {short.needed} needed{beside}"
     if job.group.sub_groups and not short.sub_job:
         return f"{text} {short.pending} pods, but not for the subgroups that it needs"
     wanted = "all of them" if short.fits < short.pending else "its minResources and its gated pods"

@@ -1,0 +1,97 @@
+"""The causes that lie in Volcano's HyperNodes and subgroups."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from gangsched.why.attempt import Attempt
+from gangsched.why.cluster import Cluster, Finding
+from gangsched.why.jobs import Goal, is_ungated
+from gangsched.why.wording import counted
+from gangsched_framework.hypernodes import SubGroupPolicy
+from gangsched_framework.objects import Group, Pod
+from gangsched_framework.volcano import Diagnosis
+
+SubGroups = dict[SubGroupPolicy, dict[str, list[Pod]]]
+
+
+def _diagnosis(cluster: Cluster, goal: Goal) -> Diagnosis:
+    served = goal.pending and cluster.jobs.in_sessions(goal.pending[0])
+    return (cluster.session.get(cluster.entity_of(goal)) if served else None) or Diagnosis()
+
+
+def volcano_group(cluster: Cluster, goal: Goal) -> Group | None:
+    """The PodGroup of a waiting job that sessions serve."""
+    key = goal.pending[0].group_key if goal.pending and cluster.jobs.in_sessions(goal.pending[0]) else None
+    return cluster.view.forest.group(key) if key else None
+
+
+def topology_finding(cluster: Cluster, goal: Goal) -> Finding | None:
+    """None if neither the HyperNodes nor incomplete subgroups keep the job waiting."""
+    diagnosis = _diagnosis(cluster, goal)
+    cause, short = diagnosis.cause, diagnosis.shortfall
+    if cause is not None and cause.reason == "HyperNodesNotReady":
+        return Finding("invalid", f"{cause.message}.", ["Remove one of these members."])
+    if cause is None or short is None:
+        text = next(_incomplete(cluster, goal), "")
+        return Finding("quorum", text, group=goal.job.root) if text else None
+    own = [named[short.sub_job] for named in _sub_groups(cluster, goal).values() if short.sub_job in named]
+    needed, topology = cluster.jobs.pending(own[0]) if own else goal.pending, cluster.topology
+    domain = [row for each in topology.hypernodes if each.name == short.hypernode for row in topology.rows(each)]
+    attempt, left = Attempt(group=goal.job.root, placed=short.fits), needed[short.fits :] or needed[-1:]
+    details = ["Without its networkTopology it would find nodes."]
+    return Finding("topology", f"{cause.message}.", details, goal.job.root, needed, left, attempt, domain=domain)
+
+
+def _sub_groups(cluster: Cluster, goal: Goal) -> SubGroups:
+    """The pods of each subgroup, by policy and name."""
+    group = volcano_group(cluster, goal)
+    if group is None or not group.sub_groups:
+        return {}
+    found: SubGroups = {policy: {} for policy in group.sub_groups}
+    for pod in (*goal.job.pods, *cluster.view.succeeded(group.key)):
+        for policy, named in found.items():
+            if values := policy.values_of(pod.labels):
+                named.setdefault("-".join((policy.name, *values)), []).append(pod)
+                break
+    return found
+
+
+def _incomplete(cluster: Cluster, goal: Goal) -> Iterator[str]:
+    stuck: dict[str, str] = {}
+    for policy, named in _sub_groups(cluster, goal).items():
+        short = {name: count for name, pods in named.items() if (count := sum(map(is_ungated, pods))) < policy.size}
+        if (whole := len(named) - len(short)) < policy.minimum:
+            needs = f"{counted(policy.minimum, 'subgroup')} of {counted(policy.size, 'pod')}"
+            yield f"subGroupPolicy {policy.name} needs {needs} and has {whole:,}."
+        for name, count in short.items():
+            text = f"subgroup {name} needs {counted(policy.size, 'pod')} and has {count:,}."
+            stuck |= dict.fromkeys((pod.key for pod in named[name]), text)
+    if waiting := [stuck[pod.key] for pod in goal.pending if pod.key in stuck]:
+        too_few = goal.group and cluster.jobs.missing(goal.group, lambda pod: pod.key not in stuck)
+        if too_few or len(waiting) == len(goal.pending):
+            yield waiting[0]
+
+
+def with_sub_groups(cluster: Cluster, goal: Goal, needed: list[Pod]) -> list[Pod]:
+    """``needed``, or the pods that the minimums of the job's subgroups ask for if those are more."""
+    wanted: list[Pod] = []
+    policies = _sub_groups(cluster, goal)
+    for policy, named in policies.items():
+        lacking = []
+        for pods in (pods for pods in named.values() if len(pods) >= policy.size):
+            pending = [pod for pod in pods if not pod.node_name]
+            lacking.append(pending[: max(0, policy.size - len(pods) + len(pending))])
+        covers_all = sum(map(len, named.values())) >= len(goal.job.pods)
+        for at, pods in enumerate(sorted(lacking, key=len)):
+            if at < policy.minimum or (covers_all and len(wanted) < len(needed)):
+                wanted += pods
+    return max(needed, wanted, key=len)
+
+
+def surprises(cluster: Cluster, goal: Goal, *, waits: bool) -> list[str]:
+    """The surprising rules of Volcano that decide about the job."""
+    keys = [goal.job.root] if goal.job.root else [pod.entity_key for pod in goal.job.pods]
+    texts = [text for key in keys for text in cluster.view.surprises_of(key)]
+    texts += _diagnosis(cluster, goal).warnings if waits else ()
+    return [f"Warning: {text}{'' if text.endswith('?') else '.'}" for text in dict.fromkeys(texts)]

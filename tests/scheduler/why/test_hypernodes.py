@@ -1,0 +1,83 @@
+"""why, whatif and explain on jobs with a network topology or subgroups."""
+
+import json
+from pathlib import Path
+
+import pytest
+import yaml
+from attrs import evolve
+
+from gangsched_framework.hypernodes import SubGroupPolicy
+from tests.scheduler.cli.command import gangsched
+from tests.scheduler.engine.volcano.cluster import job
+from tests.scheduler.engine.volcano.racks import (
+    RACK,
+    after,
+    pairs,
+    racks,
+    racks_of,
+    vcjob,
+)
+
+
+@pytest.mark.parametrize(
+    ("submitted", "words", "remedy"),
+    [
+        (vcjob(4, {"highestTierName": "rack"}), "the best, a, has room for 3 of the 4 needed", "raise-tier"),
+        (vcjob(5, RACK), "3 of the 5", "soften-topology"),
+        (vcjob(4, partitions=pairs(2)), "subgroup w-1 must fit into one HyperNode of tier 1", "raise-tier"),
+        (vcjob(4, RACK, minAvailable=2), "wants room for all of them", "raise-tier"),
+        (vcjob(6, {"mode": "soft"}, minAvailable=2), "the whole cluster has room for 5 of 6", "remove-topology"),
+    ],
+)
+def test_the_answer_names_the_best_hypernode_and_its_remedies_work(submitted, words, remedy):
+    cluster = racks(a=3, b=1, c=1)
+    engine = after([*cluster, submitted])
+    answer = engine.why("j")
+    assert (answer.cause, words in answer.summary) == ("topology", True)
+    remedies = {each.kind: each for each in answer.remedies}
+    assert racks_of(after([*cluster, remedies[remedy].change.workloads[0].manifest]))
+    remedies["add-nodes"].apply(engine)
+    engine.run()
+    assert racks_of(engine)
+    assert "HyperNode" in json.dumps(remedies["add-nodes"].document()["change"])
+
+
+def test_gangpreempt_is_offered_where_preempt_does_nothing():
+    engine = after([*racks(a=2), vcjob(2, name="low")], [vcjob(2, RACK, priorityClassName="high")], actions="preempt")
+    [remedy] = (each for each in engine.why("j").remedies if each.kind == "change-config")
+    assert ("add the action gangpreempt" in remedy.text, len(remedy.evicts)) == (True, 2)
+
+
+@pytest.mark.parametrize(
+    ("size", "minimum", "cause", "words"),
+    [
+        (3, 2, "quorum", "2 subgroups of 3 pods and has 1"),
+        (4, 0, "quorum", "p-x needs 4"),
+        (3, 0, "capacity", "3 pods"),
+    ],
+)
+def test_subgroups_count_in_the_cause(size, minimum, cause, words):
+    group, *pods = job("j", 3, 1, "default", sub_groups=(SubGroupPolicy("p", ("part",), size, minimum),))
+    answer = after([*racks(a=2), group, *(evolve(pod, labels={"part": "x"}) for pod in pods)]).why("j")
+    assert (answer.cause, words in answer.summary) == (cause, True)
+
+
+def test_explain_keeps_to_the_hypernode():
+    engine = after(racks(a=1, b=2))
+    engine.apply(vcjob(2, RACK), vcjob(3, RACK, "wide"))
+    assert engine.explain("j-w-0").chosen == "b0"
+    assert "3 node(s) in no HyperNode that holds the gang" in engine.explain("wide-w-0").message
+
+
+@pytest.mark.parametrize("command", ["run", "why j", "whatif --add-nodes 1"])
+def test_every_command_warns_of_a_constraint_that_does_nothing(command):
+    result = gangsched(*command.split(), "-f", "-", stdin=yaml.safe_dump_all([*racks(a=1, b=1), vcjob(2, RACK)]))
+    assert "hard networkTopology does nothing" in result.output
+
+
+def test_nodes_that_whatif_adds_join_the_hypernode_of_their_model():
+    config = Path(__file__).resolve().parents[3] / "examples/racks/volcano.conf"
+    files = yaml.safe_dump_all([*racks(a=1), vcjob(2, RACK)])
+    result = gangsched("whatif", "--add-nodes", "1", "-c", str(config), "-f", "-", stdin=files)
+    assert "1 started" in result.stdout
