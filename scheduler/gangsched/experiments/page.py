@@ -148,6 +148,8 @@ def _queues(runs: Sequence[Run], start: float, end: float) -> Iterator[str]:
     title = "Allocated against deserved"
     used = {row["resource"] for run in runs for row in run.shares}
     resource = min(used, key=lambda name: (not name.endswith("/gpu"), "/" not in name, name), default="")
+    if "cpu" in used and size_unit([run.jobs for run in runs]) == "cpus":
+        resource = "cpu"
     means = [run.summary.get("queues", {}) for run in runs]
     sizes: Counter[str] = Counter()
     for queues in means:

@@ -39,6 +39,8 @@ def test_a_few_gpu_jobs_leave_the_classes_in_cpus():
     result = compare([dict(submit=0, duration=1, cpu=2, gpus=int(at == 0)) for at in range(11)], "1x1gpu")
     assert [(row["unit"], row["size"]) for row in result.by_size] == [("cpus", "2")]
     assert result.table[0]["wait_mean_1_gpus"] == 0
+    result.write_report("r.html")
+    assert ">cpu</text>" in Path("r.html").read_text(encoding="utf-8")
 
 
 def test_a_sweep_shows_the_resource_that_the_jobs_ask_for(result):

@@ -10,7 +10,7 @@ from gangsched.traces.complaints import Complaints
 from gangsched.traces.tables.rows import Line
 
 _CSV = "convert it to a CSV with the header name,submit,start,end,cpu,queue"
-_SACCT = "sacct -a -P -o JobID,Account,Partition,Submit,Eligible,Start,Elapsed,Timelimit,AllocTRES,State"
+_SACCT = "sacct -a -P -o JobID,Account,Partition,Submit,Eligible,Start,Elapsed,Timelimit,ReqTRES,AllocTRES,State"
 _STATE = "(COMPLETED|FAILED|CANCELLED|TIMEOUT|RUNNING|PENDING)"
 _SACCT_ROW = rf"(?=.*\|)(?=.*(\dT\d\d:\d\d:\d\d|\bcpu=\d|\|{_STATE}))|\d\S* .* {_STATE}\b"
 _FORMATS = {
