@@ -65,11 +65,16 @@ def quota_usage(pods: Iterable[Pod]) -> Counter[str]:
             usage[f"requests.{name}"] = amount
             if "/" not in name:
                 usage[name] = amount
-        both = (tuple(evolve(c, requests=c.limits) for c in each) for each in (spec.containers, spec.init_containers))
-        limits = containers_need(PodSpec(next(both), next(both)))
-        usage |= {f"limits.{name}": limits[name] for name in (CPU, MEMORY, EPHEMERAL_STORAGE) if name in limits}
+        usage |= limit_usage(spec)
         total.update({name: amount * len(alike) for name, amount in usage.items()})
     return total
+
+
+def limit_usage(spec: PodSpec) -> dict[str, int]:
+    """The limits of a pod's containers, under a quota's names."""
+    both = (tuple(evolve(c, requests=c.limits) for c in each) for each in (spec.containers, spec.init_containers))
+    limits = containers_need(PodSpec(next(both), next(both)))
+    return {f"limits.{name}": limits[name] for name in (CPU, MEMORY, EPHEMERAL_STORAGE) if name in limits}
 
 
 def created_on_admission(group: Group) -> bool:

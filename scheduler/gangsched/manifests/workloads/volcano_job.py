@@ -23,6 +23,7 @@ from gangsched_framework.objects import ClusterObject, PodGroup
 from gangsched_framework.pod_requests import containers_need
 from gangsched_framework.pod_spec import LabelSelector, PodSpec
 from gangsched_framework.policies import TASK_NAME
+from gangsched_framework.resource_quota import limit_usage
 
 DEFAULT_SCHEDULER = "volcano"
 DEFAULT_QUEUE = "default"
@@ -129,7 +130,7 @@ def _min_resources(workload: Workload, tasks: list[Raw], minimum: int) -> dict[s
     """The requests of the first ``minimum`` pods, tasks of higher priority first (calcPGMinResources).
 
     If the job's minimum covers the minimums of all tasks, those pods come first. The controller reads the templates as
-    written, so a limit without a request adds nothing.
+    written, so a limit without a request counts only as ``limits.NAME``, which only quotas read.
     """
 
     def pod_spec(task: Raw) -> Raw:
@@ -149,7 +150,7 @@ def _min_resources(workload: Workload, tasks: list[Raw], minimum: int) -> dict[s
             minimum -= count
             raw = pod_spec(task)
             spec = PodSpec(containers(raw, "containers", False), containers(raw, "initContainers", False))
-            requests = {**containers_need(spec), "pods": amount_of(1)}
+            requests = {**containers_need(spec), **limit_usage(spec), "pods": amount_of(1)}
             total.update({name: amount * count for name, amount in requests.items()})
     return dict(total)
 
