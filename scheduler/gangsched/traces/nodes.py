@@ -22,7 +22,7 @@ from gangsched.traces.tables.pools import partition_label, partition_names
 from gangsched.traces.tables.rows import from_objects
 from gangsched_framework.gpus import GPU as GPU
 from gangsched_framework.gpus import GPU_MILLI, WHOLE_GPU
-from gangsched_framework.objects import Node, Queue
+from gangsched_framework.objects import HyperNode, Node, Queue, ResourceQuota
 from gangsched_framework.pod_requests import resources_from_amounts
 from gangsched_framework.quantity import UNIT, round_up_to_milli
 from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, MEMORY, PODS, Resources
@@ -104,7 +104,10 @@ def _read_only(kind: type[Present], path: str, decoder: Decoder, option: str) ->
     if path == STDIN:
         raise found("standard input", "a file or folder", option)
     loaded = read_files([path], decoder=decoder)
-    others = [obj for obj in loaded.objects if not isinstance(obj, kind)]
+    tolerated = (HyperNode, ResourceQuota)  # 0.1.0 skipped them, so such files must keep working
+    for name in dict.fromkeys(type(obj).__name__ for obj in loaded.objects if isinstance(obj, tolerated)):
+        decoder.tell(f"{path}: {option} skips {name} objects; put them among the manifests or in a native trace")
+    others = [obj for obj in loaded.objects if not isinstance(obj, (kind, HyperNode, ResourceQuota))]
     if others:
         what = f"{kind.__name__.lower()}s"
         raise InputError(f"found {Identity.of(others[0])}, allowed {what} only", option, where=path)

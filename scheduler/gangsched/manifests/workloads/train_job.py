@@ -9,6 +9,7 @@ from typing import Any
 from gangsched.documents.errors import InputError, printable
 from gangsched.manifests.context import Context
 from gangsched.manifests.fields import Raw, texts
+from gangsched.manifests.hypernodes import read_network_topology
 from gangsched.manifests.metadata import Metadata
 from gangsched.manifests.workloads.gangs import VOLCANO, Gang, as_gang, assume_gang
 from gangsched.manifests.workloads.job_set import expand_job_set_spec
@@ -60,12 +61,16 @@ def expand_train_job(workload: Workload) -> list[ClusterObject]:
     if len(pods) < len(objects):  # the JobSet has groups of its own
         return objects
     policy = runtime.get("podGroupPolicy") or {}
-    if (policy.get(VOLCANO) or {}).get("networkTopology"):
-        workload.unmodelled("podGroupPolicy.volcano.networkTopology")
+    try:
+        topology = read_network_topology(workload.context, policy.get(VOLCANO) or {})
+    except InputError as error:
+        field = path_text(("podGroupPolicy", VOLCANO, *error.path))
+        raise InputError(f"in {kind} {name}: {field}: {error.message}", "spec", "runtimeRef") from None
     gang = Gang(
         meta.name,
         scheduler=VOLCANO if policy.get(VOLCANO) is not None else "",
         queue=annotations.get(QUEUE_NAME, ""),
+        network_topology=topology,
         priority_class=next((pod.priority_class_name for pod in reversed(pods) if pod.priority_class_name), ""),
     )
     return (as_gang if any(value is not None for value in policy.values()) else assume_gang)(workload, pods, gang)

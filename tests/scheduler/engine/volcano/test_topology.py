@@ -1,5 +1,6 @@
 """HyperNodes and subgroups. The answers are model-labelled from Volcano's source."""
 
+import json
 import re
 from pathlib import Path
 
@@ -97,3 +98,37 @@ def test_both_commands_of_the_manual_place_the_job_alike(monkeypatch):
     commands = re.findall(r"gangsched (run .*(?:composite|partitions).*)", (ROOT / "docs/volcano.md").read_text())
     placed = [sorted(gangsched_json(*command.split())["bindings"].items()) for command in commands]
     assert [[node[0] for _, node in each] for each in placed] == [list("bbcc")] * 2
+
+
+def test_a_replay_follows_the_hypernodes_of_its_trace(tmp_path):
+    events = [{"t": 0, "add": each} for each in (*racks(a=1, b=1, c=1), vcjob(2, RACK))]
+    events += [
+        {"t": 5, "delete": {"kind": "HyperNode", "name": "c"}},
+        {"t": 9, "update": hypernode("b", 1, "b0", "c0")},
+        {"t": 20, "add": vcjob(1, {"highestTierName": "rak"}, "k")},
+    ]
+    trace, config = tmp_path / "trace.jsonl", ROOT / "examples/racks/volcano.conf"
+    trace.write_text("".join(json.dumps(line) + "\n" for line in ({"gangsched_trace": 1}, *events)))
+    result = gangsched("replay", str(trace), "-c", str(config), "-o", "json")
+    assert 'did you mean "rack"?' in result.stderr
+    assert json.loads(result.stdout)["bindings"] == {
+        "default/j-w-0": "b0",
+        "default/j-w-1": "c0",
+        "default/k-w-0": "a0",
+    }
+
+
+def test_a_file_of_nodes_may_still_hold_hypernodes():
+    result = gangsched(
+        "run", "--nodes", str(ROOT / "examples/racks/cluster.yaml"), "-f", "-", stdin=json.dumps(vcjob(1))
+    )
+    assert (result.exit_code, "--nodes skips HyperNode" in result.stderr) == (0, True)
+
+
+def test_a_train_job_has_the_topology_of_its_runtime():
+    api, pods = "trainer.kubeflow.org/v1alpha1", {"parallelism": 2, "template": {"spec": POD}}
+    template = {"spec": {"replicatedJobs": [{"name": "w", "template": {"spec": pods}}]}}
+    spec = {"podGroupPolicy": {"volcano": {"networkTopology": RACK}}, "template": template}
+    runtime = manifest(api, "ClusterTrainingRuntime", "r", spec=spec)
+    train = manifest(api, "TrainJob", "j", spec={"runtimeRef": {"name": "r"}})
+    assert racks_of(after([*racks(a=1, b=2), runtime, train])) == "bb"
