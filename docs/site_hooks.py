@@ -16,7 +16,8 @@ MODULES = (
     "gangsched_framework.testing",
     "gangsched_framework.volcano",
 )
-"""Each gets a page of the reference, with the names in its ``__all__`` or else the classes that it defines."""
+NAMES = {"gangsched.why.model": ["Answer", "Remedy", "Forecast", "Change", "WorkloadEdit", "ConfigEdit"]}
+"""A module's page shows the names in its ``__all__``, or else these, or else every class that it defines."""
 
 MEMBERS = {
     "Scheduler": "from_config now add update delete pod node bound bind_failed binding activate advance next_due "
@@ -52,7 +53,7 @@ def reference_page(module_name):
     module = import_module(module_name)
     own = [name for name, each in vars(module).items() if isinstance(each, type) and each.__module__ == module_name]
     parts = [f"# `{module_name}`", module.__doc__]
-    for name in getattr(module, "__all__", own):
+    for name in getattr(module, "__all__", NAMES.get(module_name, own)):
         options = {"show_root_heading": True, "show_root_full_path": False, "filters": ["!^_"]}
         if name in MEMBERS:
             options["members"] = MEMBERS[name].split()

@@ -58,7 +58,7 @@ class JobShape:
 class BackfillPlugin(Plugin, Protocol):
     """Protects the first waiting job from the jobs behind it. At most one per profile; needs ``retry: on-release``.
 
-    When: before each pop. By: the queue. With: the shapes of waiting jobs. Undo: nothing.
+    The queue calls it before each pop, with the shapes of the waiting jobs.
 
     Two attributes are optional. With ``shortest_first``, the jobs that may pass are tried by estimate, not in queue
     order. ``monotonic_limit`` promises that a smaller ``other`` never gets a lower limit, so that the queue may rule

@@ -208,3 +208,11 @@ class BackfillsShortestFirst(Plugin, Protocol):
 
     @property
     def shortest_first(self) -> bool: ...
+
+
+@runtime_checkable
+class MonotonicBackfillLimit(Plugin, Protocol):
+    """A backfill plugin that never gives a smaller job a lower limit, so one call can rule out many larger jobs."""
+
+    @property
+    def monotonic_limit(self) -> bool: ...

@@ -1,7 +1,7 @@
 """The dynamic form of QueueSort: tenants, and jobs inside a tenant, in an order that follows their shares.
 
 A profile lists one static plugin (``sort_key``) or any number of these. They are asked in profile order and the first
-decisive one wins, over all tiers (fair-share.md §2.3, S9); age and name end every order (S10). Keys change with
+decisive one wins, over all tiers; age and name end every order. Keys change with
 **committed** amounts only. ``Accounts.moved`` names the tenants and jobs whose key may have changed: those whose own
 amounts did, and whom else a plugin names. So whoever keeps them in order need not look at the others.
 """
@@ -40,7 +40,7 @@ class Job(Sortable, Protocol):
 
 @runtime_checkable
 class TenantSortPlugin(Plugin, Protocol):
-    """Order of tenants (QueueOrder of fair-share.md §2.3).
+    """Order of tenants (Volcano's QueueOrder).
 
     When: before a pop, for tenants that moved and for newcomers. By: the queue. With: the account of a tenant; an empty
     one when nothing of it counts and its Queue does not exist. Keys of one plugin are always of one shape. Undo:
@@ -52,7 +52,7 @@ class TenantSortPlugin(Plugin, Protocol):
 
 @runtime_checkable
 class JobSortPlugin(Plugin, Protocol):
-    """Order of jobs inside a tenant (JobOrder of fair-share.md §2.3).
+    """Order of jobs inside a tenant (Volcano's JobOrder).
 
     When: before a pop, for jobs that moved and for newcomers. By: the queue. With: a waiting root entity. Keys of one
     plugin are always of one shape. Undo: nothing.
@@ -89,7 +89,7 @@ class BranchingSortPlugin(TenantSortPlugin, Protocol):
 
 @runtime_checkable
 class TenantLimitPlugin(Plugin, Protocol):
-    """Overused and Allocatable of fair-share.md §2.3. '' = go on, else the reason a user reads.
+    """Volcano's Overused and Allocatable. '' = go on, else the reason a user reads.
 
     When: a tenant, or an entity by the request of its next pod, might be popped; committed amounts count. One refusal
     is enough, over all plugins. An answer may turn from no to yes only when ``Accounts.moved`` names the tenant as
@@ -202,7 +202,7 @@ class FairOrder:
 
 
 def queue_refusal(tenant: str, queue: Queue | None) -> str:
-    """Why a Queue takes nothing, whatever its shares are: it does not exist, or is not open (P14r); '' = it may."""
+    """Why a Queue takes nothing, whatever its shares are: it does not exist, or is not open; '' = it may."""
     if queue is None:
         return f"queue {tenant} does not exist"
     return "" if queue.state == "Open" else f"queue {tenant} is {queue.state.lower()}"

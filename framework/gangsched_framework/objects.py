@@ -114,12 +114,12 @@ class Pod(_PodFields):
 
     @property
     def incoming(self) -> PodRequests:
-        """Request vectors of the pod as one to be placed: the spec alone."""
+        """The requests of a pod that is being scheduled, as in ``pod.incoming.requested.get("cpu")``."""
         return self.spec.requests
 
     @property
     def usage(self) -> PodRequests:
-        """Request vectors of the pod as it counts on its node: container status included when it has any."""
+        """The requests of a pod on its node. They can differ from ``incoming`` during an in-place resize."""
         if not self.status.allocated:
             return self.spec.requests
         return requests_of_assigned(self)
@@ -202,10 +202,10 @@ class ContainerImage:
 
 @frozen(eq=False)
 class Node:
-    """A node. ``allocatable`` as integers; the reader copies ``capacity`` when it is absent.
+    """A node. A manifest without ``allocatable`` gets its ``capacity`` there.
 
-    ``written_allocatable``: the same as it was written, in nano-units, with what is zero or counts nowhere: whether it
-    changed is an event.
+    ``written_allocatable`` holds the amounts as written, in nano-units, including zero and unused ones. A change to any
+    of them is a cluster event.
     """
 
     name: str

@@ -1,4 +1,4 @@
-"""NodePorts: two pods cannot hold one host port of a node (spec node-plugins.md §7.5)."""
+"""NodePorts: two pods cannot hold one host port of a node."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from gangsched_plugins.names import NODE_PORTS
 
 _TAKEN = unschedulable("node(s) didn't have free ports for the requested pod ports", plugin=NODE_PORTS)
 _SAME_JOB = unschedulable(SAME_JOB, plugin=NODE_PORTS)
-_EVERY_ADDRESS = "0.0.0.0"  # the IPv6 wildcard is an ordinary text (spec §7.5.2)
+_EVERY_ADDRESS = "0.0.0.0"  # the IPv6 wildcard is an ordinary text
 
 HostPort = tuple[str, str, int]
 """(ip, protocol, port)."""

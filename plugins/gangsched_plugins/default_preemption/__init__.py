@@ -1,4 +1,4 @@
-"""DefaultPreemption: evict what is less important (spec podgroup-scheduling.md §5, node-plugins.md §8.3, §7.13)."""
+"""DefaultPreemption: evict what is less important."""
 
 from gangsched_plugins.default_preemption.plugin import DefaultPreemption
 

@@ -1,4 +1,4 @@
-"""Which node to empty: the order among candidate nodes (spec node-plugins.md §8.3, podgroup-scheduling.md §5.8.5)."""
+"""Which node to empty: the order among candidate nodes."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Disruption budgets: which units cannot go without breaking one (spec podgroup-scheduling.md §5.8.3)."""
+"""Disruption budgets: which units cannot go without breaking one."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The gate of asynchronous preemption: the preemptor waits while its evictions are under way (spec §5.6)."""
+"""The gate of asynchronous preemption: the preemptor waits while its evictions are under way."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Preemption for a whole tree: empty the cluster in thought, place the tree, spare who may stay (spec §5.1-5.4)."""
+"""Preemption for a whole tree: empty the cluster in thought, place the tree, spare who may stay."""
 
 from __future__ import annotations
 
@@ -101,7 +101,7 @@ class GroupPreemption:
         text = f"{PREFIX}found a placement for podgroup, preempting {len(evicted)} victims"
         return PodGroupPostFilterResult(nominations, evicted), Status(Code.SUCCESS, (text,))
 
-    # --- eligibility (spec §5.1) ------------------------------------------------------------------------------------
+    # --- eligibility ------------------------------------------------------------------------------------
 
     def _never(self) -> bool:
         if self._policy_gate:
@@ -125,7 +125,7 @@ class GroupPreemption:
         text = f"{PREFIX}ongoing preemption on nominated nodes"
         return PodGroupPostFilterResult(kept), Status(Code.SUCCESS, (text,))
 
-    # --- reprieve (spec §5.2.3-4) -----------------------------------------------------------------------------------
+    # --- reprieve -----------------------------------------------------------------------------------
 
     def _seats(self, attempt: RootAttempt) -> list[Seat]:
         """The found assignment, which stays fixed, in its order."""
@@ -144,7 +144,7 @@ class GroupPreemption:
             self._trial.checks_queue = False  # the seats of failed leaves exceed the limit whoever is evicted
         local = not self._trial.checks_queue and all(is_local(self._framework, seat.state) for seat in seats)
         if local and self._trial.refusal(seats) is not None:
-            # pods of a leaf that failed may have been promised the same room (spec §5.7): beside them nobody fits
+            # pods of a leaf that failed may have been promised the same room: beside them nobody fits
             return list(emptied.units())
         beside = emptied.on(seat.node.row for seat in seats)
         # where nobody looks further than one node, units beside no seat may stay for sure

@@ -67,7 +67,7 @@ class DefaultPreemption:
         return pod.entity_key if leaf is None else self._handle.forest.root(leaf) or leaf
 
     def events_to_register(self) -> Iterable[ClusterEventWithHint]:
-        """Deletions wake the preemptor through the plugins that rejected it; this registration un-gates only (§5.6)."""
+        """Deletions wake the preemptor through the plugins that rejected it; this registration un-gates only."""
         yield ClusterEventWithHint(ClusterEvent(Resource.ASSIGNED_POD, Action.DELETE), _never)
 
     # --- post-filters -----------------------------------------------------------------------------------------------

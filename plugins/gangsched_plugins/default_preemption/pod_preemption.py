@@ -1,4 +1,4 @@
-"""Preemption for a plain pod: one node after another (spec node-plugins.md §8.3, podgroup-scheduling.md §5.5)."""
+"""Preemption for a plain pod: one node after another."""
 
 from __future__ import annotations
 
@@ -136,7 +136,7 @@ class PodPreemption:
         if pod.preemption_policy == "Never":
             return "not eligible due to preemptionPolicy=Never."
         node = self._snapshot.node(pod.status.nominated_node_name)
-        # A nominated node that is out of question by now need not be waited for (spec §5.8.2).
+        # A nominated node that is out of question by now need not be waited for.
         if node is None or self._status_code(node) is Code.UNSCHEDULABLE_AND_UNRESOLVABLE:
             return ""
         for other in node.pods.values():

@@ -42,7 +42,7 @@ class Refused:
 
 
 def is_local(framework: PluginRunner, state: CycleState) -> bool:
-    """Whether every Filter that is asked about the pod looks at one node alone (architecture.md §5)."""
+    """Whether every Filter that is asked about the pod looks at one node alone."""
     return all(
         getattr(plugin, "locality", "global") == "node"
         for plugin in framework.filter_plugins
@@ -73,7 +73,7 @@ class Trial:
     def take(self, unit: Unit, seats: Sequence[Seat]) -> Status | None:
         """Remove the unit's pods; an Error of a plugin that cannot follow, or when one has been removed already."""
         for pod, node in unit.pods:
-            if pod.key not in node.pods:  # another unit took it: of trees too deep, units may overlap (spec §5.3)
+            if pod.key not in node.pods:  # another unit took it: of trees too deep, units may overlap
                 return error(f"no corresponding pod {pod.name} in pods of node {node.name}")
             self.snapshot.remove(pod, node.name, keep=node.name not in self._kept)
             self._kept[node.name] = None

@@ -1,4 +1,4 @@
-"""Victim units: what is evicted together, and how important it is (spec podgroup-scheduling.md §5.3, §5.2.4)."""
+"""Victim units: what is evicted together, and how important it is."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from gangsched_framework.state.snapshot import Snapshot
 from gangsched_framework.status import Status, error
 
 NOT_STARTED = 2**63 - 1
-"""Start time of a pod without one: later than any other (conformance README §2)."""
+"""Start time of a pod without one: later than any other."""
 
 _KIND_RANK = {COMPOSITE_POD_GROUP: 0, POD_GROUP: 1, POD: 2}
 
@@ -62,7 +62,7 @@ def pods_of(units: Sequence[Unit]) -> tuple[Pod, ...]:
 
 
 def terminating_by_preemption(pod: Pod) -> bool:
-    """Whether a preemption of ours is already taking the pod away (spec §5.8.2)."""
+    """Whether a preemption of ours is already taking the pod away."""
     condition = pod.condition("DisruptionTarget")
     return (
         pod.deleting
@@ -126,7 +126,7 @@ class UnitFinder:
     def climb(self, leaf: EntityKey) -> tuple[Group | None, int | None]:
         """The highest ancestor of mode ``all`` (None = pods go alone) and the priority that counts for a leaf's pods.
 
-        That is the root's, or what the climb comes to when a link is missing (spec §5.3); None without an observed
+        That is the root's, or what the climb comes to when a link is missing; None without an observed
         group. v1.37.2 looks at four groups of a chain only.
         """
         if leaf not in self._climbed:
@@ -159,7 +159,7 @@ class UnitFinder:
         return unit
 
     def _pods_below(self, group: Group) -> Iterator[tuple[Pod, NodeInfo]]:
-        """Scheduled pods of the subtree that stand on a node, as the table holds them (spec §5.3: any node)."""
+        """Scheduled pods of the subtree that stand on a node, as the table holds them (any node)."""
         for pod in self._members(group):
             node = self._snapshot.node(pod.node_name)
             counted = self._pods[node.row].get(pod.key) if node is not None else None

@@ -1,4 +1,4 @@
-"""Capacity: tenants have written quotas, alone or in a hierarchy (spec fair-share.md §4.6)."""
+"""Capacity: tenants have written quotas, alone or in a hierarchy."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ class Capacity:
         self.settle = self.book.settle
         """Who may have another quota has moved."""
         self.refuses = self.book.beyond
-        """The tenant or an ancestor would exceed its real capability (K6), by committed amounts."""
+        """The tenant or an ancestor would exceed its real capability, by committed amounts."""
         self.clears = self._gate.clears
         self.rests_on = self._gate.rests_on
         self.events_to_register = self._gate.events
@@ -40,11 +40,11 @@ class Capacity:
     # --- QueueSort --------------------------------------------------------------------------------------------------
 
     def tenant_key(self, tenant: TenantAccount) -> Key:
-        """Priority, then the share of the quota (K4)."""
+        """Priority, then the share of the quota."""
         return self.book.key(tenant.name)
 
     def overused(self, tenant: TenantAccount) -> str:
-        """Never by its share (K7); but a broken hierarchy serves nobody (K12)."""
+        """Never by its share; but a broken hierarchy serves nobody."""
         return self.book.refusal(tenant.name)
 
     # --- PreFilter --------------------------------------------------------------------------------------------------

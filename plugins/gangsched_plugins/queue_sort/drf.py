@@ -1,4 +1,4 @@
-"""DRF: of a tenant's jobs, the one with the smallest dominant share comes first (spec fair-share.md §3.1, D4)."""
+"""DRF: of a tenant's jobs, the one with the smallest dominant share comes first."""
 
 from __future__ import annotations
 
@@ -21,5 +21,5 @@ class DRF:
         self.book = DominantBook(handle.accounts)
 
     def job_key(self, job: Job) -> Key:
-        """The job's dominant share, exact: no tolerance (D4)."""
+        """The job's dominant share, exact: no tolerance."""
         return (self.book.share(job.key),)

@@ -1,4 +1,4 @@
-"""Gang: jobs below their minimum come before those that only grow (spec fair-share.md §5, G8)."""
+"""Gang: jobs below their minimum come before those that only grow."""
 
 from __future__ import annotations
 

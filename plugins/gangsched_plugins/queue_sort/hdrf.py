@@ -1,4 +1,4 @@
-"""HDRF: tenants share along a hierarchy of departments, each by its dominant share (spec fair-share.md §3.4)."""
+"""HDRF: tenants share along a hierarchy of departments, each by its dominant share."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ class HDRF:
         self.jobs = DominantBook(handle.accounts)
 
     def tenant_key(self, tenant: TenantAccount) -> Key:
-        """(saturated, share / weight) of each level, the shorter of two tied paths first (D18)."""
+        """(saturated, share / weight) of each level, the shorter of two tied paths first."""
         return (self.book.key(tenant.name),)
 
     def branch(self, tenant: TenantAccount) -> Branch:
@@ -40,7 +40,7 @@ class HDRF:
         return (self.book.key(tenant.name)[-1],)
 
     def job_key(self, job: Job) -> Key:
-        """The job's dominant share (D4)."""
+        """The job's dominant share."""
         return (self.jobs.share(job.key),)
 
     def settle(self) -> None:
@@ -48,7 +48,7 @@ class HDRF:
         self.book.settle()
 
     def overused(self, tenant: TenantAccount) -> str:
-        """Nobody is by shares; but a tenant without a sound place in the hierarchy is not served (E54, E55)."""
+        """Nobody is by shares; but a tenant without a sound place in the hierarchy is not served."""
         return self.book.refusal(tenant.name)
 
     def refuses(self, tenant: TenantAccount, request: Vector) -> str:

@@ -1,4 +1,4 @@
-"""Priority: jobs of higher priority first, as a tier among others (spec fair-share.md §7.4, N16)."""
+"""Priority: jobs of higher priority first, as a tier among others."""
 
 from __future__ import annotations
 

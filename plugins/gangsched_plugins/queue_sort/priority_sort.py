@@ -1,4 +1,4 @@
-"""PrioritySort: higher priority first, then who waits longer (spec node-plugins.md §7.12)."""
+"""PrioritySort: higher priority first, then who waits longer."""
 
 from __future__ import annotations
 

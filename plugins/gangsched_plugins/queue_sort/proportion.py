@@ -1,4 +1,4 @@
-"""Proportion: tenants share the cluster by weight, and none takes more than it deserves (spec fair-share.md §4)."""
+"""Proportion: tenants share the cluster by weight, and none takes more than it deserves."""
 
 from __future__ import annotations
 
@@ -29,9 +29,9 @@ class Proportion:
         self.settle = self.book.settle
         """Who deserves something else than before has moved."""
         self.overused = self.book.overused
-        """Everything the tenant deserves is used up (P13r)."""
+        """Everything the tenant deserves is used up."""
         self.refuses = self.book.beyond
-        """The tenant would exceed what it deserves (P14r), by committed amounts."""
+        """The tenant would exceed what it deserves, by committed amounts."""
         self.clears = self._gate.clears
         self.rests_on = self._gate.rests_on
         self.events_to_register = self._gate.events
@@ -39,7 +39,7 @@ class Proportion:
     # --- QueueSort --------------------------------------------------------------------------------------------------
 
     def tenant_key(self, tenant: TenantAccount) -> Key:
-        """Priority (higher first), then allocated / deserved (P12r)."""
+        """Priority (higher first), then allocated / deserved."""
         return (-tenant.queue.priority if tenant.queue is not None else 0, self.book.share(tenant))
 
     # --- PreFilter --------------------------------------------------------------------------------------------------

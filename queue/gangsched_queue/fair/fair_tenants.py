@@ -1,4 +1,4 @@
-"""Waiting entities on two levels, tenant then job, re-keyed only where something changed (architecture.md §6).
+"""Waiting entities on two levels, tenant then job, re-keyed only where something changed.
 
 Inside a tenant, entities stand in classes by priority and the request of their next pod: whether the tenant could take
 a pod is asked once a class, not once an entity. A class that is passed over is put aside until there may be
@@ -102,7 +102,7 @@ class Shares:
 
 
 class FairTenants:
-    """Entities by the order of shares, passed over or not (fair-share.md §4.3): the active queue of tenants.
+    """Entities by the order of shares, passed over or not: the active queue of tenants.
 
     ``prefix`` comes before the job's key in the order inside a tenant.
     """
@@ -268,7 +268,7 @@ class FairTenants:
                 del self._tenants[tenant.name]
 
     def _requested(self, entity: Entity) -> Vector:
-        """The request of the next pod: of a tree, the first one that will be tried (podgroup-scheduling.md §2.9)."""
+        """The request of the next pod: of a tree, the first one that will be tried."""
         if isinstance(entity, QueuedPodInfo):
             return self._order.accounts.vector(entity.pod)
         leaf = min(entity.by_leaf, key=self._forest.position) if len(entity.by_leaf) > 1 else next(iter(entity.by_leaf))

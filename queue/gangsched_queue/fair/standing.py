@@ -1,4 +1,4 @@
-"""Tenants in their order, alone or in branches that move as one (spec fair-share.md §3.4)."""
+"""Tenants in their order, alone or in branches that move as one."""
 
 from __future__ import annotations
 

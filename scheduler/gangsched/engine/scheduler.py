@@ -39,14 +39,15 @@ LEFTOVER_PERIOD = 30 * SECOND
 
 
 class Scheduler:
-    """The scheduling core: sans-IO, single-threaded, deterministic.
+    """The scheduling core, for use with your own host. It is deterministic, single-threaded and does no I/O.
 
-    In: ``add`` / ``update`` / ``delete`` of objects, ``advance`` of time, ``bound`` / ``bind_failed``. Out: a
-    ``CycleReport`` per cycle with the decisions. Raises ConfigurationError when a profile cannot be built.
+    Give it objects with ``add``, ``update`` and ``delete``, and time with ``advance``. Each ``step`` returns a
+    ``CycleReport`` with decisions. Answer each Bind with ``bound`` or ``bind_failed``. Raises ConfigurationError if a
+    profile cannot be built.
 
     ``volcano`` schedules the pods of that ``schedulerName``. Without a configuration they are another scheduler's,
-    unless ``default_volcano`` is set: then the first one starts sessions with Volcano's default configuration.
-    A session that is due runs before the kube cycles.
+    unless ``default_volcano`` is set: then the first one starts sessions with Volcano's default configuration. A
+    session that is due runs before the kube cycles.
     """
 
     _open: Cycle | None = None  # what was popped last for a host to walk
@@ -131,7 +132,7 @@ class Scheduler:
         return self._popped > 0
 
     def add(self, obj: ClusterObject) -> None:
-        """An object appears; one that is known already is updated."""
+        """Add an object, or update it if it is known."""
         self._retries.changed()
         if self.volcano is not None or (isinstance(obj, Pod) and obj.scheduler_name == VOLCANO):
             if (volcano := self._start_volcano()) is not None:
@@ -144,7 +145,7 @@ class Scheduler:
             self._events.update_pod(known, obj)
 
     update = add
-    """A known object changes; an unknown one appears."""
+    """Update an object, or add it if it is unknown."""
 
     @property
     def update_status(self) -> Callable[[Pod, str, PodStatus], None]:
@@ -166,7 +167,7 @@ class Scheduler:
             self.world.forest.renew_group(evolve(group, phase=phase))
 
     def delete(self, obj: ClusterObject) -> None:
-        """An object vanishes; an unknown one is ignored. Only its identity is looked at."""
+        """Delete the object with the identity of ``obj``. An unknown one is ignored."""
         self._retries.changed()
         if self.volcano is not None:
             self.volcano.observe(obj, deleted=True)
@@ -184,10 +185,10 @@ class Scheduler:
         return self.world.node(name)
 
     def bound(self, key: str, uid: str = "") -> RecordEvent:
-        """The binding of pod ``key`` was carried out. The update that shows its node is delivered apart.
+        """Confirm the binding of pod ``key``. Deliver the pod with its node separately, through ``update``.
 
-        Returns what it adds itself, the event; what a cycle under way has said so far comes with that cycle's report.
-        ``uid`` tells pods of one name apart: one may be deleted and another be bound before the first is answered.
+        Returns the event to record; the decisions of an open cycle come with its report. Pass ``uid`` if a pod may be
+        replaced by one of the same name before its binding is answered.
         """
         if self.volcano is not None and (of_session := self.volcano.answered(key, uid)) is not None:
             node = of_session[1]
@@ -201,9 +202,9 @@ class Scheduler:
         return RecordEvent("Normal", "Scheduled", key, f"Successfully assigned {key} to {node}")
 
     def bind_failed(self, key: str, message: str, uid: str = "") -> tuple[Decision, ...]:
-        """The binding of pod ``key`` failed: its reservation is returned and it waits again.
+        """Report that the binding of pod ``key`` failed. The pod releases its node and is requeued.
 
-        Returns what it adds itself, event and condition.
+        Returns the event and the condition to write.
         """
         if self.volcano is not None and (of_session := self.volcano.answered(key, uid)) is not None:
             self._events.forget_claims(of_session[0])
@@ -242,7 +243,7 @@ class Scheduler:
     # --- time ---------------------------------------------------------------------------------------------------------
 
     def advance(self, nanoseconds: int | timedelta) -> None:
-        """Move the clock. At each whole second on the way what is due is flushed: backoff, and every 30 s leftovers."""
+        """Move the clock, in nanoseconds. Backoffs are flushed each second, and unschedulable pods every 30 seconds."""
         target = self.clock.time + whole("advance", nanoseconds, "nanoseconds")
         self.queue.resume_all()
         while (due := self.queue.next_due()) is not None and due <= target:
@@ -266,7 +267,7 @@ class Scheduler:
             self.queue.flush_leftovers()
 
     def next_due(self) -> int | None:
-        """Engine time at which waiting alone would move something, None when nothing waits for time."""
+        """The engine time of the next timer, or None if there is none."""
         due = self._retries.next_due()
         if self.volcano is not None and (session := self.volcano.next_due()) is not None:
             due = session if due is None else min(due, session)
@@ -336,7 +337,7 @@ class Scheduler:
         return CYCLES[entity.__class__](self._tools, entity, number, self.clock.time)
 
     def step(self, root: EntityKey | None = None) -> CycleReport | None:
-        """One whole cycle. Whatever is raised inside breaks it off half-way: nothing goes on then (``GivenUp``).
+        """Run one cycle. After an exception inside it, the core refuses all further calls.
 
         ``root`` names a waiting group to try out of turn, such as a gang that is bound in part.
         """

@@ -69,14 +69,14 @@ class _Asked:
 
 
 class Host:
-    """Answers the decisions of one core.
+    """Carries out the decisions of a ``Scheduler`` in memory.
 
-    ``evict`` is told of each victim (default: ``delete_victim``). Whoever sets it sees to it that the pod goes: it
-    deletes the pod in the core, now or later, and may mark it with a deletion timestamp until then. A pod that stays
-    without a mark is chosen again. What it returns is not looked at; when it raises, victims it was not told of yet
-    stay, the rest of the cycle is carried out, and then the exception goes on. ``bindings`` holds what is bound now,
-    ``evicted`` the victims that ``delete_victim`` deleted, and their preemptors. Whoever removes another pod from the
-    core also removes it from ``bindings``; an ``Engine`` does that for its own host.
+    ``evict`` is called for each victim, and defaults to ``delete_victim``. Your own must delete the pod in the core,
+    now or later. Until then give the pod a deletion timestamp, or it is chosen again. The return value is ignored. If
+    it raises, the remaining victims stay, the rest of the cycle is carried out, and the exception is raised again.
+
+    ``bindings`` holds the bound pods. ``evicted`` maps the victims of ``delete_victim`` to their preemptors. If you
+    delete another pod from the core, remove it from ``bindings`` too; an ``Engine`` does that for its own host.
     """
 
     def __init__(self, core: Scheduler) -> None:

@@ -1,6 +1,6 @@
 """``--check``: hold every binding against the two promises, from the ledger's own books.
 
-No node is over-committed, and no gang is bound below its minimum in the cycle that admits it (spec §8.7).
+No node is over-committed, and no gang is bound below its minimum in the cycle that admits it.
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ def _check_volcano_gang(ledger: Ledger, record: PodRecord) -> None:
 
 
 def is_placed(ledger: Ledger, key: EntityKey) -> bool:
-    """Whether enough pods of a leaf run, or enough children of a composite group are placed (spec §0.2, M)."""
+    """Whether enough pods of a leaf run, or enough children of a composite group are placed."""
     group = ledger.groups[key]
     gang = ledger.gangs.get(key)
     if gang is not None:

@@ -9,7 +9,7 @@ from attrs import define, field
 
 @define(eq=False)
 class Departures:
-    """Pods by the time at which they succeed or are gone, then by ``namespace/name`` (architecture.md §4).
+    """Pods by the time at which they succeed or are gone, then by ``namespace/name``.
 
     A victim that succeeds at the very end of its grace period has succeeded.
 

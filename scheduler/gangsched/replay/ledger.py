@@ -188,7 +188,7 @@ class Ledger:
             if group.key in self.gangs:
                 self.past_gangs.append(self.gangs.pop(group.key))
             gang = self.gangs[group.key] = GangRecord(group, self.now)
-            for record in self.members.get(group.key, {}).values():  # links are by name (spec §1.5.3)
+            for record in self.members.get(group.key, {}).values():  # links are by name
                 gang.add(record)
                 gang.running += record.running
                 gang.succeeded += record.finished is not None

@@ -103,7 +103,7 @@ class Committer:
     # --- groups -----------------------------------------------------------------------------------------------------
 
     def write_group(self, group: Group, status: Status) -> None:
-        """The condition of a group as the cycle saw it, unless it is gone or showed it already (spec §4.10)."""
+        """The condition of a group as the cycle saw it, unless it is gone or showed it already."""
         if self.world.forest.group(group.key) is None:
             return
         condition = group_condition(group, status, self.clock.time)
@@ -113,9 +113,9 @@ class Committer:
     # --- preemption -------------------------------------------------------------------------------------------------
 
     def evict(self, victims: tuple[Pod, ...], by: Preemptor, node: str) -> None:
-        """Victims are marked, deleted and told why; those already leaving are not touched again (spec §5.4, §5.8.1).
+        """Victims are marked, deleted and told why; those already leaving are not touched again.
 
-        DisruptionTarget is written to the pods alone, also where a group goes as a whole, as v1.37.2 does (spec §1.6).
+        DisruptionTarget is written to the pods alone, also where a group goes as a whole, as v1.37.2 does.
         """
         for victim in victims:
             current = self.world.pods.get(victim.key)
@@ -129,7 +129,7 @@ class Committer:
             self.outbox.emit(RecordEvent("Normal", "Preempted", current.key, event_note(note)))
 
     def clear_nominations(self, pods: tuple[Pod, ...]) -> None:
-        """Lower pods lose their nomination to the preemptor's node (spec §5.8.6)."""
+        """Lower pods lose their nomination to the preemptor's node."""
         for pod in pods:
             current: Pod | None = self.world.pods.get(pod.key)
             if current is not None and current.status.nominated_node_name:

@@ -1,4 +1,4 @@
-"""One pod: PreFilter, Filter, Score, host (spec node-plugins.md §4, §5). Reads the snapshot, writes nothing."""
+"""One pod: PreFilter, Filter, Score, host. Reads the snapshot, writes nothing."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ class Diagnosis:
 
 @define(eq=False)
 class PodAlgorithm:
-    """Finds the node of one pod. ``next_start`` rotates the search when not all nodes are wanted (spec §4.3)."""
+    """Finds the node of one pod. ``next_start`` rotates the search when not all nodes are wanted."""
 
     snapshot: Snapshot
     nominations: Nominations
@@ -79,7 +79,7 @@ class PodAlgorithm:
     def _nominated_node(
         self, framework: Framework, state: CycleState, pod: Pod, diagnosis: Diagnosis
     ) -> list[NodeInfo] | None:
-        # spec node-plugins.md §4.2.3: the pod's own nomination is tried first and alone
+        # The pod's own nomination is tried first and alone
         name = pod.status.nominated_node_name
         node = self.snapshot.node(name) if name else None
         if node is None or not self.snapshot.contains(node):
@@ -103,7 +103,7 @@ class PodAlgorithm:
             node = nodes[(start + i) % count]
             status = framework.run_filter_with_nominated_pods(state, pod, node)
             if status is None:
-                if len(found) == wanted:  # the search ends at the (wanted + 1)-th, which is not used (§4.3.2)
+                if len(found) == wanted:  # the search ends at the (wanted + 1)-th, which is not used
                     break
                 found.append(node)
             elif status.rejected:
@@ -111,12 +111,12 @@ class PodAlgorithm:
             else:
                 broken = status
                 break
-        # by the nodes with a verdict, the nominated one included, however the search ended (§4.3.3)
+        # by the nodes with a verdict, the nominated one included, however the search ended
         self.next_start = (self.next_start + len(found) + len(diagnosis.statuses)) % len(self.snapshot.nodes)
         return found if broken is None else broken
 
     def wanted(self, framework: Framework, count: int) -> int:
-        """How many feasible nodes end the search (spec node-plugins.md §4.3.1-2)."""
+        """How many feasible nodes end the search."""
         percentage = framework.profile.percentage_of_nodes_to_score
         if not framework.has_scorers:
             return 1
@@ -141,7 +141,7 @@ class PodAlgorithm:
         )
 
     def choose(self, totals: Sequence[int]) -> int:
-        """Index of the chosen node: the first of the best, or upstream's heap root (spec node-plugins.md §5.5)."""
+        """Index of the chosen node: the first of the best, or upstream's heap root."""
         return heap_root(totals) if self.upstream_order else max(range(len(totals)), key=totals.__getitem__)
 
 
@@ -152,7 +152,7 @@ def score_nodes(framework: Framework, state: CycleState, pod: Pod, nodes: Sequen
 
 
 def heap_root(totals: Sequence[int]) -> int:
-    """Which of equal totals a binary max-heap built in place has at its root (spec node-plugins.md §5.5)."""
+    """Which of equal totals a binary max-heap built in place has at its root."""
     heap = list(range(len(totals)))
     for i in range(len(heap) // 2 - 1, -1, -1):
         top = i

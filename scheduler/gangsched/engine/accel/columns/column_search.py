@@ -1,6 +1,6 @@
 """Finding the node of one pod by columns: the answer of the per-node form, without asking every node.
 
-Nominated pods are counted in where they stand (spec node-plugins.md §4.2.2): nodes with promised room have a verdict of
+Nominated pods are counted in where they stand: nodes with promised room have a verdict of
 their own, the pod's own nomination is tried first, and nodes promised to its own tree are looked at one by one.
 """
 

@@ -1,4 +1,4 @@
-"""Which pods can be placed by columns, and the columns of each signature (architecture.md §5).
+"""Which pods can be placed by columns, and the columns of each signature.
 
 A pod's signature is the content of its spec; a few plugins read more, which they tell by a key. Columns of a kind of
 pod are made when it is met, dropped when nodes change, and bounded in number. A plugin without columns for a
@@ -214,7 +214,7 @@ class ColumnCache:
 
 
 def signature_of(spec: PodSpec) -> tuple[Hashable, Hashable]:
-    """Everything of a spec that a columnar plugin may read (node-plugins.md §6.4): what it requests, and the rest."""
+    """Everything of a spec that a columnar plugin may read: what it requests, and the rest."""
     requests = spec.requests
     requested, other = requests.requested, requests.score_other
     wanted = (

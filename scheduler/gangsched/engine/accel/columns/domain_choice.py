@@ -1,5 +1,4 @@
-"""Choosing a node when filters and scores depend on other nodes: asked once per class of like nodes (§2.6 of
-performance.md).
+"""Choosing a node when filters and scores depend on other nodes: asked once per class of like nodes.
 
 Rows that no domain part tells apart form a class. Inside one, the node-local total decides; so the best row of each
 class is kept, and a pod costs the classes, not the nodes. With too many classes, and inside a placement, each row is a
@@ -29,7 +28,7 @@ _LARGEST_KEY = 2**61
 
 @frozen(eq=False)
 class FixedScore:
-    """A raw score of the node's object, normalised over the feasible nodes (node-plugins.md §5.6): it changes only when
+    """A raw score of the node's object, normalised over the feasible nodes: it changes only when
     another set of classes is feasible."""
 
     split: Split

@@ -1,4 +1,4 @@
-"""Room promised to nominated pods, as one more filter of a column (spec node-plugins.md §4.2.2).
+"""Room promised to nominated pods, as one more filter of a column.
 
 A node with nominated pods of at least the pod's priority must take the pod beside them and without them. While every
 plugin of a column looks at one node alone, that verdict depends on the row and on its nominations only: it is found

@@ -1,7 +1,7 @@
-"""One column of total scores for all pods of a signature, kept in step with the node table (performance.md §2.11).
+"""One column of total scores for all pods of a signature, kept in step with the node table.
 
 ``-1`` = infeasible. A log of touched rows tells what to repair; the best node is one ``argmax``. Rows are in name
-order, so the first of equal totals is the decided choice (architecture.md §4). What depends on other nodes stands
+order, so the first of equal totals is the decided choice. What depends on other nodes stands
 beside the column, in ``domain_choice``.
 """
 

@@ -1,4 +1,4 @@
-"""What the candidate placements of a kind of group came to, kept while their nodes are untouched (spec §6.3-§6.5).
+"""What the candidate placements of a kind of group came to, kept while their nodes are untouched.
 
 A simulation inside a placement depends on the group and on the placement's nodes alone, as long as every plugin that is
 asked says so; only placements with touched nodes are simulated again. Exact: a kind tells apart whatever a simulation
@@ -54,7 +54,7 @@ class Recipe:
         return cls(result.status, result.any_scheduled, pods, tuple(cls.of(child) for child in result.children))
 
     def result(self, info: PodGroupInfo, leaves: Leaves) -> GroupResult:
-        """The same for another group of the kind; a status is shared with no other group (spec §4.9.2)."""
+        """The same for another group of the kind; a status is shared with no other group."""
         old = self.status
         status = old if old is SUCCESS else Status(old.code, old.reasons, old.plugin)
         queued = leaves.get(info.key, ()) if self.pods else ()

@@ -1,4 +1,4 @@
-"""Placing a run of like pods at once (performance.md §2.9): which rows greedy choice takes, in order.
+"""Placing a run of like pods at once: which rows greedy choice takes, in order.
 
 Each row offers a sequence of totals: with no more pod of the run on it, with one, with two. Greedy choice takes the
 largest offer, the first row among equals, and the row then makes its next one. So offers are taken in the order of
