@@ -60,7 +60,7 @@ def _refusal(refusal: ConfigFileError) -> Record:
 
 
 def _without_positions(want: Mapping[str, Any]) -> Record:
-    """The recording without what tells of the real program's sources and YAML reader (README of the recordings)."""
+    """The recording without what tells of the real program's sources and YAML reader."""
     text = re.sub(r' in scheme "[^"]*"', "", want.get("error", ""))
     text = re.sub(r"strict decoding error: (yaml: unmarshal errors:\s+line \d+: )?|yaml: line \d+: ", "", text)
     return {**want, "error": text}
