@@ -50,8 +50,6 @@ class Scheduler:
     session that is due runs before the kube cycles.
     """
 
-    _open: Cycle | None = None  # what was popped last for a host to walk
-
     def __init__(
         self,
         profiles: Sequence[Profile],
@@ -83,6 +81,7 @@ class Scheduler:
         self._hears_of_bindings = any(each.capabilities.hears_of_bindings for each in self.frameworks.values())
         self._registry = registry
         self._popped = 0
+        self._open: Cycle | None = None  # the cycle that ``pop`` last gave to the host
         self._sessions = parts.sessions
         self.volcano: VolcanoScheduler | None = None
         if volcano is not None and self._start_volcano(volcano) is None:
@@ -134,12 +133,14 @@ class Scheduler:
     def add(self, obj: ClusterObject) -> None:
         """Add an object, or update it if it is known."""
         self._retries.changed()
-        if self.volcano is not None or (isinstance(obj, Pod) and obj.scheduler_name == VOLCANO):
-            if (volcano := self._start_volcano()) is not None:
-                volcano.observe(obj)
         if not isinstance(obj, Pod):
+            if self.volcano is not None:
+                self.volcano.observe(obj)
             self._events.add(obj)
-        elif (known := self.world.pods.get(obj.key)) is None:
+            return
+        if (self.volcano is not None or obj.scheduler_name == VOLCANO) and (volcano := self._start_volcano()):
+            volcano.observe(obj)
+        if (known := self.world.pods.get(obj.key)) is None:
             self._events.add_pod(obj)
         else:
             self._events.update_pod(known, obj)

@@ -12,11 +12,10 @@ from gangsched_queue.scheduling_queue import SchedulingQueue
 class Retries:
     """Runs every retry, as the queue times it. The accelerator's subclass only counts those that are known to fail."""
 
-    skipped = 0
-    """How many attempts were counted but not run."""
-
     def __init__(self, queue: SchedulingQueue) -> None:
         self._queue = queue
+        self.skipped = 0
+        """How many attempts were counted but not run."""
 
     def peek(self) -> EntityKey | None:
         """The key of the entity that ``pop`` would return."""

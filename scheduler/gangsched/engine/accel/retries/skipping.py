@@ -25,12 +25,12 @@ class SkippingRetries(Retries):
         skipper: RetrySkipper,
         repeats: RepeatedFailures | None,
     ) -> None:
-        super().__init__(queue)
         self._algorithm = algorithm
         self._outbox = outbox
         self._skipper = skipper
         self._repeats = repeats
         self._start = 0  # of the node search, when the last entity was popped
+        super().__init__(queue)
 
     @property
     def skipped(self) -> int:
