@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 import shutil
 from itertools import islice
@@ -11,7 +12,6 @@ import click
 import yaml
 
 from gangsched.api import Engine
-from gangsched.cli.indented_json import json_pieces
 from gangsched.cli.views.cycle_text import cycle_text
 from gangsched.engine.model.report import CycleReport
 from gangsched_framework.errors import on_one_line
@@ -42,7 +42,7 @@ def print_text(text: str, *, err: bool = False) -> None:
 def print_document(document: Any, output: str) -> None:
     """As ``json`` (indented, keys in the order they were made) or ``yaml``."""
     if output == "json":
-        chunks = json_pieces(document)
+        chunks = json.JSONEncoder(indent=2, ensure_ascii=False).iterencode(document)
         while text := "".join(islice(chunks, 10_000)):  # in parts, as a replay may list millions of bindings
             click.echo(_CONTROLS.sub(lambda match: f"\\u{ord(match[0]):04x}", text), nl=False)
         click.echo()
