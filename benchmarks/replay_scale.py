@@ -3,7 +3,8 @@
     python benchmarks/replay_scale.py [--jobs N] [options of gangsched replay]
 
 It replays a tenth of N generated jobs and then all N, at the same load, each with a run folder and JSON output.
-Goals: ten times the jobs cost at most 12 times the CPU, and a million jobs fit in 2 GB.
+Goals under --policy fifo, the default: ten times the jobs cost at most 11 times the CPU, and a million fit in 800 MB.
+On the engine, as with -c examples/philly.yaml: 12 times, and 2 GB.
 """
 
 from __future__ import annotations
@@ -54,7 +55,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--jobs", type=int, default=1_000_000)
     asked, options = parser.parse_known_args()
-    options = options or ["-c", str(Path(__file__).resolve().parents[1] / "examples" / "philly.yaml")]
+    options = options or ["--policy", "fifo"]
     (few_cpu, few_peak), (cpu, peak) = (measure(jobs, options) for jobs in (asked.jobs // 10, asked.jobs))
     print(f"ten times the jobs cost {cpu / few_cpu:.1f} times the CPU")
     print(f"each further job takes {(peak - few_peak) * 1e6 / (asked.jobs * 0.9):,.0f} bytes")

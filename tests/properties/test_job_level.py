@@ -118,6 +118,7 @@ def test_every_output_equals_the_engines(seed, tmp_path, monkeypatch):
     monkeypatch.setattr(share_log, "MOST_SAMPLES", draw.choice([8, 2000]))
     expected = outputs(rows, nodes, tmp_path / "engine", "engine", **options)
     monkeypatch.setattr(cluster, "FEW_STATES", draw.choice([0, 3, 32]))
+    monkeypatch.setattr(cluster, "_FEW_NODES", draw.choice([0, 4, 48]))
     monkeypatch.setattr(share_log, "_BATCH_CELLS", draw.choice([1, 20, 8192]))
     for name, output in outputs(rows, nodes, tmp_path / "jobs", "job-level", **options).items():
         assert output == expected[name], name

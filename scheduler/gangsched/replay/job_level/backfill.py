@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-from bisect import bisect_left, insort
 from collections.abc import Callable, Sequence
 from heapq import heappop, heappush
 
 from gangsched.replay.job_level.backlog import Backlog
 from gangsched.replay.job_level.cluster import Cluster
 from gangsched.replay.job_level.jobs import Job
-from gangsched.replay.job_level.reservation import End, Reservation
+from gangsched.replay.job_level.reservation import Reservation
 from gangsched.replay.job_level.scheduler import JobScheduler
 from gangsched.replay.job_level.shapes import Family
 from gangsched_framework.durations import FOREVER
@@ -30,8 +29,9 @@ class BackfillScheduler(JobScheduler):
         """Untried jobs that are not in the backlog. Only the search for a job to backfill needs them there."""
         self._running = 0
         self._any_set_aside = False
-        self._expected_ends: list[End] = []
-        self._reservation: Reservation | None = None
+        self._reservation = Reservation(cluster)
+        self._reserved = False
+        """Whether the reservation is up to date."""
 
     def arrive(self, job: Job) -> None:
         heappush(self._untried, job.rank)
@@ -44,26 +44,22 @@ class BackfillScheduler(JobScheduler):
         super().finish(job)
         self._running -= 1
         if self._easy and job.placed is not None:
-            if (expected := job.placed + job.time_limit) < FOREVER:
-                del self._expected_ends[bisect_left(self._expected_ends, (expected, job.rank, job))]
-            if self.now < expected:
-                self._reservation = None
+            self._reservation.finished(job, job.placed + job.time_limit)
+            self._reserved = False
 
     def run(self) -> None:
         while True:
             first, reservation = self._first(), None
-            if job := self._next_in_order(first):
-                self._reservation = None
-            elif first is not None and self._easy and (job := self._next_passing(first)):
-                if self._reserve().time < min(FOREVER, self.now + job.time_limit):
+            if (job := self._next_in_order(first)) is None:
+                if first is None or not self._easy or (job := self._next_passing()) is None:
+                    return
+                if self._reservation.time < min(FOREVER, self.now + job.time_limit):
                     reservation = self._reservation
-            else:
-                return
             if job in self._arrived:
                 del self._arrived[job]
             else:
                 self._backlog.remove(job)
-            self._backlog_is_stuck = False
+            self._backlog_is_stuck = self._reserved = False
             self._attempt(job, reservation)
 
     def held_behind(self, job: Job) -> Job | None:
@@ -90,32 +86,32 @@ class BackfillScheduler(JobScheduler):
             return first
         return new
 
-    def _next_passing(self, first: Job) -> Job | None:
+    def _next_passing(self) -> Job | None:
         """If the last search failed and the reservation holds, only a job that has arrived since can pass."""
-        if self._reservation is not None and not self._reservation.holds(first.shape, self.now):
-            self._reservation, self._backlog_is_stuck = None, False
+        if self._reserved and self._reservation.time < self.now:
+            self._backlog_is_stuck = self._reserved = False
         search, self._backlog_is_stuck = not self._backlog_is_stuck, True
         while self._arrived:
             self._backlog.add(job := self._arrived.popitem()[0])
-            search = search or self._limit_to_pass(job.shape, job.time_limit) >= job.time_limit
+            search = search or self._limit_to_pass(job.shape, job.time_limit, job.time_limit) >= job.time_limit
         return self._backlog.first(FOREVER, self._limit_to_pass) if search else None
 
-    def _limit_to_pass(self, family: Family, wanted: int) -> int:
-        if self._limit_by_space(family) < 0:
+    def _limit_to_pass(self, family: Family, shortest: int, wanted: int) -> int:
+        if family.cpu > self._free_cpu or family.gpus > self._free_gpus:
             return -1
-        reservation = self._reservation or self._reserve()
+        if not self._reserved and self._limit_by_space(family) < 0:
+            return -1
+        reservation = self._reservation
+        if not self._reserved:
+            reservation.update(self._ranked[self._blocking[0]].shape, self.now)
+            self._reserved = True
         limit = FOREVER if reservation.time == FOREVER else reservation.time - self.now
-        return FOREVER if limit < wanted and reservation.may_fit_beside(family) else limit
-
-    def _reserve(self) -> Reservation:
-        if self._reservation is None:
-            first = self._ranked[self._blocking[0]]
-            self._reservation = Reservation(first.shape, self._cluster, self._expected_ends, self.now)
-        return self._reservation
+        if limit < wanted and family not in self._without_space and reservation.may_fit_beside(family):
+            return FOREVER
+        return limit if limit >= shortest and self._limit_by_space(family) > 0 else -1
 
     def _reject(self, job: Job, assumed: list[int]) -> None:
         super()._reject(job, assumed)
-        self._reservation = None
         if not self._running:  # waiting cannot help a job that fails on the empty cluster
             self._any_set_aside |= job.may_block
             job.may_block = False
@@ -124,5 +120,5 @@ class BackfillScheduler(JobScheduler):
         super()._start(job)
         job.may_block = False
         self._running += 1
-        if self._easy and self.now + job.time_limit < FOREVER:
-            insort(self._expected_ends, (self.now + job.time_limit, job.rank, job))
+        if self._easy:
+            self._reservation.started(job, self.now + job.time_limit)

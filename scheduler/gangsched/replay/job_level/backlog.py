@@ -15,10 +15,10 @@ from gangsched.replay.job_level.shapes import Family, Shape
 Entry = tuple[int, int, Any]
 """A job or a branch, after its lowest rank and its shortest time limit."""
 
-Limit = Callable[[Family, int], int]
+Limit = Callable[[Family, int, int], int]
 """The longest time limit with which a job of the family may be tried now; -1 if none may.
 
-The search needs to know it only up to the second argument."""
+The search needs to know it only between the two times that it gives."""
 
 
 @define(eq=False, weakref_slot=False)
@@ -97,14 +97,14 @@ def _first(entries: list[Entry], before: int, limit_of: Limit) -> Job | None:
             break
         members = branch.entries
         if branch.is_leaf:
-            limit = limit_of(branch.family, members[0][1])
+            limit = limit_of(branch.family, shortest, members[0][1])
             for own, time_limit, job in members if limit >= shortest else ():
                 if own >= before:
                     break
                 if time_limit <= limit:
                     best, before = job, own
                     break
-        elif len(members) == 1 or limit_of(branch.family, shortest) >= shortest:
+        elif limit_of(branch.family, shortest, shortest) >= shortest:
             if (found := _first(members, before, limit_of)) is not None:
                 best, before = found, found.rank
     return best

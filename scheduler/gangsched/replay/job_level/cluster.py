@@ -20,6 +20,7 @@ from gangsched_framework.resources import CPU, Resources
 from gangsched_plugins.node_resources_fit.strategies import Share, mean_use
 
 FEW_STATES = 32
+_FEW_NODES = 48
 _CACHED = 1 << 14
 
 
@@ -81,34 +82,38 @@ def lowest(nodes: Nodes) -> int:
     return (nodes & -nodes).bit_length() - 1
 
 
-class Space:
-    """The state of each node, and the nodes in each state."""
+class Cluster:
+    """The state of each node, and the nodes in each state. ``weights`` are those of the scoring strategy."""
 
-    def __init__(self, nodes: list[State], states: dict[State, Nodes]) -> None:
-        self.nodes, self.states = nodes, states
+    def __init__(self, capacities: Sequence[Resources], weights: Mapping[str, int]) -> None:
+        self.capacities, self._weights = capacities, (weights.get(CPU, 0), weights.get(GPU, 0))
+        amounts = [(has.milli_cpu, has.memory, has.get(GPU), has.pods, has.milli_cpu) for has in capacities]
+        self.nodes = [_state(*each, each[0], each[2]) for each in amounts]
+        self.states: dict[State, Nodes] = {}
+        for node, state in enumerate(self.nodes):
+            self.states[state] = self.states.get(state, 0) | 1 << node
+        # For many states:
+        self._capacity = np.array(amounts, np.int64).T.copy()
+        self._free = self._capacity.copy()
         self._changed: set[int] = set()
+        self._freed: list[int] = []
+        """A log of the nodes that lost a pod. Only they can have gained space."""
+        self._had_space: dict[PodKind, tuple[int, list[int]]] = {}
+        """For a kind that fitted few nodes: the length of the log at that time, and those nodes."""
 
-    def take(self, node: int, kind: PodKind, count: int) -> None:
-        """Put pods on a node, or take them off if ``count`` is negative."""
+    def take(self, node: int, kind: PodKind, count: int) -> State:
+        """Put pods on a node, or take them off if ``count`` is negative. Returns the node's new state."""
         states, bit, old = self.states, 1 << node, self.nodes[node]
         new = self.nodes[node] = after(old, kind, count)
         if others := states.pop(old) ^ bit:
             states[old] = others
         states[new] = states.get(new, 0) | bit
         self._changed.add(node)
-
-
-class Cluster(Space):
-    """``weights`` are those of the scoring strategy."""
-
-    def __init__(self, capacities: Sequence[Resources], weights: Mapping[str, int]) -> None:
-        amounts = [(has.milli_cpu, has.memory, has.get(GPU), has.pods, has.milli_cpu) for has in capacities]
-        super().__init__([_state(*each, each[0], each[2]) for each in amounts], {})
-        for node, state in enumerate(self.nodes):
-            self.states[state] = self.states.get(state, 0) | 1 << node
-        self._weights = weights[CPU], weights[GPU]
-        self._capacity = np.array(amounts, np.int64).T.copy()
-        self._free = self._capacity.copy()
+        if count < 0 and self._had_space:
+            self._freed.append(node)
+            if len(self._freed) > _CACHED:
+                self._freed, self._had_space = [], {}
+        return new
 
     def fits(self, family: Family) -> bool:
         for kind, count in family.needs:  # noqa: SIM110  (a generator would cost more than the check)
@@ -119,9 +124,11 @@ class Cluster(Space):
     def slots(self, kind: PodKind) -> int:
         """How many such pods fit on all nodes together."""
         if len(self.states) > FEW_STATES:
-            rows = self._rows(kind, kind.nodes)
+            rows = self._fitting(kind)
+            if isinstance(rows, list):
+                return sum([slots(self.nodes[node], kind) for node in rows]) if rows else 0
             counts = np.full(len(rows), kind.most)
-            for at, asked in enumerate((kind.cpu, kind.memory, kind.gpus, kind.pods) if len(rows) else ()):
+            for at, asked in enumerate((kind.cpu, kind.memory, kind.gpus, kind.pods)):
                 if asked:
                     counts = np.minimum(counts, self._free[at].take(rows) // asked)
             return int(counts.sum())
@@ -146,7 +153,8 @@ class Cluster(Space):
     def with_space(self, kind: PodKind, allowed: Nodes) -> Iterable[State]:
         """The states of the allowed nodes on which such a pod fits."""
         if len(self.states) > FEW_STATES:
-            return dict.fromkeys(map(self.nodes.__getitem__, self._rows(kind, allowed).tolist()))
+            rows = self._fitting(kind) if allowed == kind.nodes else self._rows(kind, allowed)
+            return dict.fromkeys(map(self.nodes.__getitem__, rows if isinstance(rows, list) else rows.tolist()))
         return [state for state, nodes in self.states.items() if nodes & allowed and slots(state, kind)]
 
     def shortages(self, kind: PodKind, among: Nodes) -> tuple[int, ...]:
@@ -164,6 +172,23 @@ class Cluster(Space):
 
     # --- over all nodes at once ---------------------------------------------------------------------------------------
 
+    def _fitting(self, kind: PodKind) -> list[int] | NDArray[np.intp]:
+        """The nodes that accept such a pod and have space for it; as a list if they are few."""
+        since, nodes = self._had_space.get(kind, (-1, []))
+        if since < 0 or len(nodes) + len(self._freed) - since > _FEW_NODES:
+            if len(rows := self._rows(kind, kind.nodes)) > _FEW_NODES // 2:
+                return rows
+            nodes = rows.tolist()
+        else:
+            cpu, memory, gpus, candidates, nodes = kind.cpu, kind.memory, kind.gpus, nodes + self._freed[since:], []
+            for node in candidates:
+                has = self.nodes[node]
+                if has.cpu >= cpu and has.gpus >= gpus and has.memory >= memory and has.pods >= kind.pods:
+                    if node not in nodes and kind.nodes >> node & 1:
+                        nodes.append(node)
+        self._had_space[kind] = len(self._freed), nodes
+        return nodes
+
     def _lacking(self, kind: PodKind) -> NDArray[np.bool_]:
         while self._changed:
             state = self.nodes[node := self._changed.pop()]
@@ -171,7 +196,7 @@ class Cluster(Space):
         return self._free[:4] < np.array((kind.cpu, kind.memory, kind.gpus, kind.pods))[:, None]
 
     def _rows(self, kind: PodKind, allowed: Nodes) -> NDArray[np.intp]:
-        return np.flatnonzero(_mask(allowed, len(self.nodes)) & ~self._lacking(kind).any(axis=0))
+        return np.greater(_mask(allowed, len(self.nodes)), np.logical_or.reduce(self._lacking(kind))).nonzero()[0]
 
     def _best_of(self, rows: NDArray[np.intp], kind: PodKind) -> int:
         if len(rows) < 2:

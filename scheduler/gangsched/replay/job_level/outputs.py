@@ -32,8 +32,8 @@ class Decisions:
         self.cycles += 1
         key, chain, time = job.key, self.hash.chain, str(now)
         if job.refusal is None:
-            for number, node in zip(job.shape.numbers, job.nodes, strict=True):
-                chain(f"{time} bind {key}-{number} {self._nodes[node]}")
+            for at, number in enumerate(job.shape.numbers):
+                chain(f"{time} bind {key}-{number} {self._nodes[job.nodes[at]]}")
             chain(f"{time} condition podgroup/{key} PodGroupInitiallyScheduled=True Scheduled")
         elif job.attempts == 1:
             for number in job.shape.numbers:

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from bisect import bisect_left, insort
+from collections.abc import Iterator
 
-from gangsched.replay.job_level.cluster import Cluster, Space, State, after, lowest, slots
+from gangsched.replay.job_level.cluster import Cluster, State, after, lowest, slots
 from gangsched.replay.job_level.jobs import Job
 from gangsched.replay.job_level.shapes import Family, Nodes, PodKind, Shape
 from gangsched_framework.durations import FOREVER
@@ -14,42 +15,74 @@ End = tuple[int, int, Job]
 
 
 class Reservation:
-    """``time`` is when enough jobs will have ended for ``first`` to fit; FOREVER if that is not in sight."""
+    """After ``update``, ``time`` is when the first waiting job will fit; FOREVER if that is not in sight.
 
-    def __init__(self, first: Shape, cluster: Cluster, ends: Sequence[End], now: int) -> None:
-        self._first, self._cluster = first, cluster
-        self._then = Space(cluster.nodes.copy(), cluster.states.copy())
-        self._usable = first.kinds[0].nodes
-        self._kinds = [kind for kind, _ in first.needs]
-        self._spare = [cluster.slots(kind) - count for kind, count in first.needs]
-        """For each need of ``first``: the slots at ``time`` that it can do without."""
-        self._lacked_space = min(self._spare) < 0
+    It keeps the cluster as it will be at a horizon, and moves that horizon. So an update costs only the jobs that end
+    between the old time and the new one.
+    """
+
+    def __init__(self, cluster: Cluster) -> None:
         self.time = FOREVER
-        for end, _, job in ends:
-            if end > self.time:
-                break
-            for node, kind in zip(job.nodes, job.shape.kinds, strict=True):
-                self.take(node, kind, -1)
-            if min(self._spare) >= 0:
-                self.time = max(end, now)  # a job that has overrun its estimate is expected to end at any moment
+        self._cluster, self._then = cluster, Cluster(cluster.capacities, {})
+        self._ends: list[End] = []
+        self._horizon = -1
+        self._pending: dict[Job, int] = {}
+        """The jobs that the next update must put on ``_then`` (1) or take off it (-1)."""
+        self._first: Shape | None = None
+        self._usable = 0
+        self._kinds: list[PodKind] = []
+        self._spare: list[int] = []
+        """For each need of the first job: the slots at the horizon that it can do without."""
 
-    def holds(self, first: Shape, now: int) -> bool:
-        """Whether it is still right, given that jobs have only backfilled since, and none has ended early."""
-        return first is self._first and self._lacked_space and now < self.time < FOREVER
+    def started(self, job: Job, expected_end: int) -> None:
+        if expected_end < FOREVER:
+            insort(self._ends, (expected_end, job.rank, job))
+        if expected_end > self._horizon:
+            self._pending[job] = 1
+
+    def finished(self, job: Job, expected_end: int) -> None:
+        if expected_end < FOREVER:
+            del self._ends[bisect_left(self._ends, (expected_end, job.rank, job))]
+        if expected_end > self._horizon and not self._pending.pop(job, 0):
+            self._pending[job] = -1
+
+    def update(self, first: Shape, now: int) -> None:
+        while self._pending:
+            self._take_job(*self._pending.popitem())
+        if first is not self._first:
+            self._first, self._usable, self._kinds = first, first.kinds[0].nodes, [kind for kind, _ in first.needs]
+            self._spare = [self._then.slots(kind) - count for kind, count in first.needs]
+        ends, at = self._ends, bisect_left(self._ends, (self._horizon + 1,))
+        while at and min(self._spare) >= 0:
+            at -= 1
+            self._take_job(ends[at][2], 1)
+        self.time = FOREVER
+        while at < len(ends) and ends[at][0] <= self.time:
+            self._take_job(ends[at][2], -1)
+            if min(self._spare) >= 0:  # a job that has overrun its estimate is expected to end at any moment
+                self.time = max(ends[at][0], now)
+            at += 1
+        self._horizon = ends[at - 1][0] if at else -1
+
+    def _take_job(self, job: Job, count: int) -> None:
+        for at, kind in enumerate(job.shape.kinds):
+            self.take(job.nodes[at], kind, count)
 
     def take(self, node: int, kind: PodKind, count: int) -> None:
-        """So many more pods will run on the node at ``time``."""
+        """So many more pods will run on the node at the horizon."""
         old = self._then.nodes[node]
-        self._then.take(node, kind, count)
+        new = self._then.take(node, kind, count)
         if self._usable >> node & 1:
             for at, own in enumerate(self._kinds):
-                self._spare[at] += slots(self._then.nodes[node], own) - slots(old, own)
+                self._spare[at] += slots(new, own) - slots(old, own)
 
     def spares(self, node: int, kind: PodKind) -> bool:
         """Whether such a pod may still run on the node at ``time``."""
         then = self._then.nodes[node]
-        left, needs = after(then, kind, 1), zip(self._kinds, self._spare, strict=True)
-        return not self._usable >> node & 1 or all(slots(then, own) - slots(left, own) <= n for own, n in needs)
+        for at, own in enumerate(self._kinds if self._usable >> node & 1 else ()):
+            if slots(then, own) - slots(after(then, kind, 1), own) > self._spare[at]:
+                return False
+        return True
 
     def unreserved(self, kind: PodKind) -> Nodes:
         """The nodes on which such a pod fits now and may still run at ``time``."""
@@ -57,9 +90,9 @@ class Reservation:
 
     def may_fit_beside(self, other: Family) -> bool:
         """False if such a job is sure to run out of unreserved nodes."""
-        for own, spare in zip(self._kinds, self._spare, strict=True):
-            for kind, count in other.needs:
-                if not self._fit_beside(own, spare, kind, count):
+        for kind, count in other.needs:
+            for at, own in enumerate(self._kinds):
+                if not self._fit_beside(own, self._spare[at], kind, count):
                     return False
         return True
 
@@ -74,10 +107,10 @@ class Reservation:
                 return True
             if spare:
                 gains += [min(fit, slots(after(then, own, max(kept - spare, 0)), kind)) - harmless] * nodes.bit_count()
-        return sum(sorted(gains, reverse=True)[:spare]) >= missing
+        return bool(gains) and sum(sorted(gains, reverse=True)[:spare]) >= missing
 
     def _groups(self, kind: PodKind, allowed: Nodes) -> Iterator[tuple[State, State, Nodes]]:
-        """The nodes where the pod fits, grouped by their state now and then, and by whether ``first`` may use them."""
+        """The nodes where the pod fits, by their state now and then, and by whether the first job may use them."""
         for now in self._cluster.with_space(kind, allowed):
             left = self._cluster.states[now] & allowed
             while left:

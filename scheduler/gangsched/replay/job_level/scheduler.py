@@ -31,6 +31,8 @@ class JobScheduler:
         self._untried: list[int] = []
         """A heap of ranks."""
         self._backlog = Backlog(backfills=False)
+        self._with_space: set[Family] = set()
+        """Since the last start."""
         # Since the last release:
         self._rejected: dict[Job, None] = {}
         self._without_space: set[Family] = set()
@@ -41,8 +43,8 @@ class JobScheduler:
 
     def finish(self, job: Job) -> None:
         job.finished = job.deleted = self.now
-        for node, kind in zip(job.nodes, job.shape.kinds, strict=True):
-            self._cluster.take(node, kind, -1)
+        for at, kind in enumerate(job.shape.kinds):
+            self._cluster.take(job.nodes[at], kind, -1)
         self._free_cpu += job.milli_cpu
         self._free_gpus += int(job.gpus)
         self.release()
@@ -74,10 +76,11 @@ class JobScheduler:
     def _wait(self, job: Job) -> None:
         self._backlog.add(job)
 
-    def _limit_by_space(self, family: Family, _wanted: int = 0) -> int:
+    def _limit_by_space(self, family: Family, _shortest: int = 0, _wanted: int = 0) -> int:
         if family.gpus > self._free_gpus or family.cpu > self._free_cpu or family in self._without_space:
             return -1
-        if self._cluster.fits(family):
+        if family in self._with_space or self._cluster.fits(family):
+            self._with_space.add(family)
             return FOREVER
         self._without_space.add(family)
         return -1
@@ -101,19 +104,23 @@ class JobScheduler:
             cluster.take(node, kind, 1)
             if kind.most == 1:
                 own |= 1 << node
-            if reservation is not None:
+            if reservation is not None and len(nodes) < job.pods:
                 reservation.take(node, kind, 1)
         else:
             job.placed, job.nodes, job.refusal = self.now, tuple(nodes), None
             self._start(job)
+        if reservation is not None:  # those pods were only assumed there; a start is told for the whole job
+            for at, node in enumerate(nodes[: job.pods - 1]):
+                reservation.take(node, job.shape.kinds[at], -1)
         self._on_attempt(job, self.now)
 
     def _reject(self, job: Job, assumed: list[int]) -> None:
-        for node, kind in zip(assumed, job.shape.kinds, strict=False):
-            self._cluster.take(node, kind, -1)
+        for at, node in enumerate(assumed):
+            self._cluster.take(node, job.shape.kinds[at], -1)
         self._rejected[job] = None
 
     def _start(self, job: Job) -> None:
+        self._with_space.clear()
         self._free_cpu -= job.milli_cpu
         self._free_gpus -= int(job.gpus)
         if job.duration is not None:

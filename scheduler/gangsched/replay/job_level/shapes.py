@@ -68,6 +68,10 @@ class Shape(Family):
     refused: Sequence[tuple[Status, Nodes]]
 
 
+_Point = tuple[int, int, int, int, int, float, float, float, Shape]
+"""A shape after what it is sorted into families by: five classes, and three amounts as parts of the largest."""
+
+
 class Shapes:
     """Makes the shapes of one replay."""
 
@@ -114,31 +118,43 @@ class Shapes:
         return accepted, list(refused.values())
 
 
-def arrange(shapes: Sequence[Family]) -> Family:
-    """Arrange shapes in a tree of families, and return its root. If a family lacks space, so do all its members."""
-    if len(shapes) == 1:
-        return shapes[0]
-    members = (
-        shapes if len(shapes) <= _FAMILY else [arrange(part) for half in _halves(shapes) for part in _halves(half)]
-    )
-    kinds, counts = zip(*(member.needs[0] for member in members), strict=True)
-    cpu, memory, gpus = map(min, zip(*((kind.cpu, kind.memory, kind.gpus) for kind in kinds), strict=True))
-    nodes = reduce(or_, (kind.nodes for kind in kinds))
-    least = PodKind(cpu, memory, gpus, 1, cpu, nodes, max(kind.most for kind in kinds))
-    family = Family([(least, min(counts))], min(each.cpu for each in members), min(each.gpus for each in members))
+def arrange(shapes: Sequence[Shape]) -> None:
+    """Arrange shapes in a tree of families. If a family lacks space, so do all its members."""
+    cpu, memory = max(each.needs[0][0].cpu for each in shapes), max(each.needs[0][0].memory for each in shapes)
+    points: list[_Point] = []
+    for shape in shapes:
+        (first, count), (last, _) = shape.needs[0], shape.needs[-1]
+        classes = first.nodes, first.gpus, count, len(shape.needs), last.gpus
+        points.append((*classes, first.cpu / (cpu or 1), last.cpu / (cpu or 1), first.memory / (memory or 1), shape))
+    _family(points)
+
+
+def _family(points: list[_Point]) -> Family:
+    members: list[Family] = [point[-1] for point in points]
+    if len(members) == 1:
+        return members[0]
+    if len(members) > _FAMILY:
+        members = [_family(part) for half in _halves(points) for part in _halves(half)]
+    needs = [_least(each) for each in zip(*(member.needs for member in members), strict=False)]
+    family = Family(needs, min(each.cpu for each in members), min(each.gpus for each in members))
     for member in members:
         member.parent = family
     return family
 
 
-def _halves(shapes: Sequence[Family]) -> list[Sequence[Family]]:
-    """Split by pool, else by GPUs, else by whatever differs by the largest factor."""
-    needs = [shape.needs[0] for shape in shapes]
-    pools, gpus, *others = zip(
-        *[(kind.nodes, kind.gpus, count, kind.cpu, kind.memory) for kind, count in needs], strict=True
-    )
-    for values in (pools, gpus, *sorted(others, key=lambda values: (min(values) + 1) / (max(values) + 1))):
+def _least(needs: Sequence[tuple[PodKind, int]]) -> tuple[PodKind, int]:
+    """A need that is met whenever one of these is."""
+    amounts = [(kind.cpu, kind.memory, kind.gpus, kind.pods, count) for kind, count in needs]
+    cpu, memory, gpus, pods, count = map(min, zip(*amounts, strict=True))
+    nodes = reduce(or_, (kind.nodes for kind, _ in needs))
+    return PodKind(cpu, memory, gpus, pods, cpu, nodes, max(kind.most for kind, _ in needs)), count
+
+
+def _halves(points: list[_Point]) -> list[list[_Point]]:
+    """Split by the first class in which they differ, else by the amount in which they differ most."""
+    columns = list(zip(*points, strict=True))
+    for values in (*columns[:-4], max(columns[-4:-1], key=lambda values: max(values) - min(values))):
         if len(distinct := sorted(set(values))) > 1:
-            middle, pairs = distinct[len(distinct) // 2], list(zip(shapes, values, strict=True))
+            middle, pairs = distinct[len(distinct) // 2], list(zip(points, values, strict=True))
             return [[each for each, own in pairs if own < middle], [each for each, own in pairs if own >= middle]]
-    return [half for half in (shapes[::2], shapes[1::2]) if half]
+    return [half for half in (points[::2], points[1::2]) if half]
