@@ -120,11 +120,10 @@ def take_jobs(trace: TableTrace, shapes: Shapes, until: float) -> list[Job]:
 
 def in_queue_order(jobs: list[Job], sort_key: Callable[[Any], Any], columns: Sequence[str]) -> list[Job]:
     """Sort the jobs and set their ranks. As in the engine, sequence numbers count pods, and arrival breaks ties."""
-    keys, sequence = [], 1
+    sequence = 1
     for job in jobs:
-        keys.append(sort_key(PlainFields(job, columns, sequence, job.created)))
-        sequence += job.pods
-    ordered = [jobs[at] for at in sorted(range(len(jobs)), key=keys.__getitem__)]
+        job.rank, sequence = sequence, sequence + job.pods
+    ordered = sorted(jobs, key=lambda job: sort_key(PlainFields(job, columns, job.rank, job.created)))
     for rank, job in enumerate(ordered):
         job.rank = rank
     return ordered

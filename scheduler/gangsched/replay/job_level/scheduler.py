@@ -7,6 +7,7 @@ after a release, and only if it has space.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from functools import lru_cache
 from heapq import heappop, heappush
 
 from gangsched.replay.job_level.backlog import Backlog
@@ -107,7 +108,7 @@ class JobScheduler:
             if reservation is not None and len(nodes) < job.pods:
                 reservation.take(node, kind, 1)
         else:
-            job.placed, job.nodes, job.refusal = self.now, tuple(nodes), None
+            job.placed, job.nodes, job.refusal = self.now, _shared(tuple(nodes)), None
             self._start(job)
         if reservation is not None:  # those pods were only assumed there; a start is told for the whole job
             for at, node in enumerate(nodes[: job.pods - 1]):
@@ -125,3 +126,9 @@ class JobScheduler:
         self._free_gpus -= int(job.gpus)
         if job.duration is not None:
             heappush(self.departures, (self.now + job.duration, job.rank, job))
+
+
+@lru_cache(4096)
+def _shared(nodes: tuple[int, ...]) -> tuple[int, ...]:
+    """One tuple for the many jobs that ran on the same nodes, which saves memory in long traces."""
+    return nodes
