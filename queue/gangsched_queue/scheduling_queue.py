@@ -421,6 +421,11 @@ class SchedulingQueue:
         head = self.waiting.active.head() or self.waiting.backoff.early_head()
         return head[1].key if head is not None else None
 
+    def in_order(self) -> list[EntityKey]:
+        """The active entities in the order of their turns, with those that wait for a release of resources."""
+        self.resume_all()
+        return [entity.key for entity in self.waiting.active.in_order()]
+
     def state(self) -> QueueState:
         """Every container as frozen values; resumes all suspended trees. O(everything in the queue)."""
         self.resume_all()

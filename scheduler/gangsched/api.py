@@ -470,7 +470,7 @@ class Engine:
             self.core.require_closed("explain")
             from gangsched.why.explain_session import explain_in_session
 
-            return explain_in_session(self.core.volcano, known)
+            return explain_in_session(self.core, known)
         return explain(self.core, known)
 
     @overload

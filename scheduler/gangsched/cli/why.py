@@ -12,6 +12,8 @@ from gangsched.cli.options import Words
 from gangsched.cli.output import print_document, print_text, screen_width
 from gangsched.cli.views.why_text import waiting_text
 from gangsched.gc_tuning import calm_collector
+from gangsched.why.caveats import Caveats
+from gangsched.why.wording import with_caveats
 
 
 @click.command()
@@ -44,10 +46,9 @@ def why(name: str | None, everywhere: bool, output: str, **given: Any) -> None:
     namespace = None if everywhere else options.namespace
     if name is None:
         answers = engine.why(namespace=namespace)
-        text, document = (
-            waiting_text(answers, screen_width(), namespace),
-            {"jobs": [each.document() for each in answers]},
-        )
+        rules = [*dict.fromkeys((*(rule for each in answers for rule in each.not_modelled), *Caveats(engine).skipped))]
+        text = with_caveats(waiting_text(answers, screen_width(), namespace), rules, screen_width())
+        document: dict[str, Any] = {"jobs": [each.document() for each in answers], "notModelled": rules}
     else:
         answer = engine.why(name, namespace=namespace)
         text, document = answer.text(screen_width()), answer.document()

@@ -70,7 +70,7 @@ class Inspector:
                     jobs = sorted(queue.waiting.values(), key=session.job_key)
                     keys += [job.key for job in jobs if job.pending_tasks() and not session.refusal("job_valid", job)]
         self._core.activate([pod for pod in self.pods.values() if not pod.node_name])
-        return keys + [entity.key for entity in self._core.queue_state().active]
+        return keys + self._core.queue.in_order()
 
     # --- one pod in the kube cycle ----------------------------------------------------------------------------------
 

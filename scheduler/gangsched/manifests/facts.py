@@ -85,8 +85,8 @@ class Facts:
         text = self._get(key.partition("/")[0], key)
         return json.loads(text) if text else None
 
-    def has(self, kind: str) -> bool:
-        return bool(self._tables.get(kind))
+    def keys(self, kind: str) -> list[str]:
+        return list(self._tables.get(kind, ()))
 
     def manifests(self, kind: str, namespace: str = "") -> Iterator[dict[str, Any]]:
         """In name order; without a namespace, those of all."""

@@ -118,7 +118,7 @@ class Links:
             own = [obj for obj in owned[key] if isinstance(obj, Pod)]
             refused = namespace in limited or bool(facts.reports(key))
             if own:
-                held = (refused or kind == "StatefulSet") and not _reports_more(manifest, own)
+                held = (refused or kind == "StatefulSet" or is_suspended(manifest)) and not _reports_more(manifest, own)
             elif reports_pods(manifest):  # the dump has left them out
                 held = False
             else:

@@ -8,8 +8,12 @@ from attrs import evolve
 
 from gangsched.engine.inspection import Inspector
 from gangsched.manifests.groups import VOLCANO_API
+from gangsched.manifests.kinds import WORKLOAD_KINDS
+from gangsched.manifests.server import wants_pods
+from gangsched.manifests.uncreated import is_suspended
 from gangsched.why.admission import not_admitted
 from gangsched.why.cluster import Cluster, Finding
+from gangsched.why.creation import SUSPENDED_TEXT
 from gangsched.why.diagnosis import diagnose
 from gangsched.why.forecast import forecast
 from gangsched.why.hypernodes import surprises
@@ -37,7 +41,8 @@ def why(engine: Simulator, text: str | None, namespace: str | None) -> Answer | 
     try:
         name, jobs = given.jobs.find(text, namespace)
     except GangschedError:
-        if (answer := _skipped(engine, text, namespace)) is None:
+        ambiguous = any(means(text, name, namespace) for job in given.jobs.by_name.values() for name in job.names())
+        if ambiguous or (answer := _without_pods(given, text, namespace)) is None:
             raise
         return answer
     return _Question(given).one_job(name, jobs)
@@ -144,12 +149,23 @@ class _Question:
         return evolve(answer, details=tuple(details), remedies=remedies, trials=prover.trials, forecast=start)
 
 
-def _skipped(engine: Simulator, text: str, namespace: str | None) -> Answer | None:
-    """The answer for a workload of the input that made no pods."""
-    for each in engine.decoder.context.skipped_workloads.values():
-        if means(text, name := Name(each.kind.lower(), each.namespace, each.name), namespace):
-            summary, caveat = "its pods are skipped, so the model cannot judge it.", (each.reason,)
-            return Answer(str(name), "unknown", 0, 0, "unknown", summary, not_modelled=caveat)
+def _without_pods(given: Cluster, text: str, namespace: str | None) -> Answer | None:
+    """The answer for a workload of the input that has no pod and no group."""
+    skipped = given.engine.decoder.context.skipped_workloads
+    dumped = (key for kind in sorted({kind for _, kind in WORKLOAD_KINDS}) for key in given.facts.keys(kind))
+    for key in (*skipped, *(key.removeprefix("Volcano") for key in given.engine.api_server.workloads.applied), *dumped):
+        kind, *rest = key.split("/", 2)
+        if not means(text, name := Name(kind.lower(), *rest), namespace):
+            continue
+        answer = Answer(str(name), "unknown", 0, 0, forecast=Forecast(reason="it has no pods"))
+        if key in skipped:
+            summary = "its pods are not in the input, so the model cannot judge it."
+            said = tuple(f"{name.kind}/{name.name}: {each}" for each in given.facts.reports(key))
+            return evolve(answer, cause="unknown", summary=summary, not_modelled=(skipped[key].reason,), reported=said)
+        if not wants_pods(manifest := given.manifest(key) or {}):
+            return evolve(answer, state="finished", summary="It has ended, or is scaled to zero.")
+        if is_suspended(manifest):
+            return evolve(answer, state="waiting", cause="gated", summary=SUSPENDED_TEXT)
     return None
 
 

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 
 from gangsched.engine.inspection import Inspector
+from gangsched.manifests.context import SkippedWorkload
 from gangsched.manifests.facts import SUSPENDED, Facts, has_server_uid, key_of, keys_of, workload_key
 from gangsched.manifests.marks import missing_for
+from gangsched.manifests.server import is_from_server
+from gangsched.manifests.uncreated import reports_pods
 from gangsched.manifests.unsupported import consequence
 from gangsched.why.input_notes import unheeded_groups, unheeded_queues
 from gangsched.why.model import Simulator
@@ -32,13 +35,23 @@ class Caveats:
         self._engine, self._view = engine, Inspector(engine.core)
         self._facts = Facts(engine.decoder.context.facts)
         self._noted = self._facts.caveats()
-        skipped = [f"{each.kind}/{each.name}" for each in engine.decoder.context.skipped_workloads.values()]
-        self._skipped = [f"the pods of {listed(skipped)} are skipped, and take no resources"] if skipped else []
+        workloads = engine.decoder.context.skipped_workloads
+        self.skipped = _skipped_text(workloads.values())
+        """A sentence on the workloads of the input that made no pods, if there are any."""
+        # Only pods that would exist now take room from a job. A dump that holds pods shows which do.
+        complete = engine.decoder.context.has_cluster_pods
+        self._missing_pods = _skipped_text(
+            each
+            for key, each in workloads.items()
+            if not each.kind.startswith("Cron")
+            if not (complete and is_from_server(known := self._facts.manifest(key) or {}) and not reports_pods(known))
+        )
 
     def of_pending(self) -> tuple[str, ...]:
         """For every pod that the scheduler has yet to place."""
         pods = [pod for pod in self._view.pods.values() if not pod.node_name]
-        return self.of([*pods, *self._engine.api_server.admission.held.values()]) or tuple(self._skipped)
+        rules = self.of([*pods, *self._engine.api_server.admission.held.values()])
+        return (*(rule for rule in rules if rule not in self._missing_pods), *self.skipped)
 
     def of(self, pods: Sequence[Pod], groups: Sequence[Group] = ()) -> tuple[str, ...]:
         """Pods that a cluster has bound are left out: its scheduler has judged them."""
@@ -57,7 +70,7 @@ class Caveats:
             *self._of_volcano([pod for pod in samples if self._view.in_sessions(pod)], list(marks)),
             *unheeded_queues(self._engine, [*self._view.queues.values(), *objects]),
             *unheeded_groups(self._engine, objects),
-            *self._skipped,
+            *self._missing_pods,
         ]
         if any(map(self._is_held, samples)):
             found = [text.removesuffix(", so its jobs are read as admitted") for text in found]
@@ -119,3 +132,8 @@ class Caveats:
         for part in config.not_modelled:
             if part not in _ASKED_FOR_BY or any(mark.startswith(_ASKED_FOR_BY[part]) for mark in marks):
                 yield f"Volcano's {part} is not modelled"
+
+
+def _skipped_text(workloads: Iterable[SkippedWorkload]) -> list[str]:
+    names = listed(f"{each.kind}/{each.name}" for each in workloads)
+    return [f"the pods of {names} are skipped, and take no resources"] if names else []

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from collections import Counter
 
+from gangsched.manifests.facts import workload_key
 from gangsched.manifests.observations import KUEUE_API
+from gangsched.manifests.uncreated import is_suspended
 from gangsched.why.attempt import of_session
 from gangsched.why.cluster import Cluster, Finding
 from gangsched.why.jobs import Goal
@@ -14,8 +16,12 @@ from gangsched.why.wording import counted, listed, quota_number
 from gangsched_framework.objects import Pod
 from gangsched_framework.resource_quota import ResourceQuota, quota_usage
 
+SUSPENDED_TEXT = "it is suspended (suspend: true), so it has no pods."
+
 
 def not_created(cluster: Cluster, goal: Goal) -> Finding | None:
+    if not goal.job.pods and any(is_suspended(cluster.manifest(workload_key(g)) or {}) for g in goal.job.groups):
+        return Finding("gated", SUSPENDED_TEXT)
     return _held(cluster, goal) or _gated_by_kueue(cluster, goal) or _not_enqueued(cluster, goal)
 
 
@@ -32,7 +38,7 @@ def _held(cluster: Cluster, goal: Goal) -> Finding | None:
         if queue := local_queue(cluster, goal.job):
             summary = f"Kueue keeps it suspended in queue {queue}, so it has no pods yet."
             return Finding("queue", summary, quota_lines(cluster, goal.job))
-        return Finding("gated", "it is suspended (suspend: true), so it has no pods.")
+        return Finding("gated", SUSPENDED_TEXT)
     if obstacle.kind == "ordered":
         summary = f"its gang never forms: {obstacle.text}, and that pod waits for the rest."
         return Finding("quorum", summary if goal.group else f"{obstacle.text}.", left=held)

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+from gangsched.engine.inspection import Inspector
+from gangsched.engine.scheduler import Scheduler
 from gangsched.engine.volcano.cache import job_key
-from gangsched.engine.volcano.scheduler import VolcanoScheduler
 from gangsched.engine.volcano.search import Search, node_refusal
 from gangsched.why.explain import Explanation, NodeExplanation, PluginScore
 from gangsched.why.explain_hypernodes import allowed_nodes
@@ -15,24 +16,25 @@ from gangsched_framework.volcano.infos import RELEASING
 from gangsched_framework.volcano.reasons import FitErrors
 
 
-def explain_in_session(volcano: VolcanoScheduler, pod: Pod) -> Explanation:
+def explain_in_session(core: Scheduler, pod: Pod) -> Explanation:
     """Changes nothing. Scores are rounded to whole numbers for display; the choice uses the exact ones."""
-    key, node = job_key(pod), pod.node_name or volcano.handle.world.assumed_node(pod)
-    with volcano.dry_run() as session:
+    view = Inspector(core)
+    key, node = job_key(pod), view.node_of(pod)
+    with view.dry_session() as session:
         task = session.tasks.get(pod.key)
         nodes, chosen, message = ((), "", "sessions do not see its job") if task is None else _look(session, task)
-    by_nodes = "a third-party session plugin may judge nodes" if volcano.plugins.guards else ""
+    by_nodes = view.why_no_columns(pod)
     if node:
         return Explanation(pod.key, key, node, nodes, chosen, message, by_nodes, None)
-    diagnosis, condition = volcano.diagnose().get(key, Diagnosis()), pod.condition("PodScheduled")
+    diagnosis, condition = view.session_diagnoses().get(key, Diagnosis()), pod.condition("PodScheduled")
     waiting = Waiting(
-        volcano.phase_of(key),
+        view.phase_of(key),
         gated_by="SchedulingGates" if pod.scheduling_gates else "",
         reason=", ".join(pod.scheduling_gates) or diagnosis.message,
         rejected_by=tuple(sorted({refusal.plugin for refusal in diagnosis.refusals.values() if refusal.plugin})),
         message="" if condition is None else condition.message,
     )
-    return Explanation(pod.key, key, "", nodes, chosen, message, by_nodes, waiting, volcano.steps_of(key))
+    return Explanation(pod.key, key, "", nodes, chosen, message, by_nodes, waiting, view.session_steps(key))
 
 
 def _look(session: Session, task: TaskInfo) -> tuple[tuple[NodeExplanation, ...], str, str]:

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 
 from gangsched.engine.inspection import Inspector
 from gangsched.manifests import Loaded
+from gangsched.manifests.facts import has_server_uid
 from gangsched.why.model import Simulator
 from gangsched_framework.objects import DEFAULT_QUEUE, QUEUE_NAME, ClusterObject, Node, Pod, PodGroup, Queue
 from gangsched_framework.volcano.tiers import VOLCANO
@@ -27,6 +28,8 @@ def dump_summary(loaded: Loaded) -> str:
     pending = sum(not pod.node_name and not pod.terminal for pod in pods)
     skipped = ", ".join(f"{kind} ({count:,})" for kind, count in sorted(loaded.skipped.items()))
     text = f"read nodes: {nodes:,}, pods: {len(pods):,} ({pending:,} pending, {finished:,} finished)"
+    if made := sum(pod.workload is not None and not has_server_uid(pod) for pod in pods):
+        text += f", {made:,} of them expanded from templates"
     return f"{text}; skipped {skipped}" if skipped else text
 
 

@@ -38,10 +38,12 @@ def reports(given: Cluster, goal: Goal) -> tuple[str, ...]:
                 texts = [] if isinstance(obj, Pod) and obj.node_name else _own_reports(given, obj)
             for text in texts:
                 name = f"{key.partition('/')[0].lower()}/{key.rpartition('/')[2]}"
-                found.setdefault(text.partition(": ")[2].replace(obj.name, ""), f"{name}: {text}")
+                found.setdefault(text.partition(": ")[2].replace(obj.key, ""), f"{name}: {text}")
         if len(found) >= MAX_REPORTS:
             break
-    return (*workload_conditions(given, goal.job), *list(found.values())[:MAX_REPORTS])
+    # A group's message often repeats that of its pod.
+    whole = [text for message, text in found.items() if not any(message in other for other in found.keys() - {message})]
+    return (*workload_conditions(given, goal.job), *whole[:MAX_REPORTS])
 
 
 def _own_reports(given: Cluster, obj: Pod | Group) -> list[str]:
@@ -49,7 +51,11 @@ def _own_reports(given: Cluster, obj: Pod | Group) -> list[str]:
     if given.core.has_run:  # the model may have overwritten them
         conditions = ()
     refusals = (each for each in conditions if each.type.endswith("Scheduled") and each.status == "False")
-    texts = [f"{each.reason or each.type}: {each.message}" for each in refusals if each.message]
+    texts = [
+        f"{each.reason or each.type}: {each.message}"
+        for each in refusals
+        if each.message and each.reason != "Schedulable"
+    ]
     return texts or given.facts.reports(keys_of(obj)[0], obj.uid)
 
 

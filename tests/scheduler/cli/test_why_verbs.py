@@ -123,7 +123,7 @@ def test_a_replay_splits_the_wait_and_decides_as_before(policy):
     replay = ("replay", "jobs.csv", "--nodes", "2x8gpu", "--policy", policy)
     asked = gangsched_json(*replay, "--why", "large")
     (wait,) = asked.pop("why")
-    assert asked == gangsched_json(*replay)
+    assert asked == gangsched_json(*replay) | {"path": "engine"}  # only the engine can be asked
     causes = {each["cause"]: each["seconds"] for each in wait["causes"]}
     assert (causes["capacity"], causes["fragmentation"]) == (900 - 60, 3600 - 900)
     assert sum(causes.values()) == wait["waitSeconds"]

@@ -174,3 +174,9 @@ def test_a_queue_is_not_missing_because_its_name_is_in_a_message():
     small = pod("train", 1, meta={"annotations": {QUEUE_NAME: "2"}, "creationTimestamp": "2026-01-01T00:00:01Z"})
     answer = loaded(node("n", 9), running(), pod("job-2"), small, policy="strict-fifo").why("train")
     assert (answer.cause, "job-2" in answer.summary, "exist" in answer.summary) == ("queue", True, False)
+
+
+@pytest.mark.parametrize("policy", ["kube", "fifo", "strict-fifo", "easy"])
+def test_the_place_in_the_queue_counts_the_jobs_that_were_tried(policy):
+    engine = loaded(node("n"), running(), *(job(name, 1) for name in "abc"), policy=policy)
+    assert [engine.why(name).forecast.position for name in "abc"] == [1, 2, 3]

@@ -18,7 +18,7 @@ def reaches(source):
     ]
 
 
-@pytest.mark.parametrize("folder", ["why", "cli/views", "report"])
+@pytest.mark.parametrize("folder", ["why", "cli/views", "report", "builder"])
 def test_no_module_reaches_into_the_core(folder):
     files = list(Path(gangsched.__file__).parent.joinpath(folder).rglob("*.py"))
     assert files

@@ -3,10 +3,14 @@
 import pytest
 
 from gangsched import Engine
+from gangsched.cli.inputs import apply_files
+from gangsched.live.snapshot import Snapshot, Unread
+from gangsched.manifests.sources import Source
 from gangsched_framework.durations import DURATION, TIME_LIMIT
 from tests.scheduler.why.manifests import (
     GPU,
     VOLCANO,
+    as_list,
     dumped,
     job,
     loaded,
@@ -159,3 +163,28 @@ def test_a_jobs_deadline_ends_its_pods_and_the_job_ahead_goes_first():
     forecast = loaded(node("n"), first, second, pod("c")).why("c").forecast
     assert (forecast.position, forecast.waiting, forecast.starts_in_seconds) == (2, 2, 700)
     assert forecast.text().endswith("it starts in 11m 40s, after the end of pod/default/b, job/default/a.")
+
+
+@pytest.mark.parametrize(
+    ("train", "expected"),
+    [
+        (job("train", suspend=True), ("waiting", "gated")),
+        (job("train", suspend=True, scheduling=None), ("waiting", "gated")),
+        (dumped(job("train", suspend=True)), ("waiting", "gated")),
+        (dumped(job("train"), completionTime="2026-03-01T10:00:00Z"), ("finished", None)),
+    ],
+)
+def test_a_workload_without_pods_is_known(train, expected):
+    answer = loaded(node("n", 32), train).why("job/train")
+    assert (answer.state, answer.cause) == expected
+
+
+def test_a_user_who_sees_one_namespace_is_not_told_that_the_pod_fits():
+    source = Source("cluster", as_list([node("n"), dumped(pod("p"), conditions=[REFUSED])]), is_json=True)
+    unread = Unread("Pod", "pods", "default", None), Unread("ResourceSlice", "resourceslices", "", None)
+    engine = Engine()
+    apply_files(engine, (), None, cluster=Snapshot((source,), "default", unread))
+    answer = engine.why("p")
+    assert (answer.state, answer.cause, len(answer.reported)) == ("waiting", "unknown", 1)
+    assert "would start" not in answer.summary
+    assert answer.not_modelled == ("what could not be listed in the cluster: pods of other namespaces",)

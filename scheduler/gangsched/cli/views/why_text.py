@@ -7,7 +7,6 @@ from collections.abc import Sequence
 from gangsched.documents.columns import duration, fitted_columns
 from gangsched.replay.waits import Wait
 from gangsched.why.model import Answer
-from gangsched.why.wording import with_caveats
 
 
 def waiting_text(answers: Sequence[Answer], width: int, namespace: str | None = None) -> str:
@@ -15,8 +14,7 @@ def waiting_text(answers: Sequence[Answer], width: int, namespace: str | None = 
     if not answers:
         return f"No job waits in namespace {namespace}." if namespace else "No job waits."
     rows = [(answer.job, f"{answer.bound}/{answer.pods}", answer.brief) for answer in answers]
-    rules = list(dict.fromkeys(rule for answer in answers for rule in answer.not_modelled))
-    return with_caveats(fitted_columns([("JOB", "BOUND", "CAUSE"), *rows], width, wrap=False), rules, width)
+    return fitted_columns([("JOB", "BOUND", "CAUSE"), *rows], width, wrap=False)
 
 
 def wait_text(wait: Wait, width: int) -> str:

@@ -9,7 +9,7 @@ from typing import Any
 
 from attrs import evolve
 
-from gangsched.manifests.facts import ORDERED, workload_key
+from gangsched.manifests.facts import ORDERED, has_server_uid, workload_key
 from gangsched.manifests.marks import missing_for
 from gangsched.why.cluster import Cluster, Finding
 from gangsched.why.documents import fields_of, quantity
@@ -84,7 +84,8 @@ def _lowered(group: Group, by: int) -> Remedy:
     spec: dict[str, Any] = {"schedulingPolicy": {"gang": {field: minimum}}}
     if group.api_group != KUBE_GROUP_API:
         spec = {"minMember": minimum}
-    new, text = evolve(group, minimum=minimum), f"lower the minimum of {group.name} from {group.required} to {minimum}"
+    name = group.workload[1] if group.workload and has_server_uid(group) else group.name  # without Volcano's uid
+    new, text = evolve(group, minimum=minimum), f"lower the minimum of {name} from {group.required} to {minimum}"
     if group.min_resources:  # else Volcano would go on admitting the job at its old size
         scaled = {r: n * per_unit(r) * minimum // (group.required * UNIT) for r, n in group.min_resources.items()}
         new = evolve(new, min_resources={name: value * UNIT // per_unit(name) for name, value in scaled.items()})
