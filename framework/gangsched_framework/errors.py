@@ -96,6 +96,12 @@ def whole(what: str, found: object, unit: str) -> int:
     return index(found)
 
 
+def one_of(what: str, found: object, words: tuple[str, ...]) -> None:
+    """Raise GangschedError, beginning with ``what``, unless ``found`` is one of the words."""
+    if found not in words:
+        raise GangschedError(f"{what}: found {found!r}, allowed {' or '.join(map(repr, words))}")
+
+
 def on_one_line(text: str) -> str:
     """The text with line breaks and whatever else a terminal would obey written as escapes."""
     if text.isprintable():

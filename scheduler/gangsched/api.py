@@ -5,20 +5,20 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Collection, Container, Iterable, Mapping, Sequence
 from datetime import timedelta
+from functools import partial
 from itertools import takewhile
-from typing import TYPE_CHECKING, Any, Literal, Self, overload
+from typing import TYPE_CHECKING, Any, Literal, Self, get_args, overload
 from warnings import warn
 
 from attrs import evolve
 
 from gangsched.checkpoint.file import read_checkpoint, write_checkpoint
 from gangsched.checkpoint.user_objects import copied_attributes, copied_plugin, picklable_attributes
-from gangsched.config import FeatureGates, SchedulerConfig, check_choices, default_config, load_config, override
-from gangsched.config.load import ConfigSource
+from gangsched.config import SchedulerConfig
+from gangsched.config.effective import GivenConfig, effective_config
 from gangsched.config.plugin_loading import PluginSource, is_instance, plugin_sources
 from gangsched.config.plugin_loading import plugin_registry as plugin_registry
-from gangsched.config.policies import with_policy
-from gangsched.config.user_plugins import enable_supplied, require_same_plugins
+from gangsched.config.user_plugins import require_same_plugins
 from gangsched.engine.model.decisions import Bind, DeallocateClaim, Decision, Evict
 from gangsched.engine.model.report import SESSION, CycleReport, SkippedRetries, changes
 from gangsched.engine.model.settings import SECOND, Settings
@@ -33,7 +33,7 @@ from gangsched.manifests.context import OperatorGangs
 from gangsched.manifests.decoder_state import export_context, restore_context
 from gangsched.why.explain import Explanation, explain
 from gangsched_framework.accounting.shares import SharesView
-from gangsched_framework.errors import GangschedError, GangschedWarning, did_you_mean, whole
+from gangsched_framework.errors import GangschedError, GangschedWarning, did_you_mean, one_of, whole
 from gangsched_framework.objects import EntityKey, Group, Pod
 from gangsched_framework.queue_state import QueueState
 from gangsched_framework.registry import Registry
@@ -71,7 +71,7 @@ class Engine:
 
     def __init__(
         self,
-        config: str | os.PathLike[str] | Mapping[str, Any] | Sequence[ConfigSource] | SchedulerConfig | None = None,
+        config: GivenConfig = None,
         *,
         policy: str | None = None,
         retry: str | None = None,
@@ -85,33 +85,16 @@ class Engine:
         operator_gangs: OperatorGangs = "auto",
         on_warning: Callable[[str], object] | None = None,
     ) -> None:
-        if operator_gangs not in ("auto", "always", "never"):
-            raise GangschedError(f"operator_gangs must be 'auto', 'always' or 'never', not {operator_gangs!r}")
-        if node_order not in (None, "name", "upstream"):
-            raise GangschedError(f"node_order: found {node_order!r}, allowed 'name' or 'upstream'")
-        if not isinstance(config, str | os.PathLike | Mapping | list | tuple | SchedulerConfig | None):
-            raise GangschedError(
-                f"config: found a {type(config).__name__}, allowed a file name, a mapping, SchedulerConfig"
-            )
-        base = config.gates if isinstance(config, SchedulerConfig) else FeatureGates.BASE
-        gates = FeatureGates(feature_gates or {}, start=base)
+        one_of("operator_gangs", operator_gangs, get_args(OperatorGangs))
+        one_of("node_order", node_order or "name", ("name", "upstream"))
         self._plugins = plugin_sources(plugins)
         registry = plugin_registry(self._plugins)
-        if config is None:
-            config = default_config(gates)
-        elif not isinstance(config, SchedulerConfig):
-            config = load_config(config, gates, registry)
-        config = with_policy(config, policy, retry, registry)
-        config = enable_supplied(evolve(config, gates=gates), registry)
+        config = effective_config(config, registry, policy, retry, feature_gates, group_scheduling)
+        tell = on_warning or partial(warn, category=GangschedWarning, stacklevel=2)
         for warning in config.warnings:
-            if on_warning is None:
-                warn(warning, GangschedWarning, stacklevel=2)
-            else:
-                on_warning(warning)
-        config = override(config, check_choices(group_scheduling or {}))
-        settings = config.settings(
-            node_order=node_order or config.node_order, tracing=tracing, logging=logging, idle=idle
-        )
+            tell(warning)
+        order = node_order or config.node_order
+        settings = config.settings(node_order=order, tracing=tracing, logging=logging, idle=idle)
         self._build(config, settings, registry)
         self.decoder.context.operator_gangs = operator_gangs
 

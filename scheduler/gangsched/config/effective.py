@@ -1,0 +1,41 @@
+"""Combines a configuration with the options that override it: gates, a policy, plugins and the group choices."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping, Sequence
+
+from attrs import evolve
+
+from gangsched.config import FeatureGates, SchedulerConfig, check_choices, default_config, load_config, override
+from gangsched.config.load import ConfigSource
+from gangsched.config.policies import with_policy
+from gangsched.config.user_plugins import enable_supplied
+from gangsched_framework.errors import GangschedError
+from gangsched_framework.registry import Registry
+
+GivenConfig = ConfigSource | Sequence[ConfigSource] | SchedulerConfig | None
+
+
+def effective_config(
+    config: GivenConfig,
+    registry: Registry,
+    policy: str | None,
+    retry: str | None,
+    feature_gates: Mapping[str, bool] | None,
+    group_scheduling: Mapping[str, str | bool] | None,
+) -> SchedulerConfig:
+    """The arguments are those of ``Engine``. Raises GangschedError."""
+    if not isinstance(config, str | os.PathLike | Mapping | list | tuple | SchedulerConfig | None):
+        raise GangschedError(
+            f"config: found a {type(config).__name__}, allowed a file name, a mapping, SchedulerConfig"
+        )
+    base = config.gates if isinstance(config, SchedulerConfig) else FeatureGates.BASE
+    gates = FeatureGates(feature_gates or {}, start=base)
+    if config is None:
+        config = default_config(gates)
+    elif not isinstance(config, SchedulerConfig):
+        config = load_config(config, gates, registry)
+    config = with_policy(config, policy, retry, registry)
+    config = enable_supplied(evolve(config, gates=gates), registry)
+    return override(config, check_choices(group_scheduling or {}))
