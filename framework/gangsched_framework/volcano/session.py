@@ -33,13 +33,15 @@ class ClusterInfo:
     tasks: dict[str, TaskInfo] = field(factory=dict)
     topology: Topology = field(factory=Topology)
     resource_quotas: Mapping[str, ResourceQuota] = field(factory=dict)
+    has_sub_groups: bool = False
 
 
 class Session(Callbacks):
     """The cluster, the plugins' callbacks and the decisions of one cycle.
 
     ``resources`` names the positions of every amount. ``total`` and ``used`` sum all nodes at the opening.
-    ``kube_plugin(name, args)`` builds a kube plugin, for a session plugin that wraps one.
+    ``kube_plugin(name, args)`` builds a kube plugin, for a session plugin that wraps one. While
+    ``has_sub_groups`` or ``evicts_gangs`` is false, a plugin need not register the callbacks for them.
 
     ``changed`` holds the jobs whose status is written when the session closes: their objects or phase changed, or a
     statement that was not discarded moved one of their tasks. ``version`` identifies the state of all tasks; a discard
@@ -64,6 +66,8 @@ class Session(Callbacks):
         self.jobs: Mapping[EntityKey, JobInfo] = cluster.jobs
         self.tasks: Mapping[str, TaskInfo] = cluster.tasks
         self._cluster = cluster
+        self.has_sub_groups = cluster.has_sub_groups
+        self.evicts_gangs = "gangpreempt" in config.actions or "gangreclaim" in config.actions
         self.snapshot = handle.snapshot
         self.kube_plugin = kube_plugin
         self.tracing = handle.tracing

@@ -16,7 +16,8 @@ class Conformance(InTreePlugin):
     def on_session_open(self, session: Session) -> None:
         session.add_preemptable(_not_critical)
         session.add_reclaimable(_not_critical)
-        session.add_gang_evictable(_not_critical)
+        if session.evicts_gangs:
+            session.add_gang_evictable(_not_critical)
 
 
 def _not_critical(preemptor: object, candidates: Sequence[TaskInfo]) -> list[TaskInfo]:

@@ -23,10 +23,12 @@ class Gang(InTreePlugin):
         session.add_job_starving(lambda job: job.counts.ready + job.counts.pipelined < job.min_available)
         session.add_preemptable(_above_minimum)
         session.add_reclaimable(_above_minimum)
-        session.add_gang_evictable(lambda _job, candidates: candidates)
-        session.add_sub_job_order(lambda sub_job: sub_job.is_ready)
-        session.add_sub_job_ready(lambda sub_job: sub_job.is_ready)
-        session.add_sub_job_pipelined(lambda sub_job: PERMIT if sub_job.is_pipelined else _SHORT)
+        if session.evicts_gangs:
+            session.add_gang_evictable(lambda _job, candidates: candidates)
+        if session.has_sub_groups:
+            session.add_sub_job_order(lambda sub_job: sub_job.is_ready)
+            session.add_sub_job_ready(lambda sub_job: sub_job.is_ready)
+            session.add_sub_job_pipelined(lambda sub_job: PERMIT if sub_job.is_pipelined else _SHORT)
 
     def on_session_close(self, session: Session) -> None:
         for job, diagnosis in session.changed.items():

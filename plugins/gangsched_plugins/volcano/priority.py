@@ -14,9 +14,11 @@ class Priority(InTreePlugin):
     def on_session_open(self, session: Session) -> None:
         session.add_job_order(lambda job: -job.priority)
         session.add_task_order(lambda task: -task.priority)
-        session.add_sub_job_order(lambda sub_job: -sub_job.priority)
+        if session.has_sub_groups:
+            session.add_sub_job_order(lambda sub_job: -sub_job.priority)
         session.add_preemptable(_lower)
-        session.add_gang_evictable(lambda _job, candidates: candidates)  # gangpreempt offers only lower priorities
+        if session.evicts_gangs:
+            session.add_gang_evictable(lambda _job, candidates: candidates)  # gangpreempt offers only lower priorities
         session.add_job_starving(lambda job: job.counts.ready + job.counts.pipelined < len(job.tasks))
 
 

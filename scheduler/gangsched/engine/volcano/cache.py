@@ -199,6 +199,7 @@ class SessionCache:
             if pod.scheduling_gates:
                 job.gated = plus(job.gated, task.request)
         if job.group.network_topology is not None or job.group.sub_groups:
+            cluster.has_sub_groups = True
             split(job)
             locate(job, cluster.topology, self._world.table.row_of)
         cluster.jobs[key] = job.queue.jobs[key] = job
