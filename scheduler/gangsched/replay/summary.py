@@ -45,6 +45,7 @@ DEFINITIONS = {
     "preemption": "cycles: those that evicted somebody. victims: evictions of pods, by priority of what was evicted "
     "(the group that decided, else the pod). finished: victims that succeeded within the grace period. "
     "lost_gpu_seconds: of the other victims, the time from binding to the decision to evict, times the GPUs requested; "
+    "under --evicted resume, the restart cost paid in place of that time; "
     "what they ran in the grace period is not in it. A gang keeps its time of placement; one that lost a pod for good "
     "never finishes",
     "decisions_hash": "SHA-256 chain over bindings, nominations, evictions and condition transitions with their "

@@ -1,6 +1,7 @@
 """Which path a replay takes: whatever the allow-list does not know goes to the engine."""
 
 import math
+import pickle
 import random
 
 import pytest
@@ -130,3 +131,9 @@ def test_the_commands_take_the_job_level_path(tmp_path):
     words = "replay", str(table), "--policy", "drf"
     assert [gangsched_json(*words, *more)["path"] for more in ((), ("--full-engine",))] == ["job-level", "engine"]
     assert [each.summary["path"] for each in compare(table, policies=["sjf", "kube"]).runs] == ["job-level", "engine"]
+
+
+def test_a_job_level_replay_can_be_pickled():
+    replay = replay_trace(ROWS, "1x8gpu", policy="drf", until=15)
+    copy = pickle.loads(pickle.dumps(replay))
+    assert (copy.bindings, copy.shares, repr(copy)) == (replay.bindings, replay.shares, repr(replay))
