@@ -87,7 +87,7 @@ def test_a_waiting_pod_whose_manifest_asks_less_is_tried_again() -> None:
 
 MISUSES: dict[str, tuple[Callable[[Engine], object], str]] = {
     "a builder without .obj()": (lambda engine: engine.apply(make_node("n")), r"found a NodeBuilder, .*its \.obj\(\)"),  # type: ignore[arg-type]
-    "a list of manifests": (lambda engine: engine.apply([NODE]), "apply: found a list, allowed file names"),  # type: ignore[arg-type]
+    "a list of numbers": (lambda engine: engine.apply([1.5]), "apply: found a float, allowed file names"),
     "a clock that goes back": (lambda engine: engine.advance(-1), "advance: found -1"),
     "an unknown pod": (lambda engine: engine.explain("p"), "pod default/p is not known"),
     "an answer to a binding nobody asked for": (lambda engine: engine.core.bound("default/p"), "p is not being bound"),
