@@ -1,0 +1,247 @@
+"""What Kubernetes adds to CEL, and the operators for which cel-python follows Python where it should follow cel-go."""
+
+from __future__ import annotations
+
+import math
+import operator
+import re
+from collections.abc import Callable
+from datetime import timedelta
+from decimal import Decimal
+from typing import Any
+
+from attrs import field, frozen
+from celpy.celtypes import BoolType, BytesType, DoubleType, IntType, ListType, MapType, StringType
+from celpy.evaluation import CELEvalError, boolean
+
+from gangsched_framework.errors import GangschedError
+from gangsched_framework.quantity import UNIT, parse_quantity
+
+_MAX_LENGTH = 10_000
+_NUMBER = "0|[1-9][0-9]*"
+_WORD = f"(?:{_NUMBER}|[0-9]*[A-Za-z-][0-9A-Za-z-]*)"
+_SEMVER = re.compile(rf"({_NUMBER})\.({_NUMBER})\.({_NUMBER})(?:-({_WORD}(?:\.{_WORD})*))?(?:\+[0-9A-Za-z.-]+)?")
+
+
+@frozen(order=True)
+class Quantity:
+    nano: int
+    fractional: bool = field(default=False, eq=False)
+    """It was written in parts of a unit, as 1000m or 1.5Gi are. Go's Quantity.AsInt64 refuses those."""
+
+    @property
+    def is_integer(self) -> bool:
+        return not self.fractional and self.nano % UNIT == 0 and abs(self.nano) < 2**63 * UNIT
+
+
+def _quantity(text: str) -> Quantity:
+    written = re.fullmatch(r"[-+]?\d*\.?(\d*)(.*)", text)
+    try:
+        nano = parse_quantity(str(text)).nano
+    except (GangschedError, ValueError):
+        raise ValueError(f"{text} is no quantity") from None
+    assert written is not None
+    decimals, suffix = written.groups()
+    step = UNIT if suffix.endswith("i") else parse_quantity(f"1{suffix}").nano
+    return Quantity(nano, step < UNIT * 10 ** len(decimals))
+
+
+@frozen(order=True)
+class _Semver:
+    """Ordered as semver.org says: a release follows its pre-releases, whose numbers precede words."""
+
+    numbers: tuple[int, ...]
+    released: bool
+    pre_release: tuple[tuple[bool, int | str], ...]
+
+
+def semver(text: str, normalize: bool = False) -> _Semver:
+    if normalize:  # v1.9 means 1.9.0
+        text = text.removeprefix("v") + ".0" * (2 - text.count("."))
+        text = ".".join(re.sub(r"^0+(?=\d)", "", part) for part in text.split(".", 2))
+    match = _SEMVER.fullmatch(text)
+    if match is None:
+        raise ValueError(f"{text} is no semantic version")
+    parts = match[4].split(".") if match[4] else []
+    pre_release = tuple((False, int(part)) if part.isdigit() else (True, part) for part in parts)
+    return _Semver(tuple(map(int, match.groups()[:3])), not parts, pre_release)
+
+
+def _parses(parse: Callable[..., object], *arguments: Any) -> BoolType:
+    try:
+        parse(*arguments)
+    except ValueError:
+        return BoolType(False)
+    return BoolType(True)
+
+
+def _sum(a: Quantity, b: Any, sign: int) -> Quantity:
+    b = b if isinstance(b, Quantity) else Quantity(int(b) * UNIT)
+    return Quantity(a.nano + sign * b.nano, a.fractional or b.fractional)
+
+
+def _item(holder: Any, key: Any) -> Any:
+    if isinstance(holder, str | bytes):
+        raise TypeError("no such overload")
+    if isinstance(holder, list) and int(key) < 0:
+        raise IndexError(key)
+    return holder[key]
+
+
+def converted(to: str, value: Any) -> Any:
+    """The result of ``string(value)``, ``int(value)`` and so on; None where the library's own is right."""
+    if isinstance(value, BoolType | bool) and to == "string":
+        return StringType("true" if value else "false")
+    if isinstance(value, BoolType | bool | _Semver | Quantity) and to in ("int", "uint", "double", "string"):
+        return CELEvalError("no such overload")
+    if isinstance(value, str) and to in ("int", "uint") and not re.fullmatch("[-+]?[0-9]+", value):
+        return CELEvalError(f"type conversion error from 'string' to '{to}'")
+    if isinstance(value, timedelta) and to == "string":
+        return StringType(f"{Decimal(repr(value.total_seconds())).normalize():f}s")
+    if isinstance(value, float) and to == "string":  # Go's %g, with as few digits as identify the number
+        number = Decimal(repr(float(value))).normalize()
+        if number.is_infinite():
+            return StringType("+Inf" if number > 0 else "-Inf")
+        power = number.adjusted()
+        return StringType(f"{number:f}" if -4 <= power < 6 else f"{number.scaleb(-power):f}e{power:+03d}")
+    return None
+
+
+class OptionalValue(MapType):
+    """The result of ``a.?b`` or ``a[?b]``. It is a map because the library selects fields only from those."""
+
+    def __init__(self, value: Any = None) -> None:
+        super().__init__()
+        self.value: Any = value.value if isinstance(value, OptionalValue) else value
+
+    def __getitem__(self, key: Any) -> OptionalValue:
+        try:
+            return self if self.value is None else OptionalValue(_item(self.value, key))
+        except LookupError:
+            return OptionalValue()
+
+
+def _untyped_number(value: Any) -> Any:
+    """Kubernetes compares an int with a uint or a double, which the library's own types refuse."""
+    if isinstance(value, BoolType | bool) or not isinstance(value, int | float):
+        return value
+    return int(value) if isinstance(value, int) else float(value)
+
+
+def _equal(a: Any, b: Any) -> bool:
+    """Values of different types are unequal. The library raises instead."""
+    if isinstance(a, OptionalValue) and isinstance(b, OptionalValue):
+        return _equal(a.value, b.value)
+    if isinstance(a, list) and isinstance(b, list):
+        return len(a) == len(b) and all(map(_equal, a, b))
+    if isinstance(a, BoolType | bool) != isinstance(b, BoolType | bool):
+        return False
+    try:
+        return bool(_untyped_number(a) == _untyped_number(b))
+    except TypeError:
+        return False
+
+
+def _comparison(compare: Callable[[Any, Any], Any]) -> Callable[..., Any]:
+    return boolean(lambda a, b: compare(_untyped_number(a), _untyped_number(b)))
+
+
+def _equals(a: Any, b: Any) -> bool:
+    """A version or a quantity refuses ``==`` with another type, though not ``!=``."""
+    if isinstance(a, _Semver | Quantity) and b is not None and type(a) is not type(b):
+        raise TypeError("no such overload")
+    return _equal(a, b)
+
+
+def _contained(a: Any, items: Any) -> bool:
+    if not isinstance(items, list | dict):
+        raise TypeError("no such overload")
+    return any(_equal(a, item) for item in items)
+
+
+def _ordering(compare: Callable[[Any, Any], Any]) -> Callable[..., Any]:
+    def checked(a: Any, b: Any) -> Any:
+        if isinstance(a, _Semver | Quantity) or isinstance(a, BoolType | bool) != isinstance(b, BoolType | bool):
+            raise TypeError("no such overload")
+        return compare(a, b)
+
+    return _comparison(checked)
+
+
+def _plus(a: Any, b: Any) -> Any:
+    """The library returns Python's own types here, which lack CEL's methods."""
+    total = _bounded(a + b)
+    types: dict[type, Any] = {str: StringType, bytes: BytesType, list: ListType, float: DoubleType}
+    return types[type(total)](total) if type(total) in types else total
+
+
+def _divide(a: Any, b: Any) -> Any:
+    if isinstance(a, float) and isinstance(b, float) and not b:
+        return DoubleType(float(a) * math.copysign(math.inf, b))
+    return a / b
+
+
+def _split(text: str, separator: str, limit: int = -1) -> ListType:
+    if not limit:
+        return ListType()
+    cuts = int(limit) - 1 if int(limit) > 0 else len(text)
+    parts = text.split(separator, cuts) if separator else filter(None, [*text[:cuts], text[cuts:]])
+    return ListType(map(StringType, parts))
+
+
+def _index_of(holder: Any, part: Any, start: int = 0) -> Any:
+    if isinstance(holder, list):
+        return IntType(next((index for index, item in enumerate(holder) if _equal(item, part)), -1))
+    return IntType(holder.find(part, start)) if int(start) >= 0 else CELEvalError("index out of range")
+
+
+def _substring(text: str, start: int, end: int | None = None) -> Any:
+    first, last = int(start), len(text) if end is None else int(end)
+    return StringType(text[first:last]) if 0 <= first <= last <= len(text) else CELEvalError("index out of range")
+
+
+FUNCTIONS: dict[str, Callable[..., Any]] = {
+    "quantity": _quantity,
+    "isQuantity": lambda text: _parses(_quantity, text),
+    "semver": semver,
+    "isSemver": lambda *arguments: _parses(semver, *arguments),
+    "compareTo": lambda a, b: IntType((a > b) - (a < b)),
+    "isGreaterThan": lambda a, b: BoolType(a > b),
+    "isLessThan": lambda a, b: BoolType(a < b),
+    "major": lambda version: IntType(version.numbers[0]),
+    "minor": lambda version: IntType(version.numbers[1]),
+    "patch": lambda version: IntType(version.numbers[2]),
+    "isInteger": lambda a: BoolType(a.is_integer),
+    "asInteger": lambda a: IntType(a.nano // UNIT) if a.is_integer else CELEvalError("cannot convert value to integer"),
+    "asApproximateFloat": lambda a: DoubleType(a.nano / UNIT),
+    "sign": lambda a: IntType((a.nano > 0) - (a.nano < 0)),
+    "add": lambda a, b: _sum(a, b, 1),
+    "sub": lambda a, b: _sum(a, b, -1),
+    "lowerAscii": lambda text: StringType(text.encode().lower().decode()),
+    "upperAscii": lambda text: StringType(text.encode().upper().decode()),
+    "trim": lambda text: StringType(text.strip()),
+    "indexOf": _index_of,
+    "split": _split,
+    "substring": _substring,
+    "replace": lambda text, old, new, limit=-1: StringType(_bounded(text.replace(old, new, limit))),
+    "_optional": OptionalValue,
+    "hasValue": lambda a: BoolType(a.value is not None),
+    "value": lambda a: CELEvalError("optional.none() dereference") if a.value is None else a.value,
+    "_[_]": lambda holder, key: key if isinstance(key, CELEvalError) else _item(holder, key),
+    "_+_": _plus,
+    "_/_": _divide,
+    "_==_": _comparison(_equals),
+    "_!=_": _comparison(lambda a, b: not _equal(a, b)),
+    "_in_": _comparison(_contained),
+    "_<_": _ordering(operator.lt),
+    "_<=_": _ordering(operator.le),
+    "_>_": _ordering(operator.gt),
+    "_>=_": _ordering(operator.ge),
+}
+
+
+def _bounded(total: Any) -> Any:
+    """Nested ``cel.bind`` calls can double a string or a list at each level."""
+    if isinstance(total, str | bytes | list) and len(total) > _MAX_LENGTH:
+        raise RuntimeError("cost limit exceeded")
+    return total
