@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import logging
 import multiprocessing
 import os
 import signal
 import threading
+import time
 import traceback
 from collections import deque
-from collections.abc import Callable, Generator, Sequence
+from collections.abc import Callable, Generator, Iterator, Sequence
+from contextlib import contextmanager, suppress
 from multiprocessing.connection import Connection, wait
 from typing import Any, TypeVar
 
@@ -21,6 +24,9 @@ Outcomes = Generator[tuple[int, Result | Exception], None, None]
 """The index of each task as it ends, with its result or what it raised."""
 
 CONNECT_SECONDS = 10
+ANSWER_SECONDS = 30
+WORKER_SECONDS = 60
+"""How long a sweep that has lost all its Dask workers waits for a new one."""
 
 
 def usable_cpus() -> int:
@@ -99,17 +105,76 @@ def on_dask(
         client = dask.Client(address, timeout=CONNECT_SECONDS, set_as_default=False)
     except (OSError, ValueError, TypeError) as problem:
         raise GangschedError(f"--scheduler: cannot reach a Dask scheduler at {address}: {problem}") from None
-    with client:
-        if not client.nthreads():
+    left = dict.fromkeys(range(len(tasks)))
+    with _without_dask_logs():
+        try:
+            for index, outcome in _gather(client, _submit(client, function, tasks), address, tell):
+                del left[index]
+                yield index, outcome
+        except Exception as problem:  # Dask has no common class for its failures
+            if not isinstance(problem, GangschedError | OSError) and client.status == "running":
+                raise
+            cause = problem if isinstance(problem, GangschedError) else f"lost the Dask scheduler at {address}"
+            tell(f"{cause}; {len(tasks) - len(left):,} of {len(tasks):,} runs had ended and are kept")
+            yield from ((index, GangschedError(f"not finished: {cause}")) for index in left)
+        finally:
+            with suppress(OSError):
+                client.close(timeout=CONNECT_SECONDS)
+
+
+def _submit(client: Any, function: Callable[..., object], tasks: Sequence[tuple[Any, ...]]) -> dict[Any, int]:
+    # Scattered data would be lost with its worker. The scheduler keeps a task, and can run it again.
+    blobs = {each for task in tasks for each in task if isinstance(each, bytes)}
+    uploaded = {blob: client.submit(bytes, blob) for blob in blobs}
+    indexes = {}
+    for index, task in enumerate(tasks):
+        arguments = [uploaded[each] if isinstance(each, bytes) else each for each in task]
+        indexes[client.submit(_attempt, function, *arguments, pure=False)] = index
+    return indexes
+
+
+def _gather(client: Any, indexes: dict[Any, int], address: str, tell: Callable[[str], None]) -> Outcomes[Any]:
+    """This polls, because Dask's own waiting never ends when the last worker is gone."""
+
+    async def result(future: Any) -> Any:
+        return await future
+
+    workers: int | None = None
+    last_seen = None
+    while indexes:
+        before, workers = workers, len(client.nthreads(callback_timeout=ANSWER_SECONDS))
+        if before is None and not workers:
             tell(f"waiting for a worker to join {address}")
-        # Scattered data would be lost with its worker. The scheduler keeps a task, and can run it again.
-        blobs = {each for task in tasks for each in task if isinstance(each, bytes)}
-        uploaded = {blob: client.submit(bytes, blob) for blob in blobs}
-        indexes = {}
-        for index, task in enumerate(tasks):
-            arguments = [uploaded[each] if isinstance(each, bytes) else each for each in task]
-            indexes[client.submit(_attempt, function, *arguments, pure=False)] = index
-        for future in dask.as_completed(indexes, loop=client.loop):
-            outcome = _attempt(future.result)
-            yield indexes.pop(future), outcome
-            future.release()
+        elif before and workers < before:
+            plan = "the others take over" if workers else f"waiting {WORKER_SECONDS} s for a new one"
+            tell(f"lost {before - workers} of {before} Dask workers; {plan}")
+        if workers:
+            last_seen = time.monotonic()
+        elif last_seen is not None and time.monotonic() > last_seen + WORKER_SECONDS:
+            raise GangschedError(f"lost all Dask workers of {address}")
+        for future in list(indexes):
+            if future.status == "cancelled":
+                raise ConnectionError
+            if future.status in ("finished", "error"):
+                try:
+                    outcome = client.sync(result, future, callback_timeout=ANSWER_SECONDS)
+                except Exception as problem:
+                    if future.status != "error":  # the result was lost with its worker or the scheduler
+                        break
+                    outcome = problem
+                yield indexes.pop(future), outcome
+                future.release()
+        time.sleep(0.2)
+
+
+@contextmanager
+def _without_dask_logs() -> Iterator[None]:
+    """Dask logs a traceback for each broken connection."""
+    levels = {logger: logger.level for logger in map(logging.getLogger, ("distributed", "distributed.client"))}
+    for logger in levels:
+        logger.setLevel(logging.CRITICAL + 1)
+    try:
+        yield
+    finally:
+        for logger, level in levels.items():
+            logger.setLevel(level)
