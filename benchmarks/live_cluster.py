@@ -2,10 +2,12 @@
 
     GANGSCHED_KUBE_BIN=DIR python -m benchmarks.live_cluster
 
-Each scheduler starts with all pods waiting, and is timed from the first binding that a watch shows to the last.
+Each scheduler starts with all pods waiting and its QPS at 5,000. It is timed from its first binding until the server
+has the Scheduled event of every pod. The two take turns, and the result is the median ratio.
 """
 
 import argparse
+import statistics
 import tempfile
 import time
 from collections.abc import Callable
@@ -13,36 +15,43 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from functools import partial
 
-from tests.scheduler.live.control_plane import ABSENT, INSTALLED, ControlPlane, Process
+from tests.scheduler.live.control_plane import ABSENT, INSTALLED, LEASES, ControlPlane, Process
 from tests.scheduler.live.objects import nodes, pod
 
 PODS, EVENTS = "/api/v1/namespaces/default/pods", "/api/v1/namespaces/default/events"
 
 
-def measure(plane: ControlPlane, start: Callable[[], Process], name: str, pods: int) -> tuple[float, int]:
-    """Bindings a second, and the events that were written by the last binding."""
-    for path in (PODS, EVENTS):
+def wait_for(plane: ControlPlane, path: str, version: str, selector: str, count: int) -> float:
+    """The time at which a watch has shown that many matching objects."""
+    deadline = time.monotonic() + 600
+    while time.monotonic() < deadline:
+        for event, seen in plane.admin.watch(path, version, fieldSelector=selector):
+            version = seen["metadata"]["resourceVersion"]
+            count -= event == "ADDED"
+            if not count:
+                return time.monotonic()
+    raise TimeoutError(f"{count} objects are missing in {path}")
+
+
+def measure(plane: ControlPlane, start: Callable[[], Process], name: str, pods: int) -> float:
+    """Pods a second."""
+    for path in (PODS, EVENTS, LEASES):
         plane.delete(path)
     with ThreadPoolExecutor(4) as pool:
         list(pool.map(plane.create, (pod(f"p{index}", cpu="100m", schedulerName=name) for index in range(pods))))
     version = plane.admin.get(PODS, limit=1)["metadata"]["resourceVersion"]
-    scheduler, times = start(), {}
-    while len(times) < pods:
-        assert scheduler.poll() is None, scheduler.log.read_text()
-        for _, seen in plane.admin.watch(PODS, version):
-            version = seen["metadata"]["resourceVersion"]
-            if seen.get("spec", {}).get("nodeName"):
-                times.setdefault(seen["metadata"]["name"], time.monotonic())
-            if len(times) == pods:
-                break
+    scheduler = start()
+    first = wait_for(plane, PODS, version, "spec.nodeName!=", 1)
+    last = wait_for(plane, EVENTS, version, "reason=Scheduled", pods)
     scheduler.crash()
-    return (pods - 1) / (max(times.values()) - min(times.values())), len(plane.items(EVENTS))
+    return pods / (last - first)
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--nodes", type=int, default=200)
     parser.add_argument("--pods", type=int, default=1000)
+    parser.add_argument("--rounds", type=int, default=3)
     args = parser.parse_args()
     if not INSTALLED:
         parser.error(ABSENT)
@@ -51,12 +60,15 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as folder, closing(ControlPlane(folder)) as plane:
         plane.start()
         plane.create(*nodes(args.nodes))
-        ours, events = measure(plane, lambda: plane.gangsched("schedule"), "gangsched", args.pods)
-        print(f"gangsched: {ours:.0f} pods/s, {events} events by then", flush=True)
-        for label, flags in (("default QPS", ""), ("QPS 5000", "--kube-api-qps 5000 --kube-api-burst 5000")):
-            start = partial(plane.component, f"kube-scheduler {flags}")
-            rate, events = measure(plane, start, "default-scheduler", args.pods)
-            print(f"kube-scheduler, {label}: {rate:.0f} pods/s, {events} events by then; ratio {ours / rate:.2f}")
+        gangsched = partial(plane.gangsched, "schedule", "--qps", "5000", "--burst", "5000")
+        kube = partial(plane.component, "kube-scheduler --kube-api-qps 5000 --kube-api-burst 5000")
+        ratios = []
+        for _ in range(args.rounds):
+            ours = measure(plane, gangsched, "gangsched", args.pods)
+            theirs = measure(plane, kube, "default-scheduler", args.pods)
+            ratios.append(ours / theirs)
+            print(f"pods/s: gangsched {ours:.0f}, kube-scheduler {theirs:.0f}; ratio {ratios[-1]:.2f}", flush=True)
+        print(f"median ratio: {statistics.median(ratios):.2f}")
 
 
 if __name__ == "__main__":

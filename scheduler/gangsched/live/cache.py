@@ -2,18 +2,20 @@
 
 from __future__ import annotations
 
+import gc
+import warnings
 from typing import Any
 
 from attrs import evolve
 
-from gangsched.engine.scheduler import Scheduler
+from gangsched.api import Engine
 from gangsched.host.updates import sharing_equal_parts
 from gangsched.live.client import Tell
 from gangsched.live.gangs import Gangs
 from gangsched.live.reflector import Change
 from gangsched.live.resources import Key, Ref
 from gangsched.manifests import Decoder, InputError
-from gangsched_framework.errors import PluginError
+from gangsched_framework.errors import GangschedError, GangschedWarning, PluginError
 from gangsched_framework.objects import (
     KUBE_GROUP_API,
     ClusterObject,
@@ -26,6 +28,7 @@ from gangsched_framework.objects import (
     replace_condition,
 )
 
+_COMPACT_AFTER = 1000
 _KINDS = {"pod": "Pod", "podgroup": "PodGroup", "compositepodgroup": "CompositePodGroup"}
 
 
@@ -39,12 +42,13 @@ class Cache:
     The engine never sees a pending pod of another scheduler, nor a pending pod or a group whose uid is in ``skipped``.
     """
 
-    def __init__(self, core: Scheduler, decoder: Decoder, name: str, skipped: set[str], tell: Tell) -> None:
-        self._core, self._decoder, self._name, self._skipped, self._tell = core, decoder, name, skipped, tell
+    def __init__(self, engine: Engine, decoder: Decoder, name: str, skipped: set[str], tell: Tell) -> None:
+        self.engine, self._decoder, self._name, self._skipped, self._tell = engine, decoder, name, skipped, tell
         self.refs: dict[Key, Ref] = {}
         self.objects: dict[Key, Any] = {}
         self.assumed: dict[str, str] = {}
         """By uid, the node of each pod that the engine has placed and the watch has not yet shown on a node."""
+        self._deletions = 0
         self.gangs = Gangs(name)
         self._nominations: dict[str, str] = {}
         self._victims: dict[str, Condition] = {}
@@ -62,14 +66,31 @@ class Cache:
                     self._reprioritize(obj)
                 return
         self.refs.pop(ref.key, None)
+        self._deletions += 1
         self._show_as_bound(ref.key.name, ref.uid)
         self._victims.pop(ref.uid, None)
         self._nominations.pop(ref.uid, None)
         self._skipped.discard(ref.uid)
         self._decoder.forget(ref.kind, ref.name, ref.namespace)
         if (obj := self.objects.pop(ref.key, None)) is not None:
-            self._core.delete(obj)
+            self.engine.core.delete(obj)
             self._replaced(obj, None)
+
+    def compact(self) -> None:
+        """Keep memory in proportion to the cluster. The engine's caches suit a replay, and outlive the pods.
+
+        A fork has the same state and empty caches. One is made when as many objects have gone as there are.
+        """
+        if self._deletions < max(_COMPACT_AFTER, len(self.objects)):
+            return
+        self._deletions = 0
+        self._decoder.heed_gates(self.engine.gates)  # this drops its cache of pod specs
+        try:
+            with warnings.catch_warnings(action="error", category=GangschedWarning):  # a plugin would lose its state
+                self.engine = self.engine.fork()
+        except (GangschedError, GangschedWarning) as error:
+            self._tell(f"warning: the engine's caches cannot be freed: {error}")
+        gc.collect()
 
     def _reprioritize(self, named: PriorityClass) -> None:
         """Each resource has its own watch, so a group may be seen before the class that it names."""
@@ -81,8 +102,8 @@ class Cache:
 
     def _show_as_bound(self, key: str, uid: str) -> None:
         """A new list may skip a pod's time on its node. Only a bound pod's end wakes the pods that wait for room."""
-        if (node := self.assumed.pop(uid, None)) and (pod := self._core.pod(key)) is not None:
-            self._core.update(pod.bound_to(node))
+        if (node := self.assumed.pop(uid, None)) and (pod := self.engine.core.pod(key)) is not None:
+            self.engine.core.update(pod.bound_to(node))
 
     def end_binding(self, ref: Ref, bound: bool) -> None:
         if not bound:
@@ -97,7 +118,7 @@ class Cache:
 
     def retry_waiting(self) -> None:
         pods = (obj for obj in self.objects.values() if isinstance(obj, Pod) and not obj.node_name)
-        self._core.activate([known for pod in pods if (known := self._core.pod(pod.key)) is not None])
+        self.engine.core.activate([known for pod in pods if (known := self.engine.core.pod(pod.key)) is not None])
 
     def skip(self, entity: EntityKey) -> None:
         """Keep a pod or group from later engines, which it would break too."""
@@ -126,7 +147,7 @@ class Cache:
         assert manifest is not None
         self.refs[ref.key] = ref
         try:
-            decoded = self._decoder.decode(manifest, now=self._core.now, current=self.objects.get(ref.key))
+            decoded = self._decoder.decode(manifest, now=self.engine.core.now, current=self.objects.get(ref.key))
         except InputError as error:  # one user's odd object must not stop the scheduler
             self._tell(f"warning: {ref.key.name} is ignored: {error}")
             return None
@@ -145,15 +166,15 @@ class Cache:
         if isinstance(obj, Pod):
             self._deliver_pod(obj)
         elif not isinstance(obj, PodGroup | CompositePodGroup):
-            self._core.update(obj)
+            self.engine.core.update(obj)
         elif obj.uid not in self._skipped:
             # A victim counts with its group's priority, and only a native group must agree with its pods.
             if obj.api_group != KUBE_GROUP_API and (highest := self._priorities.get(obj.key)) is not None:
                 obj = evolve(obj, priority=max(highest, obj.effective_priority) if obj.priority_class_name else highest)
-            known = self._core.known(obj)
+            known = self.engine.core.known(obj)
             if isinstance(known, PodGroup) and (known.priority, known.gang) != (obj.priority, obj.gang):
-                self._core.delete(known)  # only native groups keep these fixed, as the engine expects
-            self._core.update(obj)
+                self.engine.core.delete(known)  # only native groups keep these fixed, as the engine expects
+            self.engine.core.update(obj)
 
     def _deliver_pod(self, pod: Pod) -> None:
         if pod.terminal:
@@ -169,19 +190,19 @@ class Cache:
         if (condition := self._victims.get(pod.uid)) is not None and not pod.deleting:
             status = evolve(pod.status, conditions=replace_condition(pod.status.conditions, condition))
             pod = evolve(pod, deletion_timestamp=condition.last_transition_time, status=status)
-        if (known := self._core.pod(pod.key)) is not None:
+        if (known := self.engine.core.pod(pod.key)) is not None:
             pod = sharing_equal_parts(known, pod)
             if known.group_name != pod.group_name:  # a label or an annotation can change
                 if pod.uid in self.assumed:
                     pod = evolve(pod, group_name=known.group_name)
                 else:
-                    self._core.delete(known)
+                    self.engine.core.delete(known)
         if pod.group_key and pod.priority > self._priorities.get(pod.group_key, pod.priority - 1):
             self._priorities[pod.group_key] = pod.priority
             if (group := self.objects.get(key_of(pod.group_key))) and group.api_group != KUBE_GROUP_API:
                 self._deliver(group)
         try:
-            self._core.update(pod)
+            self.engine.core.update(pod)
         except PluginError:
             if not pod.node_name:
                 self.skip(pod.entity_key)

@@ -42,7 +42,7 @@ class Preemption:
     nominations: dict[Ref, str]
     withdrawn: str | None = None
     began: bool = False
-    """The dry runs have passed, so a pod may have been deleted even if no answer said so."""
+    """A pod may have been deleted, even if no answer said so."""
     evicted: list[Victim] = field(factory=list)
     refused: dict[Ref, ApiError] = field(factory=dict)
 
@@ -130,6 +130,7 @@ class Evictor:
         for victim in plan.victims:
             plan.began = True
             if not evicts(victim, dry_run=False):
+                plan.began = bool(plan.evicted) or not 400 <= plan.refused[victim.pod].code < 500
                 return
             plan.evicted.append(victim)
 

@@ -21,6 +21,7 @@ from gangsched.engine.model.decisions import (
 )
 from gangsched.engine.model.report import CycleReport
 from gangsched.engine.model.settings import SECOND
+from gangsched.engine.scheduler import Scheduler
 from gangsched.live import writes
 from gangsched.live.binder import Binder
 from gangsched.live.cache import Cache, key_of
@@ -50,20 +51,19 @@ class LiveHost:
     def __init__(self, setup: Setup, writer: Writer, clock: Clock, stale: Callable[[], Sequence[Resource]]) -> None:
         self._setup, self._writer, self._clock = setup, writer, clock
         guard = EvictionGuard(setup.preemptions)
-        engine = self._engine = Engine(with_args(setup.config, "DefaultPreemption", guard=guard), plugins=setup.plugins)
+        engine = Engine(with_args(setup.config, "DefaultPreemption", guard=guard), plugins=setup.plugins)
         engine.host.controllers.enabled = False
-        self._core = engine.core
         self._decoder = Decoder(Defaults(start=clock.timestamp(0)), strict=False)
         self._decoder.heed_gates(engine.gates)
         self._decoder.context.has_cluster_pods = True
-        self._cache = Cache(self._core, self._decoder, setup.name, setup.skipped, setup.tell)
+        self._cache = Cache(engine, self._decoder, setup.name, setup.skipped, setup.tell)
         self._status = StatusWriter(writer, clock, setup.name, setup.show, setup.tell)
         seconds = setup.config.profiles[0].args.get("VolumeBinding", {}).get("bindTimeoutSeconds", 600)
         cache, timers, tell = self._cache, Timers(clock), setup.tell
         self._timers, self._claims = timers, ClaimBinder(cache, writer, clock, seconds * SECOND, stale)
         self._binder = Binder(cache, writer, self._claims, timers, tell, self._answer)
         self._evictor = Evictor(cache, writer, self._status, timers, guard, setup.metrics, tell, self._clear_nomination)
-        self._stalls = Stalls(setup, engine, cache, self._binder, self._status)
+        self._stalls = Stalls(setup, cache, self._binder, self._status)
         self._tried: set[EntityKey] = set()
         self._tried_first: set[EntityKey] = set()
         """The incomplete gangs that have had a cycle since the last change that could help them."""
@@ -72,6 +72,10 @@ class LiveHost:
         self._attempts: dict[str, tuple[str, int]] = {}
         """For each open binding, the uid of its cycle's pod or root group, and when the cycle began."""
         self._warned = 0
+
+    @property
+    def _core(self) -> Scheduler:
+        return self._cache.engine.core
 
     def load(self, changes: Iterable[Change]) -> None:
         for change in changes:
@@ -115,6 +119,7 @@ class LiveHost:
 
     def schedule(self) -> bool:
         """Move the engine's clock to now and run cycles for a moment. True if more may be ready."""
+        self._cache.compact()
         core, now = self._core, self._clock.now()
         self._withdraw_from_full_nodes()
         if self._writer.paused():
@@ -140,7 +145,7 @@ class LiveHost:
     def _withdraw_from_full_nodes(self) -> None:
         while self._contested:
             name = self._contested.pop()
-            if (node := self._engine.cluster.nodes.get(name)) is not None and negative(node.free):
+            if (node := self._cache.engine.cluster.nodes.get(name)) is not None and negative(node.free):
                 for bind in self._binder.heading_for(name):
                     self._binder.withdraw(bind.uid, f"another pod took the room on node {name}")
 

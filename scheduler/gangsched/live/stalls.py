@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import Counter
 
-from gangsched.api import Engine
 from gangsched.engine.model.decisions import RecordEvent, event_note
 from gangsched.live.binder import Binder
 from gangsched.live.cache import Cache, key_of
@@ -16,8 +15,8 @@ from gangsched_framework.objects import QUEUE_NAME, EntityKey, Pod
 
 
 class Stalls:
-    def __init__(self, setup: Setup, engine: Engine, cache: Cache, binder: Binder, status: StatusWriter) -> None:
-        self._setup, self._engine, self._cache, self._binder, self._status = setup, engine, cache, binder, status
+    def __init__(self, setup: Setup, cache: Cache, binder: Binder, status: StatusWriter) -> None:
+        self._setup, self._cache, self._binder, self._status = setup, cache, binder, status
         self._suspects: set[EntityKey] = set()
         self._stuck: set[EntityKey] = set()
         self._reported = 0
@@ -41,7 +40,7 @@ class Stalls:
         rules = (queue.state != "Open", queue.capability, queue.guarantee, queue.deserved)
         if any(rules) and self._checked_queues.get(queue.name) != rules:
             self._checked_queues[queue.name] = rules
-            for warning in unheeded_queues(self._engine, [queue, pod, *([group] if group else [])]):
+            for warning in unheeded_queues(self._cache.engine, [queue, pod, *([group] if group else [])]):
                 self._setup.tell(f"warning: {warning}" + (f" (the queue is {queue.state})" if rules[0] else ""))
 
     def _report_incomplete_gangs(self) -> None:
@@ -65,7 +64,7 @@ class Stalls:
 
     def _report_waiting(self) -> None:
         """A job that is held back, by its quorum or its queue, gets no cycle and so no event from one."""
-        state = self._engine.core.queue_state()
+        state = self._cache.engine.core.queue_state()
         counts = Counter(active=0, backoff=0, unschedulable=0, gated=sum(map(len, state.incomplete.values())))
         for queue, entities in (("active", state.active), ("backoff", state.backoff), ("unschedulable", state.parked)):
             for entity in entities:
@@ -74,7 +73,7 @@ class Stalls:
                     loose = [self._cache.objects[key_of(entity.key)]] if not entity.members else []
                     for pod in loose or self._cache.gangs.waiting(entity.key):
                         self._event(pod, "FailedScheduling", entity.reason)
-        self._reported = self._engine.now
+        self._reported = self._cache.engine.now
         for queue, count in counts.items():
             self._setup.metrics.pending.labels(queue).set(count)
 

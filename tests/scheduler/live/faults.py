@@ -11,7 +11,7 @@ from collections import Counter
 from pathlib import Path
 
 from gangsched.cli.main import main
-from gangsched.live import client, evictor
+from gangsched.live import cache, client, evictor
 from tests.claim_manifests import node
 from tests.scheduler.live.control_plane import PODS
 from tests.scheduler.live.objects import COSCHEDULING, VOLCANO, job, pod
@@ -25,6 +25,7 @@ _PROCESSES.set_forkserver_preload([__name__, "gangsched.cli.live", "gangsched.li
 def _schedule(kubeconfig, log):
     """The real command, with shorter timers."""
     client.WATCH_SECONDS, client.WATCH_GRACE, evictor._FIRST_PAUSE = 3, 2, 1
+    cache._COMPACT_AFTER = 0
     for stream in (1, 2):
         os.dup2(os.open(log, os.O_WRONLY | os.O_APPEND), stream)
     main(["schedule", "--allow-preemption", "--lease-seconds", "3", "--kubeconfig", kubeconfig])
@@ -46,7 +47,7 @@ class FaultRun:
         Path(plane.kubeconfig("proxy")).write_text(json.dumps(config))
         for _ in range(6):
             self._add_node()
-        for _ in range(5):
+        for _ in range(8):
             self._submit("", self.random.choice([1, 1, 2]))
         self._start()
 
@@ -60,7 +61,7 @@ class FaultRun:
         pick = self.random.choice
         target = pick(["binding", "-1/binding", "DELETE", "/pods/", "/pods/", "status|events", "watch=", "."])
         self.outage = target, pick([429, 500, 503, "lost"]), 0.2 if target == "." else pick([0.5, 1])
-        match pick(["hang", "hang", "node", "node", "kill", *["none"] * 3]):
+        match pick(["hang", "hang", "node", "node", "kill", *["none"] * 5]):
             case "hang":
                 self.proxy.hang(pick(["pods", "nodes", "podgroups"]))
             case "node":
@@ -69,9 +70,9 @@ class FaultRun:
                 self._add_node()
             case "kill":
                 self.kill_at = pick(["-1/binding", "DELETE", "status"])
-        if len(self.jobs) > 6:
-            self._finish(pick(list(self.jobs)[2:]))
-        self._submit(pick(list(PRIORITIES)), pick([1, 2, 3]))
+        if len(self.jobs) > 10:
+            self._finish(pick(list(self.jobs)[8:]))
+        self._submit(pick(["middle", "high"]), pick([1, 2, 3]))
 
     def _finish(self, name):
         del self.jobs[name]

@@ -1,12 +1,16 @@
 """Whole gangs, evictions that serve a start, and no decision from a stale view."""
 
+import gc
+
 import pytest
 
 from gangsched import Engine, GangschedError, default_config
+from gangsched.live import cache
 from gangsched.live.evictor import MAX_PREEMPTIONS
 from gangsched.live.nodes import parse_selector
 from gangsched.live.resources import WATCHED
 from gangsched.live.writer import Lane
+from gangsched_framework.pod_spec import PodSpec
 from tests.claim_manifests import BASE, claim, gpus, manifest
 from tests.scheduler.live.objects import VOLCANO, gang, job, nodes, pod
 from tests.scheduler.live.scripted import SteppedHost
@@ -133,6 +137,22 @@ def test_a_group_that_is_seen_before_its_priority_class_still_gets_that_priority
     late = manifest("scheduling.k8s.io/v1", "PriorityClass", "late", value=10)
     live = SteppedHost(*nodes(1), group, member, late, *preemptor(1), preempt=True)
     assert (live.settle(), live.evicted) == ({}, [])
+
+
+def test_the_specs_of_deleted_pods_are_freed_while_bindings_and_refusals_are_open(monkeypatch):
+    monkeypatch.setattr(cache, "_COMPACT_AFTER", 30)
+    live = SteppedHost(*nodes(4), *running(2), *job("open", 2, cpu=4, priority=9), preempt=True)
+    live.fault = lambda request: ("open-1/binding" in request.path or "low-1" in request.path) and 403
+    for number in range(65):
+        live.put(pod("passing", cpu=0, tolerations=[{"key": "passing", "value": str(number)}]))
+        live.run()
+        live.remove("passing")
+    specs = [each for each in gc.get_objects() if type(each) is PodSpec]
+    assert sum(each.key == "passing" for spec in specs for each in spec.tolerations) <= 6
+    live.put(*preemptor(1))
+    assert (live.settle()["g-0"], live.evicted) == ("n2", ["low-2"])
+    live.fault = None
+    assert live.settle()["open-1"] == "n4"
 
 
 def test_bindings_go_on_while_no_event_or_condition_is_answered():

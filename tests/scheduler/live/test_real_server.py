@@ -2,6 +2,7 @@
 
 import json
 from collections import Counter
+from pathlib import Path
 
 import yaml
 from click.testing import CliRunner
@@ -120,6 +121,29 @@ def test_forbidden_nodes_are_an_error_and_other_forbidden_kinds_a_warning(plane)
     result = eventually(lambda: (result := command(plane, "run", user="guest")).exit_code == 0 and result)
     assert "forbidden to list namespaces, " in result.stderr
     assert "compositepodgroups" not in result.stderr  # the server has none
+
+
+def test_a_user_of_one_namespace_gets_its_jobs_and_is_told_what_is_unknown(plane):
+    api, rule = "rbac.authorization.k8s.io/v1", {"apiGroups": ["", "batch"], "resources": ["*"], "verbs": ["list"]}
+    grant = {"roleRef": {"kind": "Role", "name": "r"}, "subjects": [{"kind": "User", "name": "ann"}]}
+    podless = manifest("batch/v1", "Job", "later", spec={"template": {"spec": pod("p", restartPolicy="Never")["spec"]}})
+    own = [manifest(api, "Role", "r", rules=[rule]), manifest(api, "RoleBinding", "r", **grant), podless, pod("train")]
+    for each in own:
+        each["metadata"]["namespace"] = "vision"
+    plane.create(manifest("v1", "Namespace", "vision"), *own, pod("train", nodeName="n1"))
+    config = json.loads(Path(plane.kubeconfig("admin")).read_text())
+    config["users"][0]["user"]["as"], config["contexts"][0]["context"]["namespace"] = "ann", "vision"
+    Path(plane.kubeconfig("ann")).write_text(json.dumps(config))
+    try:
+        for name, job_key in (("pod/train", "pod/vision/train"), ("job/later", "job/vision/later")):
+            print(command(plane, "why", name, user="ann").output)
+            answer = json.loads(command(plane, "why", name, "-o", "json", user="ann").stdout)
+            assert (answer["job"], answer["bound"]) == (job_key, 0)
+            assert "You may not list nodes" in str(answer["notModelled"])
+        assert command(plane, "run", user="ann").exit_code == 2
+    finally:
+        for each in own:
+            plane.admin.request("DELETE", path_of(each), {"propagationPolicy": "Background"})
 
 
 def test_preemption_needs_the_flag_and_recovers_from_a_refused_eviction(plane):

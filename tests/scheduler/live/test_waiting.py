@@ -1,0 +1,59 @@
+"""Rate limits, retries and the log."""
+
+import json
+import threading
+import time
+from types import SimpleNamespace
+
+import pytest
+
+from gangsched.cli.logs import ServiceLog
+from gangsched.live import writer as writers
+from gangsched.live.inbox import Inbox
+from gangsched.live.informer import Informer
+from gangsched.live.pacing import RateLimit
+from gangsched.live.resources import WATCHED
+from tests.scheduler.live.control_plane import eventually
+from tests.scheduler.live.objects import nodes, pod
+from tests.scheduler.live.scripted import ScriptedClient, SteppedHost, response, stored
+
+
+def test_the_rate_limit_serves_a_burst_and_lets_no_event_delay_a_binding(monkeypatch):
+    monkeypatch.setattr(time, "monotonic", lambda: 0)
+    pauses, limit = [], RateLimit(10, 2)
+    for urgent in (True, False, False, False, True, True):
+        limit.wait(urgent, SimpleNamespace(wait=lambda seconds: pauses.append(seconds) or True))
+    assert pauses == pytest.approx([0.1, 0.1, 0.1, 0.2])
+
+
+def test_an_event_is_retried_a_few_times_and_each_failure_is_logged(monkeypatch):
+    monkeypatch.setattr(writers, "backoff", lambda _: 0)
+    live = SteppedHost(*nodes(1), pod("a"))
+    live.client.tell, live.fault = live.warnings.append, lambda request: "events" in request.path and 503
+    assert live.settle() == {"a": "n1"}
+    assert len(live.client.sent("/events")) == len(live.warnings) == 4
+
+
+def test_a_view_is_stale_until_the_missed_changes_have_been_handled():
+    missed = response(200, json.dumps({"type": "ADDED", "object": stored(nodes(1)[0])}) + "\n")
+    listed, over = {"metadata": {"resourceVersion": "0"}, "items": []}, threading.Event()
+    client = ScriptedClient(listed, TimeoutError(), missed, fallback=lambda _: over.wait() and 500)
+    warnings, seen, inbox = [], [], Inbox()
+    informer = Informer(client, WATCHED[:1], warnings.append)
+    list(informer.listed())
+    informer.start(inbox, seen.append)
+    eventually(lambda: len(client.requests) == 4)
+    assert (informer.stale(), len(warnings)) == ([WATCHED[0]], 1)
+    inbox.run(0)
+    assert (informer.stale(), len(seen)) == ([], 1)
+    informer.close()
+    over.set()
+
+
+def test_the_log_limits_similar_warnings_and_says_so(capsys):
+    log = ServiceLog(as_json=True)
+    for number in range(100):
+        log(f"warning: a binding failed: {number}")
+    log("warning: something else")
+    lines = [json.loads(line) for line in capsys.readouterr().err.splitlines()]
+    assert (len(lines), "similar" in lines[4], lines[5]["level"]) == (6, True, "warning")
