@@ -136,10 +136,9 @@ def test_a_user_of_one_namespace_gets_its_jobs_and_is_told_what_is_unknown(plane
     Path(plane.kubeconfig("ann")).write_text(json.dumps(config))
     try:
         for name, job_key in (("pod/train", "pod/vision/train"), ("job/later", "job/vision/later")):
-            print(command(plane, "why", name, user="ann").output)
             answer = json.loads(command(plane, "why", name, "-o", "json", user="ann").stdout)
             assert (answer["job"], answer["bound"]) == (job_key, 0)
-            assert "You may not list nodes" in str(answer["notModelled"])
+            assert "nodes, pods of other namespaces" in str(answer["notModelled"])
         assert command(plane, "run", user="ann").exit_code == 2
     finally:
         for each in own:
@@ -154,6 +153,7 @@ def test_preemption_needs_the_flag_and_recovers_from_a_refused_eviction(plane):
     scheduler = plane.gangsched("schedule", "--allow-preemption").says("cannot evict default/low-")
     assert conditions(plane, "low-1") == conditions(plane, "low-2") == {}
     plane.create(*yaml.safe_load_all((DEPLOY / "rbac-preemption.yaml").read_text()))
+    scheduler.says("Preempted default/low-")  # the refused plans had nominations too
     for name in ("urgent-0", "urgent-1"):
         node = eventually(lambda name=name: plane.items(PODS)[name]["status"].get("nominatedNodeName"))
         scheduler.says(f"Preempted default/low-{node[1]}")
