@@ -3,7 +3,8 @@
     GANGSCHED_KUBE_BIN=DIR python -m benchmarks.live_cluster
 
 Each scheduler starts with all pods waiting and its QPS at 5,000. It is timed from its first binding until the server
-has the Scheduled event of every pod. The two take turns, and the result is the median ratio.
+has the Scheduled event of every pod. Both log in as the administrator, whose requests skip RBAC and flow control.
+The two take turns, and the result is the median ratio.
 """
 
 import argparse
@@ -60,7 +61,7 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as folder, closing(ControlPlane(folder)) as plane:
         plane.start()
         plane.create(*nodes(args.nodes))
-        gangsched = partial(plane.gangsched, "schedule", "--qps", "5000", "--burst", "5000")
+        gangsched = partial(plane.gangsched, "schedule", "--qps", "5000", "--burst", "5000", user="admin")
         kube = partial(plane.component, "kube-scheduler --kube-api-qps 5000 --kube-api-burst 5000")
         ratios = []
         for _ in range(args.rounds):

@@ -4,5 +4,5 @@ from importlib.util import find_spec
 
 from gangsched.extras import missing_extra
 
-if find_spec("urllib3") is None:
+if not all(map(find_spec, ("httptools", "urllib3"))):
     raise missing_extra("Reading a cluster", "cluster")

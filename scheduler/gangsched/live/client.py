@@ -7,6 +7,7 @@ import random
 import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
+from http.client import responses
 from typing import Any
 from urllib.parse import urlencode
 
@@ -122,7 +123,7 @@ class Client:
                     try:
                         status = self._parsed(response.read())
                     except ApiError:
-                        status = {"message": response.reason}
+                        status = {"message": responses.get(response.status, "refused")}
                     raise self._refusal(status, response.status, response.headers.get("Retry-After", ""))
                 yield response
         except LoginError as problem:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ipaddress
+import ssl
 import threading
 from collections.abc import Mapping
 from contextlib import suppress
@@ -14,8 +15,9 @@ from urllib.request import getproxies, proxy_bypass
 import urllib3
 
 from gangsched.live.login import Credentials, Entry, Login, LoginError
+from gangsched.live.posting import Poster
 
-_CONNECTIONS = 64
+_CONNECTIONS = 128
 """Enough for every watch and every writing thread to keep its own."""
 
 
@@ -32,7 +34,7 @@ class Transport:
         self._server_name = cluster.get("tls-server-name")
         self._login = Login(cluster, user)
         self._lock = threading.Lock()
-        self._pool: tuple[bytes, urllib3.HTTPConnectionPool] | None = None
+        self._pool: tuple[bytes, urllib3.HTTPConnectionPool, Poster] | None = None
 
     def send(
         self, method: str, target: str, body: bytes | None, headers: Mapping[str, str], timeout: float
@@ -45,7 +47,10 @@ class Transport:
                 fields = {**fields, "Authorization": credentials.authorization}
             if self._login.impersonation:
                 fields = urllib3.HTTPHeaderDict([*fields.items(), *self._login.impersonation])
-            return self._connections(credentials.certificate).urlopen(
+            pool, poster = self._connections(credentials.certificate)
+            if method == "POST" and not (self._proxy or self._login.impersonation):
+                return poster.post(self._prefix + target, body or b"", fields, timeout)
+            return pool.urlopen(
                 method,
                 self._prefix + target,
                 body,
@@ -63,26 +68,27 @@ class Transport:
             response = attempt(used := renewed)
         if response.status >= 300 and used.authorization:  # some gateways quote the token in their refusal
             text = response.read().replace(used.authorization.split()[1].encode(), b"[redacted]")
-            return urllib3.HTTPResponse(
-                BytesIO(text), response.headers, response.status, reason=response.reason, preload_content=False
-            )
+            return urllib3.HTTPResponse(BytesIO(text), response.headers, response.status, preload_content=False)
         return response
 
     def close(self) -> None:
         with self._lock:
             if self._pool is not None:
                 self._pool[1].close()
+                self._pool[2].close()
             self._pool = None
 
-    def _connections(self, certificate: bytes) -> urllib3.HTTPConnectionPool:
+    def _connections(self, certificate: bytes) -> tuple[urllib3.HTTPConnectionPool, Poster]:
         """A connection keeps the certificate of its handshake, so a new certificate needs a new pool."""
         with self._lock:
             if self._pool is None or self._pool[0] != certificate:
-                self._pool = certificate, self._manager(certificate).connection_from_url(self.server)
-            return self._pool[1]
+                tls = self._login.tls(certificate)
+                pool = self._manager(tls).connection_from_url(self.server)
+                self._pool = certificate, pool, Poster(self.server, tls, self._server_name)
+            return self._pool[1:]
 
-    def _manager(self, certificate: bytes) -> urllib3.PoolManager:
-        tls, proxy = self._login.tls(certificate), self._proxy
+    def _manager(self, tls: ssl.SSLContext) -> urllib3.PoolManager:
+        proxy = self._proxy
         options: dict[str, Any] = {"maxsize": _CONNECTIONS, "ssl_context": tls, "server_hostname": self._server_name}
         if not tls.check_hostname:  # the kubeconfig asks for it, and kubectl does not warn either
             urllib3.disable_warnings(urllib3.exceptions.InsecureRequestWarning)

@@ -119,8 +119,8 @@ class ControlPlane:
         own = "--kubeconfig admin.kubeconfig --bind-address 127.0.0.1 --secure-port 0 --leader-elect=false"
         return self._program(f"{command} {own}")
 
-    def gangsched(self, *args):
-        return self.spawn([sys.executable, "-m", "gangsched", *args, "--kubeconfig", self.kubeconfig("gangsched")])
+    def gangsched(self, *args, user="gangsched"):
+        return self.spawn([sys.executable, "-m", "gangsched", *args, "--kubeconfig", self.kubeconfig(user)])
 
     def kubectl(self, *args):
         process = self.spawn([PROGRAMS / "kubectl", "--kubeconfig", self.kubeconfig("admin"), *args])

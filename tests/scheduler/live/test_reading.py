@@ -38,7 +38,7 @@ users: [{name: u, user: {token: hunter2}}]
 def config(tmp_path, monkeypatch):
     """The only kubeconfig to be found. Its client has no socket, and answers with the request's headers."""
     echo = SimpleNamespace(urlopen=lambda *request, **_: response(200, json.dumps(request[3])))
-    monkeypatch.setattr(Transport, "_connections", lambda *_: echo)
+    monkeypatch.setattr(Transport, "_connections", lambda *_: (echo, None))
     monkeypatch.setenv("HOME", str(tmp_path))
     monkeypatch.setenv("KUBECONFIG", str(tmp_path / "config"))
     (tmp_path / "config").write_text(CONFIG)

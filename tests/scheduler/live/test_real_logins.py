@@ -54,7 +54,9 @@ class Logins:
 
     def ours(self, client=None):
         path = f"/apis/{REVIEW['apiVersion']}/selfsubjectreviews"
-        return (client or connect(self.file)).request("POST", path, REVIEW)["status"]["userInfo"]["username"]
+        client = client or connect(self.file)
+        client.get("/version")  # reads and POSTs have separate connections
+        return client.request("POST", path, REVIEW)["status"]["userInfo"]["username"]
 
 
 @pytest.fixture
@@ -82,6 +84,8 @@ def test_the_server_is_verified_unless_the_kubeconfig_says_otherwise(logins):
         logins.write({"token": logins.token})
         with pytest.raises(GangschedError, match="certificate verify failed"):
             logins.ours()
+        with pytest.raises(GangschedError, match="certificate verify failed"):
+            connect(logins.file).request("POST", "/", {})
     logins.cluster["insecure-skip-tls-verify"] = True
     logins.write({"token": logins.token})
     assert logins.kubectl() == logins.ours() == "admin"

@@ -126,7 +126,12 @@ def test_forbidden_nodes_are_an_error_and_other_forbidden_kinds_a_warning(plane)
 def test_a_user_of_one_namespace_gets_its_jobs_and_is_told_what_is_unknown(plane):
     api, rule = "rbac.authorization.k8s.io/v1", {"apiGroups": ["", "batch"], "resources": ["*"], "verbs": ["list"]}
     grant = {"roleRef": {"kind": "Role", "name": "r"}, "subjects": [{"kind": "User", "name": "ann"}]}
-    podless = manifest("batch/v1", "Job", "later", spec={"template": {"spec": pod("p", restartPolicy="Never")["spec"]}})
+    podless = manifest(
+        "batch/v1",
+        "Job",
+        "later",
+        spec={"suspend": True, "template": {"spec": pod("p", restartPolicy="Never")["spec"]}},
+    )
     own = [manifest(api, "Role", "r", rules=[rule]), manifest(api, "RoleBinding", "r", **grant), podless, pod("train")]
     for each in own:
         each["metadata"]["namespace"] = "vision"
