@@ -1,7 +1,7 @@
 """What each accelerator saves, and what users' plugins and settings cost: python benchmarks/ablation.py [WORD]
 
 Prints the rows that contain WORD. Each compares CPU time per pod on 5,000 nodes with and without one change, as the
-best of three rounds. A round stops after a CPU second. The first cycle fills the caches and is not timed.
+best of three rounds. A round stops after half a CPU second. The first cycle fills the caches and is not timed.
 """
 
 from __future__ import annotations
@@ -110,7 +110,7 @@ def one_round(core: Scheduler) -> float:
     while (report := core.step()) is not None and report.attempt == 1:
         host.carry_out(report.decisions)
         pods += len(report.pods)
-        if report.cycle % 16 == 0 and time.process_time() > start + 1:
+        if (report.cycle < 16 or report.cycle % 16 == 0) and time.process_time() > start + 0.5:
             break
     spent = time.process_time() - start
     gc.unfreeze()

@@ -58,11 +58,11 @@ def cost(empty: Engine, kind: str, count: int) -> float:
     return spent / count
 
 
-def costs(rounds: int = 3, scale: float = 1) -> dict[str, float]:
-    """The median cost of each of ``KINDS``."""
-    empty = cluster(int(NODES * scale))
-    runs = [{kind: cost(empty, kind, int(PODS * scale)) for kind in KINDS} for _ in range(rounds)]
-    return {kind: median(run[kind] for run in runs) for kind in KINDS}
+def costs(rounds: int = 3, kinds: tuple[str, ...] = KINDS) -> dict[str, float]:
+    """The median cost of each kind of pod."""
+    empty = cluster(NODES)
+    runs = [{kind: cost(empty, kind, PODS) for kind in kinds} for _ in range(rounds)]
+    return {kind: median(run[kind] for run in runs) for kind in kinds}
 
 
 def main() -> int:

@@ -1,0 +1,31 @@
+"""The script that rewrites docs/performance.md."""
+
+import pytest
+
+from benchmarks.performance_page import CASES, PAGE, TABLES, command, markdown, rewritten
+from gangsched.bench.cases import find
+
+
+def test_the_page_has_a_place_for_every_table():
+    parts = {name: f"new {name}" for name in ("host", *(table.__name__ for table in TABLES))}
+
+    page = rewritten(PAGE.read_text(encoding="utf-8"), parts)
+
+    assert all(f"\n\n{text}\n\n<!-- end -->" in page for text in parts.values())
+    assert [case.name for case in find(list(CASES))] == list(CASES)
+
+
+def test_only_the_marked_part_changes():
+    page = rewritten("a <!-- t -->old<!-- end --> b", {"t": markdown(["xy", "12"])})
+
+    assert page == "a <!-- t -->\n\n| x | y |\n|---|---|\n| 1 | 2 |\n\n<!-- end --> b"
+
+
+def test_a_lost_marker_does_not_delete_the_next_section():
+    with pytest.raises(SystemExit, match="needs the markers <!-- t -->"):
+        rewritten("<!-- t --> text <!-- u --><!-- end -->", {"t": ""})
+
+
+def test_a_command_that_fails_gives_no_figure(tmp_path):
+    with pytest.raises(SystemExit, match="gangsched --wrong failed"):
+        command(tmp_path, "--wrong")
