@@ -94,6 +94,7 @@ class QueueSortPlugin(Plugin, Protocol):
     """Orders the active queue. All profiles share one order.
 
     The queue calls ``sort_key`` when a job enters it, and pops the smallest key first. The job's ``key`` breaks ties.
+    A key that reads ``handle.clock`` is computed again when time has moved.
     """
 
     def sort_key(self, entity: Sortable) -> tuple[float, ...]: ...
