@@ -10,6 +10,7 @@ from attrs import evolve
 from gangsched.bench import nodes
 from gangsched.bench.sizes import Sizes
 from gangsched.bench.workload import Step, Workload
+from gangsched_framework.gpus import GPU
 from gangsched_framework.objects import CompositePodGroup, Group, Pod, PodGroup, SelectorOwner
 from gangsched_framework.testing import PodBuilder, make_composite_pod_group, make_pod, make_pod_group, selector
 from gangsched_framework.words import WhenUnsatisfiable
@@ -102,7 +103,7 @@ def _shape(dice: Random) -> PodBuilder:
     cpu, memory = f"{dice.choice(_CPUS)}m", f"{dice.choice(_MEMORIES)}Mi"
     pool, gpus = dice.choice((None, None, None, "a", "b")), dice.choice((0, 0, 0, 1))
     if gpus:
-        pod = make_pod("x").requests(cpu=cpu, memory=memory, **{nodes.GPU: gpus}).tolerates("gpu")
+        pod = make_pod("x").requests(cpu=cpu, memory=memory, **{GPU: gpus}).tolerates("gpu")
     else:
         pod = make_pod("x").requests(cpu=cpu, memory=memory)
     return pod.node_selector(nodes.POOL, pool) if pool else pod
