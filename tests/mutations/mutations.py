@@ -625,8 +625,8 @@ MUTATIONS: tuple[Mutation, ...] = (
     _engine(
         "accel/retries/memo",
         "a remembered refusal outlives a change of the world",
-        "            if kept.grounds is None or not self._hold(kept.grounds, key):\n",
-        "            if kept.grounds is not None and not self._hold(kept.grounds, key):\n",
+        "            if kept.grounds is None or not self.holds(kept.grounds, key):\n",
+        "            if kept.grounds is not None and not self.holds(kept.grounds, key):\n",
     ),
     _engine(
         "accel/retries/memo",
