@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from datetime import timedelta
 from decimal import ROUND_HALF_EVEN, Context, Decimal
 from functools import lru_cache
 
@@ -72,3 +73,8 @@ def to_nanoseconds(amount: Decimal, unit: int) -> int:
         raise ValueError(f"beyond {LATEST // SECOND} s")
     product = _EXACT.multiply(amount, Decimal(unit))
     return int(product.to_integral_value(ROUND_HALF_EVEN, _EXACT))
+
+
+def nanoseconds(time: int | timedelta) -> int:
+    """A ``timedelta`` in nanoseconds. A number is in nanoseconds already."""
+    return time // timedelta(microseconds=1) * 1000 if isinstance(time, timedelta) else time

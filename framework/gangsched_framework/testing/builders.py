@@ -11,10 +11,12 @@ A missing uid is ``Kind|namespace/name#1``; times are engine nanoseconds.
 from __future__ import annotations
 
 from collections.abc import Mapping
+from datetime import timedelta
 from typing import Any, Literal, Self
 
 from attrs import evolve, frozen
 
+from gangsched_framework.durations import nanoseconds
 from gangsched_framework.errors import GangschedError, did_you_mean
 from gangsched_framework.gpus import GPU
 from gangsched_framework.objects import Condition, ContainerImage, Node, Pod, PodGroup, Taint
@@ -148,8 +150,8 @@ class NodeBuilder:
     def uid(self, uid: str) -> NodeBuilder:
         return self._with(uid=uid)
 
-    def created(self, time: int) -> NodeBuilder:
-        return self._with(creation_timestamp=time)
+    def created(self, time: int | timedelta) -> NodeBuilder:
+        return self._with(creation_timestamp=nanoseconds(time))
 
 
 @checked
@@ -286,8 +288,8 @@ class _PodShape:
         """Its controller."""
         return self._with(owner=(kind, name))
 
-    def created(self, time: int) -> Self:
-        return self._with(creation_timestamp=time)
+    def created(self, time: int | timedelta) -> Self:
+        return self._with(creation_timestamp=nanoseconds(time))
 
     # where it is
 
@@ -298,16 +300,16 @@ class _PodShape:
     def nominated(self, node_name: str) -> Self:
         return self._with_status(nominated_node_name=node_name)
 
-    def terminating(self, time: int = 0) -> Self:
+    def terminating(self, time: int | timedelta = 0) -> Self:
         """Being deleted since ``time``."""
-        return self._with(deletion_timestamp=time)
+        return self._with(deletion_timestamp=nanoseconds(time))
 
     def phase(self, phase: Phase) -> Self:
         return self._with_status(phase=phase)
 
-    def started(self, time: int) -> Self:
+    def started(self, time: int | timedelta) -> Self:
         """``status.startTime``."""
-        return self._with_status(start_time=time)
+        return self._with_status(start_time=nanoseconds(time))
 
     def condition(self, kind: str, status: ConditionStatus, reason: str = "") -> Self:
         return self._with(status=self._pod.with_condition(Condition(kind, status, reason)).status)

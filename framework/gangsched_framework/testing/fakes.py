@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
+from datetime import timedelta
 from typing import Any
 
 from attrs import define, field
 
+from gangsched_framework import durations
 from gangsched_framework.accounting.accounts import Accounts
 from gangsched_framework.claims.devices import ResourceClaim
 from gangsched_framework.cycle_state import CycleState, PlacementCycleState
@@ -47,8 +49,8 @@ class FakeClock:
 
     time: int = 0
 
-    def advance(self, nanoseconds: int) -> None:
-        self.time += nanoseconds
+    def advance(self, nanoseconds: int | timedelta) -> None:
+        self.time += durations.nanoseconds(nanoseconds)
 
 
 @define

@@ -6,10 +6,12 @@ make_pod_group("train").min_count(3).parent("root").topology("rack").obj()
 
 from __future__ import annotations
 
+from datetime import timedelta
 from typing import Any, Generic, Literal, Self, TypeVar
 
 from attrs import evolve, frozen
 
+from gangsched_framework.durations import nanoseconds
 from gangsched_framework.objects import CompositePodGroup, Condition, PodGroup
 from gangsched_framework.testing.checked import checked, checked_call
 from gangsched_framework.words import ConditionStatus, PreemptionPolicy
@@ -67,8 +69,8 @@ class _GroupBuilder(Generic[_Group]):
     def annotation(self, key: str, value: str) -> Self:
         return self._with(annotations={**self._group.annotations, key: value})
 
-    def created(self, time: int) -> Self:
-        return self._with(creation_timestamp=time)
+    def created(self, time: int | timedelta) -> Self:
+        return self._with(creation_timestamp=nanoseconds(time))
 
     def uid(self, uid: str) -> Self:
         return self._with(uid=uid)
