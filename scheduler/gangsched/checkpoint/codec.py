@@ -7,8 +7,11 @@ from __future__ import annotations
 
 import json
 import math
+from collections import Counter, OrderedDict, defaultdict, deque
 from collections.abc import Callable, Mapping
 from typing import Any
+
+import numpy as np
 
 from gangsched.checkpoint.schema import stored_types, unknown_name
 from gangsched.config import FeatureGates
@@ -18,12 +21,20 @@ from gangsched_framework.plain import plain_scalar
 from gangsched_framework.saved_state import Derived
 from gangsched_framework.values import Unset
 
+_FACTORIES: Mapping[str, Any] = {each.__name__: each for each in (int, float, str, list, dict, set, Counter)}
+"""What a stored ``defaultdict`` may call."""
+
 _BUILD: Mapping[str, Callable[[list[Any]], Any]] = {
     "list": list,
     "tuple": tuple,
     "set": set,
     "frozenset": frozenset,
     "dict": lambda items: dict(zip(items[::2], items[1::2], strict=True)),
+    "Counter": lambda items: Counter(*items),
+    "OrderedDict": lambda items: OrderedDict(*items),
+    "defaultdict": lambda items: defaultdict(_FACTORIES[items[0]], items[1]),
+    "deque": lambda items: deque(*items),
+    "array": lambda items: np.array(items[2], dtype=items[0]).reshape(items[1]),
     "float": lambda items: float(*items),
     "key": lambda items: EntityKey(*items),
     "gates": lambda items: FeatureGates(*items),
@@ -71,6 +82,19 @@ class _Encoder:
             return 0
         if kind is Derived:
             return None
+        return self._plugin_value(value)
+
+    def _plugin_value(self, value: Any) -> Any:
+        """The types that only a user's plugin stores."""
+        kind = type(value)
+        if kind in (Counter, OrderedDict):
+            return [kind.__name__, self.value(dict(value))]
+        if kind is defaultdict and value.default_factory in _FACTORIES.values():
+            return ["defaultdict", value.default_factory.__name__, self.value(dict(value))]
+        if kind is deque:
+            return ["deque", self.value(list(value)), value.maxlen]
+        if kind is np.ndarray and value.dtype.kind in "biuf":
+            return ["array", value.dtype.name, self.value(value.shape), self.value(value.ravel().tolist())]
         if (plain := plain_scalar(value)) is not value:
             return self.value(plain)
         raise GangschedError(
