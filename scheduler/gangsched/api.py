@@ -27,13 +27,14 @@ from gangsched.host.api_server import ApiServer
 from gangsched.host.api_server import Source as Source
 from gangsched.host.bindings import Bindings
 from gangsched.host.default import Host
+from gangsched.host.lookup import created_pod
 from gangsched.host.view import ClusterView
 from gangsched.manifests import Decoder
 from gangsched.manifests.context import OperatorGangs
 from gangsched.manifests.decoder_state import export_context, restore_context
 from gangsched.why.explain import Explanation, explain
 from gangsched_framework.accounting.shares import SharesView
-from gangsched_framework.errors import GangschedError, GangschedWarning, did_you_mean, one_of, whole
+from gangsched_framework.errors import GangschedError, GangschedWarning, one_of, whole
 from gangsched_framework.objects import EntityKey, Group, Pod
 from gangsched_framework.queue_state import QueueState
 from gangsched_framework.registry import Registry
@@ -445,10 +446,7 @@ class Engine:
         if not isinstance(pod, str | Pod):
             raise GangschedError(f"explain: found a {type(pod).__name__}, allowed a pod or its name")
         key = pod.key if isinstance(pod, Pod) else pod
-        key = key if "/" in key else f"default/{key}"
-        known = self.core.pod(key)
-        if known is None:
-            raise GangschedError(f"pod {key} is not known{did_you_mean(key, sorted(self.core.world.pods))}")
+        known = created_pod(self.core, self.api_server.admission.held, key)
         if self.core.volcano is not None and known.scheduler_name == VOLCANO:
             self.core.require_closed("explain")
             from gangsched.why.explain_session import explain_in_session

@@ -46,6 +46,10 @@ class Admission:
         """The core's copy of the object, or the held pod of its name."""
         return self._core.known(obj) or (self.held.get(obj.key) if isinstance(obj, Pod) else None)
 
+    def pod(self, key: str) -> Pod | None:
+        """The pod ``namespace/name``, created or held."""
+        return self._core.pod(key) or self.held.get(key)
+
     def takes(self, pod: Pod) -> bool:
         """Hold a new pod that a rule applies to, until ``release`` has judged it beside the rest of its input."""
         quotas = self._core.world.resource_quotas

@@ -17,13 +17,14 @@ from gangsched.host.admission import Admission
 from gangsched.host.default import Host
 from gangsched.host.lookup import Found, find, suggestion
 from gangsched.host.updates import merged, sharing_equal_parts, with_creation_time
-from gangsched.host.workloads import Plan, Workloads, workload_key
+from gangsched.host.workloads import Plan, Workloads, expansion_key, owner_keys
 from gangsched.manifests import Decoder, read_files
 from gangsched.manifests.context import GROUPS
-from gangsched.manifests.expansion import Expansion, Expansions, identity_of
-from gangsched.manifests.facts import Facts
+from gangsched.manifests.expansion import Earlier, Expansion, Expansions, identity_of
+from gangsched.manifests.facts import Facts, has_server_uid
 from gangsched.manifests.observations import observe
 from gangsched.manifests.server import is_from_server
+from gangsched.manifests.workloads.job import has_later_completions
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.objects import POD_GROUP, ClusterObject, Group, Node, Pod
 from gangsched_framework.plain import plain_document
@@ -63,7 +64,7 @@ class ApiServer:
             return
         with self.applying() as batch:
             for source in given:
-                batch.add(self._read("apply", source), replace=isinstance(source, _OBJECTS))
+                batch.add(self._read("apply", source, batch), replace=isinstance(source, _OBJECTS))
 
     @contextmanager
     def applying(self, *, resubmit: bool = False) -> Iterator[Batch]:
@@ -79,19 +80,22 @@ class ApiServer:
                 adopted().get(key) if context.has_cluster_pods or Facts(context.facts).is_dump else None
             )
 
-        def names(key: str) -> tuple[str, list[str]]:
-            return (old.uid, workloads.pod_names(old)) if not resubmit and (old := known(key)) else ("", [])
+        def earlier(key: str) -> Earlier:
+            return workloads.earlier(old) if not resubmit and (old := known(key)) else Earlier()
 
-        with self._collecting(Expansions(names)) as read:
-            yield batch
-        for key, new in read.latest.items():
-            plan.records[key] = new
-            if (old := known(key)) and resubmit:
-                plan.deleted += workloads.existing(old.objects)
-            elif old:
-                workloads.plan(old, new, plan)
-        entries = _without_superseded(batch.entries, read)
-        self._check_updates(entries, plan)
+        with self._decoder.reverting_classes():
+            with self._collecting(Expansions(earlier)) as read:
+                yield batch
+            for key, new in read.latest.items():
+                plan.records[key] = new
+                if (old := known(key)) and resubmit:
+                    plan.deleted += workloads.existing(old.objects)
+                elif old:
+                    with read.locating(new.objects):
+                        workloads.plan(old, new, plan)
+            entries = _without_superseded(batch.entries, read)
+            self._check_updates(entries, plan, read)
+        plan.warnings += _also_dumped(entries, read)
         self._remove(plan.deleted)
         for key in read.latest if resubmit else ():
             workloads.forget(key)
@@ -111,16 +115,19 @@ class ApiServer:
         kind = "VolcanoJob" if manifest["apiVersion"].startswith("batch.volcano.sh/") else manifest["kind"]
         key = f"{kind}/{manifest['metadata'].get('namespace') or 'default'}/{manifest['metadata']['name']}"
         if (old := self.workloads.applied.get(key)) is not None and not is_from_server(manifest):
-            own = (obj for obj in objects if isinstance(obj, Pod | Group) and workload_key(obj) == key)
+            own = (obj for obj in objects if isinstance(obj, Pod | Group) and expansion_key(obj) == key)
             latest = {identity_of(obj): obj for obj in (*old.objects, *own)}
             self.workloads.applied[key] = evolve(old, manifest=manifest, objects=tuple(latest.values()))
 
-    def _check_updates(self, entries: Sequence[tuple[ClusterObject, bool]], plan: Plan) -> None:
+    def _check_updates(self, entries: Sequence[tuple[ClusterObject, bool]], plan: Plan, read: Expansions) -> None:
         latest: dict[object, ClusterObject | None] = dict.fromkeys(map(identity_of, plan.deleted))
         for obj, replace in () if all(replace for _, replace in entries) else entries:
             if not _is_kept(obj, plan):
                 known = None if replace else latest.get(identity_of(obj), self._core.known(obj))
-                new = obj if known is None else merged(known, obj)
+                new = obj
+                if known is not None:
+                    with read.locating([obj]):
+                        new = merged(known, obj)
                 latest[identity_of(obj)] = None if isinstance(new, Pod) and new.terminal else new
 
     def _put(self, obj: ClusterObject, *, replace: bool) -> None:
@@ -132,8 +139,8 @@ class ApiServer:
             obj = sharing_equal_parts(known, obj)
             if not replace and obj.workload is None:  # kubectl apply keeps the ownerReferences
                 obj = evolve(obj, workload=known.workload, owner=known.owner)
-            if obj.status.phase == "Succeeded":
-                self.workloads.succeeded(known)
+        if isinstance(obj, Pod) and obj.status.phase == "Succeeded" and (ended := self.admission.pod(obj.key)):
+            self.workloads.succeeded(ended)
         if isinstance(obj, Node) and known is None and not obj.allocatable.pods and obj.allocatable != NOTHING:
             self._decoder.tell("a node's capacity has no `pods`, so it takes no pod; 110 is the usual number")
         obj = with_creation_time(known, obj, core.now) if replace or known is None else merged(known, obj)
@@ -141,6 +148,17 @@ class ApiServer:
             core.add(obj)
 
     def delete(self, sources: Iterable[Source | Sequence[Source]]) -> None:
+        with self._decoder.reverting_classes():
+            objects, keys = self._to_delete(sources)
+        for obj in objects:
+            self._delete(obj)
+        for key in keys:
+            self.workloads.forget(key)
+            Facts(self._decoder.context.facts).forget(key.removeprefix("Volcano"))
+        self.admission.release()
+
+    def _to_delete(self, sources: Iterable[Source | Sequence[Source]]) -> tuple[list[ClusterObject], list[str]]:
+        """The objects, and the keys of the workloads."""
         objects: list[ClusterObject] = []
         keys: list[str] = []
         for source in _flat(sources):
@@ -151,26 +169,21 @@ class ApiServer:
                 objects += self._with_dependents(found)
                 keys += [found.key] if isinstance(found, Expansion) else []
             else:
-                with self._collecting(Expansions(lambda _: ("", ()), names_only=True)) as read:
+                with self._collecting(Expansions(names_only=True)) as read:
                     objects += self._read("delete", source)
                 adopted = {} if read.latest.keys() <= self.workloads.applied.keys() else self.workloads.adopted()
                 for key in read.latest:
                     if workload := self.workloads.applied.get(key) or adopted.get(key):
                         objects += self._with_dependents(workload)
                 keys += read.latest
-        for obj in objects:
-            self._delete(obj)
-        for key in keys:
-            self.workloads.forget(key)
-            Facts(self._decoder.context.facts).forget(key.removeprefix("Volcano"))
-        self.admission.release()
+        return objects, keys
 
     def finish(self, target: str | Pod | Group) -> None:
         if not isinstance(target, str | Pod | Group):
             raise GangschedError(f"finish takes a pod, a group or a name, not a {type(target).__name__}")
         name = target if isinstance(target, str) else target.entity_key if isinstance(target, Pod) else target.key
         # A key of ``bindings`` always means that pod.
-        found = self._core.pod(name) or self._find(name, "no pod or job has this name, or it has already ended")
+        found = self.admission.pod(name) or self._find(name, "no pod or job has this name, or it has already ended")
         if not isinstance(found, Pod | Group | Expansion):
             raise GangschedError(f"{name} is a {type(found).__name__}; only a pod or a job can finish")
         for obj in self._with_dependents(found):
@@ -181,19 +194,20 @@ class ApiServer:
                 self._delete(obj)
         self.admission.release()
         if isinstance(found, Expansion):
-            for pod in found.pods:  # the evicted ones too
-                self.workloads.succeeded(pod)
+            self.workloads.finished(found)
         elif isinstance(found, Pod):
-            self._warn_of_completions(found)
+            self._start_next_completion(expansion_key(found))
 
-    def _warn_of_completions(self, pod: Pod) -> None:
-        job = self.workloads.applied.get(workload_key(pod))
-        spec = job.manifest["spec"] if job and job.kind == "Job" and job.manifest else {}
-        if (spec.get("completions") or 0) > (spec.get("parallelism") or 1):
-            self._decoder.tell(f"{workload_key(pod)}: no pods are created for the completions beyond its parallelism")
+    def _start_next_completion(self, key: str) -> None:
+        job = self.workloads.applied.get(key)
+        if job and job.manifest and job.kind in ("Job", "JobSet") and has_later_completions(job.manifest):
+            try:
+                self.apply([job.manifest])
+            except InputError as error:  # its PriorityClass is gone, say
+                self._decoder.tell(f"{key}: its next pod cannot be created: {error}")
 
     def _find(self, name: str, problem: str) -> Found:
-        found = find(self._core, self.workloads, name)
+        found = find(self._core, self.workloads, self.admission.held, name)
         if found is None:
             raise InputError(problem + suggestion(self._core, self.workloads, name), where=name)
         return found
@@ -240,13 +254,15 @@ class ApiServer:
         finally:
             self._decoder.expansions = None
 
-    def _read(self, call: str, source: Source) -> Sequence[ClusterObject]:
+    def _read(self, call: str, source: Source, batch: Batch | None = None) -> Sequence[ClusterObject]:
         if isinstance(source, _OBJECTS):
             if not self._decoder.groups:
                 refuse_group(call, source, GROUPS)
             return (source,)
         if isinstance(source, str | os.PathLike):
-            return read_files([os.fspath(source)], decoder=self._decoder, now=self._core.now).objects
+            added = (obj.name for obj, _ in (batch.entries if batch else ()) if isinstance(obj, Node))
+            nodes = (*self._core.world.nodes, *added)
+            return read_files([os.fspath(source)], decoder=self._decoder, now=self._core.now, known_nodes=nodes).objects
         if isinstance(source, Mapping):
             return self._decoder.decode(plain_document(source), now=self._core.now)
         allowed = "file names, manifests as dicts, and framework objects (of a builder: its .obj())"
@@ -260,6 +276,16 @@ def _flat(sources: Iterable[Any]) -> list[Source]:
 def _is_kept(obj: ClusterObject, plan: Plan) -> bool:
     """A user's own manifest for the same pod or group is still applied."""
     return bool(plan.kept) and getattr(obj, "workload", None) is not None and identity_of(obj) in plan.kept
+
+
+def _also_dumped(entries: list[tuple[ClusterObject, bool]], read: Expansions) -> list[str]:
+    """Warnings: within one batch, a workload does not take over the pods that a cluster created for it."""
+    pods = (obj for obj, _ in entries if isinstance(obj, Pod) and has_server_uid(obj)) if read.latest else ()
+    keys = dict.fromkeys(key for pod in pods if not pod.terminal for key in owner_keys(pod) if key in read.latest)
+    return [
+        f"{key}: its pods in the dump stay beside the new ones; apply it afterwards, or use whatif --add"
+        for key in keys
+    ]
 
 
 def _without_superseded(

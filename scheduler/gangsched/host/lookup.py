@@ -1,11 +1,11 @@
-"""Finds what ``[KIND/][NAMESPACE/]NAME`` stands for in ``Engine.finish`` and ``Engine.delete``."""
+"""Finds what ``[KIND/][NAMESPACE/]NAME`` stands for in ``Engine.finish``, ``delete`` and ``explain``."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
 from gangsched.engine.scheduler import Scheduler
-from gangsched.host.workloads import Workloads, workload_key
+from gangsched.host.workloads import Workloads, expansion_key
 from gangsched.manifests.expansion import Expansion, identity_of
 from gangsched.manifests.kinds import KINDS
 from gangsched_framework.errors import GangschedError, did_you_mean
@@ -20,6 +20,7 @@ SHORT_NAMES = {
     "rs": "replicaset",
     "sts": "statefulset",
     "lws": "leaderworkerset",
+    "quota": "resourcequota",
     "vcjob": "volcanojob",
     "vj": "volcanojob",
 }
@@ -28,13 +29,13 @@ _WORKLOADS = tuple(dict.fromkeys(kind.shape for kind in KINDS if kind.expand))
 Found = ClusterObject | Expansion
 
 
-def find(core: Scheduler, workloads: Workloads, text: str) -> Found | None:
+def find(core: Scheduler, workloads: Workloads, held: Mapping[str, Pod], text: str) -> Found | None:
     """The namespace defaults to ``default``, as in kubectl. Raises GangschedError if several things have the name."""
-    found = list(_matches(core, workloads.applied, text)) or list(_matches(core, workloads.adopted(), text))
+    found = list(_matches(core, workloads.applied, held, text)) or list(_matches(core, workloads.adopted(), held, text))
     owners = {each.key for each in found if isinstance(each, Expansion)}
     groups = {each.key for each in found if isinstance(each, Group)}
     # A workload often gives its name to its group, and a group to its only pod.
-    found = [each for each in found if not (isinstance(each, Pod | Group) and workload_key(each) in owners)]
+    found = [each for each in found if not (isinstance(each, Pod | Group) and expansion_key(each) in owners)]
     found = [
         each
         for each in found
@@ -48,6 +49,16 @@ def find(core: Scheduler, workloads: Workloads, text: str) -> Found | None:
     return found[0] if found else None
 
 
+def created_pod(core: Scheduler, held: Mapping[str, Pod], name: str) -> Pod:
+    """The pod ``[NAMESPACE/]NAME``. Raises GangschedError if the scheduler does not have it."""
+    key = name if "/" in name else f"default/{name}"
+    if key in held:
+        raise GangschedError(f"pod {key} is not created yet; why() gives the reason")
+    if (pod := core.pod(key)) is None:
+        raise GangschedError(f"pod {key} is not known{did_you_mean(key, sorted(core.world.pods))}")
+    return pod
+
+
 def suggestion(core: Scheduler, workloads: Workloads, text: str) -> str:
     world = core.world
     names = [*workloads.applied, *(group.key for group in world.forest.groups()), *world.pods, *world.nodes]
@@ -57,7 +68,9 @@ def suggestion(core: Scheduler, workloads: Workloads, text: str) -> str:
     return did_you_mean(last, (name.rpartition("/")[2] for name in names))
 
 
-def _matches(core: Scheduler, workloads: Mapping[str, Expansion], text: str) -> Iterator[Found]:
+def _matches(
+    core: Scheduler, workloads: Mapping[str, Expansion], held: Mapping[str, Pod], text: str
+) -> Iterator[Found]:
     match text.split("/"):
         case [name]:
             readings = [("", "")]
@@ -68,7 +81,7 @@ def _matches(core: Scheduler, workloads: Mapping[str, Expansion], text: str) -> 
         case _:
             return
     for kind, namespace in readings:
-        named = _named(core, workloads, namespace, name)
+        named = _named(core, workloads, held, namespace, name)
         kind = "vcjob" if kind.endswith(".batch.volcano.sh") else kind.lower().partition(".")[0]
         kind = SHORT_NAMES.get(kind, kind)
         if kind in ("job", "jobs") and named["job"] is None:
@@ -76,12 +89,16 @@ def _matches(core: Scheduler, workloads: Mapping[str, Expansion], text: str) -> 
         yield from (each for own, each in named.items() if each is not None and kind in ("", own, f"{own}s"))
 
 
-def _named(core: Scheduler, workloads: Mapping[str, Expansion], namespace: str, name: str) -> dict[str, Found | None]:
+def _named(
+    core: Scheduler, workloads: Mapping[str, Expansion], held: Mapping[str, Pod], namespace: str, name: str
+) -> dict[str, Found | None]:
     world, key = core.world, f"{namespace or 'default'}/{name}"
     named: dict[str, Found | None] = {kind.lower(): workloads.get(f"{kind}/{key}") for kind in _WORKLOADS}
     for kind in (POD_GROUP, COMPOSITE_POD_GROUP):
         named[kind] = world.forest.group(EntityKey.of(kind, namespace or "default", name))
-    named["pod"] = world.pods.get(key)
+    named["pod"] = world.pods.get(key) or held.get(key)
+    quotas = world.resource_quotas.values()
+    named["resourcequota"] = next((each for each in quotas if f"{each.namespace}/{each.name}" == key), None)
     if not namespace:
         named.update(node=core.node(name), queue=world.queues.get(name), priorityclass=world.priority_classes.get(name))
     return named

@@ -11,7 +11,7 @@ from attrs import evolve, frozen
 from gangsched.engine.cluster.world import World
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host.api_server import ApiServer
-from gangsched.host.workloads import Workloads, workload_key
+from gangsched.host.workloads import Workloads, expansion_key
 from gangsched.manifests.expansion import Expansion
 from gangsched_framework.objects import DEFAULT_QUEUE, QUEUE_NAME, Group, Node, Pod, Queue
 from gangsched_framework.resources import Resources
@@ -102,8 +102,8 @@ class ClusterView:
 
     @property
     def pods(self) -> Mapping[str, Pod]:
-        """The waiting and running pods by ``namespace/name``."""
-        return MappingProxyType(self._world.pods.copy())
+        """The waiting and running pods by ``namespace/name``, also those that a quota or controller holds back."""
+        return MappingProxyType({**self._world.pods, **self._engine.api_server.admission.held})
 
     @property
     def groups(self) -> Mapping[str, Group]:
@@ -120,9 +120,9 @@ class ClusterView:
         """The jobs that have pods, by ``kind/namespace/name``."""
         forest = self._world.forest
         jobs: dict[str, tuple[str, list[Pod]]] = {}
-        for pod in self._world.pods.values():
+        for pod in self.pods.values():
             root = pod.group_key and (forest.root(pod.group_key) or pod.group_key)
-            name = workload_key(pod).lower().replace("volcanojob/", "vcjob/", 1) or str(root or pod.entity_key)
+            name = expansion_key(pod).lower().replace("volcanojob/", "vcjob/", 1) or str(root or pod.entity_key)
             if name not in jobs:
                 owner = (forest.group(root) if root else None) or pod
                 jobs[name] = owner.annotations.get(QUEUE_NAME) or pod.annotations.get(QUEUE_NAME) or DEFAULT_QUEUE, []
@@ -136,4 +136,4 @@ class ClusterView:
 
     def workload_of(self, obj: Pod | Group) -> Expansion | None:
         """The applied workload that created a pod or group."""
-        return self._workloads.applied.get(workload_key(obj))
+        return self._workloads.applied.get(expansion_key(obj))

@@ -1,6 +1,6 @@
 """The workload controllers, as one rule: compare what a workload wants now with what it wanted before.
 
-They act when a workload is applied or deleted, and at no other time. A rollout takes no time.
+They act when a workload is applied or deleted, and when a Job has further completions to run. A rollout takes no time.
 """
 
 from __future__ import annotations
@@ -13,7 +13,8 @@ from gangsched.documents.errors import InputError
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host.admission import Admission
 from gangsched.host.updates import merged
-from gangsched.manifests.expansion import Expansion, Identity, identity_of
+from gangsched.manifests.expansion import Earlier, Expansion, Identity, identity_of
+from gangsched.manifests.workloads.deployment import HASH_LABEL
 from gangsched_framework.objects import ClusterObject, Group, Pod, PodGroup
 from gangsched_framework.saved_state import State
 
@@ -26,9 +27,17 @@ _ENDLESS = (
     *("ReplicaSet", "ReplicationController", "DaemonSet"),
 )
 """They replace a pod that has succeeded."""
+_COUNTS = ("replicas", "maxReplicas", "parallelism", "completions", "minAvailable", "minCount", "numNodes", "instances")
+"""The fields that scale a workload."""
+_PARENT_LABELS = {
+    "Job": ("JobSet", "jobset.sigs.k8s.io/jobset-name"),
+    "StatefulSet": ("LeaderWorkerSet", "leaderworkerset.sigs.k8s.io/name"),
+}
+_WHOLE_JOB = "*"
+"""Among the names of a job's succeeded pods: the job itself has finished."""
 
 
-def workload_key(obj: Pod | Group) -> str:
+def expansion_key(obj: Pod | Group) -> str:
     """The ``Expansion.key`` of the object's workload, or ''."""
     if obj.workload is None:
         return ""
@@ -36,6 +45,18 @@ def workload_key(obj: Pod | Group) -> str:
     if kind == "Job" and ("volcano.sh/job-name" in obj.labels if isinstance(obj, Pod) else obj.min_task_member):
         kind = "VolcanoJob"
     return f"{kind}/{obj.namespace}/{name}"
+
+
+def owner_keys(obj: ClusterObject) -> list[str]:
+    """``expansion_key``, and the workload above it if a label names one. A dump often lacks the owner in between."""
+    if not isinstance(obj, Pod | Group) or obj.workload is None:
+        return []
+    kind, name = obj.workload
+    parent_kind, label = _PARENT_LABELS.get(kind, ("", ""))
+    parent = obj.labels.get(label)
+    if kind == "ReplicaSet" and name.rpartition("-")[2] == obj.labels.get(HASH_LABEL):
+        parent_kind, parent = "Deployment", name.rpartition("-")[0]
+    return [expansion_key(obj), *([f"{parent_kind}/{obj.namespace}/{parent}"] if parent else [])]
 
 
 @define
@@ -63,25 +84,33 @@ class Workloads:
         objects: list[Pod | Group] = [*world.forest.groups(), *world.pods.values(), *self._admission.held.values()]
         owned: dict[str, list[ClusterObject]] = {}
         for obj in objects:
-            if (key := workload_key(obj)) and key not in self.applied:
+            for key in owner_keys(obj):
                 owned.setdefault(key, []).append(obj)
-        return {key: Expansion(key, objects=tuple(members)) for key, members in owned.items()}
+        return {
+            key: Expansion(key, objects=tuple(members)) for key, members in owned.items() if key not in self.applied
+        }
 
     def existing(self, objects: Iterable[ClusterObject]) -> list[ClusterObject]:
         """The core's copies of a workload's objects, without those whose names another owner has taken."""
         pairs = ((obj, self._admission.known(obj)) for obj in objects)
-        return [now for obj, now in pairs if now and getattr(now, "workload", None) == getattr(obj, "workload", None)]
+        return [now for obj, now in pairs if now and _same_owner(now, obj)]
 
-    def pod_names(self, workload: Expansion) -> list[str]:
-        """Those to keep first. As with ActivePods upstream, scaling down removes pending pods, then the newest."""
+    def earlier(self, workload: Expansion) -> Earlier:
+        """As with ActivePods upstream, scaling down removes pending pods, then the newest."""
         pods = [pod for pod in self.existing(workload.pods) if isinstance(pod, Pod)]
         pods.sort(key=lambda pod: (pod.deleting, not pod.node_name, pod.creation_timestamp))
-        return [*(pod.name for pod in pods), *self._succeeded.get(workload.key, ())]
+        return Earlier(workload, [pod.name for pod in pods], self._succeeded.get(workload.key, ()))
 
     def succeeded(self, pod: Pod) -> None:
         """Remember that the pod's work is done, so that applying its job again does not repeat it."""
-        if (workload := self.applied.get(workload_key(pod))) and workload.kind not in _ENDLESS:
+        if (workload := self.applied.get(expansion_key(pod))) and workload.kind not in _ENDLESS:
             self._succeeded.setdefault(workload.key, {})[pod.name] = None
+
+    def finished(self, job: Expansion) -> None:
+        """Remember that the job is over, so that applying it again creates nothing."""
+        if job.key in self.applied and job.kind not in _ENDLESS:
+            self._succeeded[job.key] = {_WHOLE_JOB: None}
+            self.applied[job.key] = evolve(job, objects=())
 
     def forget(self, key: str) -> None:
         self.applied.pop(key, None)
@@ -93,12 +122,20 @@ class Workloads:
         wanted = {identity_of(obj): obj for obj in new.objects}
         existing = {identity_of(obj): obj for obj in self.existing(old.objects)}
         done = self._succeeded.get(new.key, {})
+        if _WHOLE_JOB in done:
+            plan.kept.update(dict.fromkeys(wanted))
+            plan.records[new.key] = old
+            plan.warnings.append(f"{new.key}: it has finished; delete it first to run it again")
+            return
+        # A default class or a LimitRange that was added since changes the new pods, but not the template.
+        only_scaled = _without_counts(old.manifest) == _without_counts(new.manifest)
         unfinished = {pod.group_name for pod in new.pods if pod.name not in done}
         deleted = [obj for identity, obj in existing.items() if identity not in wanted]
         for identity, obj in wanted.items():
             now, was = existing.get(identity), before.get(identity)
             if isinstance(obj, Pod) and isinstance(was, Pod):
-                if self._replaces(old, new, was, obj, plan):
+                regrouped = was.group_name != obj.group_name and old.manifest != new.manifest
+                if regrouped or (not only_scaled and self._replaces(old, new, was, obj, plan)):
                     deleted += [now] if now else []
                 elif now is not None:
                     relabelled = new.kind in _IMMUTABLE and _metadata(was) != _metadata(obj)
@@ -108,22 +145,23 @@ class Workloads:
             elif isinstance(obj, PodGroup) and now is not None and was is not None:
                 if _group_fields(was) == _group_fields(obj):
                     plan.kept[identity] = None
-                elif _rolls_out(new) and not _can_update(now, obj):
+                elif (_rolls_out(new) or not old.pods or not new.pods) and not _can_update(now, obj):
                     deleted.append(now)
             if now is None and done and (obj.name in done if isinstance(obj, Pod) else obj.name not in unfinished):
                 plan.kept[identity] = None
+        stopped = sum(isinstance(obj, Pod) and bool(obj.node_name) for obj in deleted)
+        if old.manifest is None and stopped > max(len(old.pods) - len(new.pods), 0):
+            plan.warnings.append(f"{new.key}: its running pods differ in name, group or template, and are replaced")
         plan.deleted += deleted
         plan.records[new.key] = evolve(new, objects=tuple(wanted.values()))
 
     @staticmethod
     def _replaces(old: Expansion, new: Expansion, was: Pod, wanted: Pod, plan: Plan) -> bool:
         """Whether the pod that was created as ``was`` must give way to ``wanted``."""
-        if old.manifest == new.manifest:
-            return False
-        if was.group_name != wanted.group_name:
-            return True
-        if old.manifest is None:  # admission has added to these pods, so only their requests show a new template
+        if old.manifest is None:  # admission has added to these pods, so only some fields show a new template
             changed = was.incoming != wanted.incoming
+            if _rolls_out(new):  # replacing a pending pod loses nothing
+                changed |= _placement(was) != _placement(wanted) if was.node_name else not _same_template(was, wanted)
         else:
             changed = not _same_template(was, wanted)
             changed |= new.kind not in _IMMUTABLE and _metadata(was) != _metadata(wanted)
@@ -150,6 +188,24 @@ class Workloads:
 def _rolls_out(workload: Expansion) -> bool:
     strategy = ((workload.manifest or {}).get("spec") or {}).get("updateStrategy")
     return workload.kind in _ROLLED_OUT and not (isinstance(strategy, dict) and strategy.get("type") == "OnDelete")
+
+
+def _same_owner(now: ClusterObject, made: ClusterObject) -> bool:
+    same = getattr(now, "workload", None) == getattr(made, "workload", None)
+    return same or not set(owner_keys(now)).isdisjoint(owner_keys(made))
+
+
+def _without_counts(value: object) -> object:
+    if isinstance(value, dict):
+        kept = (key for key in value if key not in _COUNTS or not isinstance(value[key], int))
+        return {key: _without_counts(value[key]) for key in kept}
+    return list(map(_without_counts, value)) if isinstance(value, list) else value
+
+
+def _placement(pod: Pod) -> tuple[object, ...]:
+    spec = pod.spec
+    images = [each.image for each in spec.containers]
+    return spec.node_selector, spec.node_affinity, spec.pod_affinity, spec.pod_anti_affinity, images
 
 
 def _metadata(pod: Pod) -> tuple[object, ...]:

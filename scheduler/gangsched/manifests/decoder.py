@@ -2,27 +2,28 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
 from functools import partial
 from typing import Any
 
 from gangsched.documents.errors import InputError, describe, found, printable
 from gangsched.manifests.context import BUILT_IN_CLASSES, Context, Defaults, RuntimeClass
-from gangsched.manifests.expansion import Expansion, Expansions
-from gangsched.manifests.facts import Facts, key_of_manifest
+from gangsched.manifests.expansion import Earlier, Expansion, Expansions
+from gangsched.manifests.facts import Facts, dig, key_of_manifest
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.kinds import CLASS_KINDS, Kind, kind_of
 from gangsched.manifests.lists import flattened, is_list
 from gangsched.manifests.marks import warn_of_marks
 from gangsched.manifests.metadata import Metadata, read_metadata
-from gangsched.manifests.observations import observe
+from gangsched.manifests.observations import observe, warn_of_edit
 from gangsched.manifests.odd_objects import read_odd
 from gangsched.manifests.own_annotations import warn_of_unread
 from gangsched.manifests.pods import PodReader
 from gangsched.manifests.server import is_from_server, trimmed_pod, wants_pods
 from gangsched.manifests.templates import Templates
 from gangsched.manifests.workloads.workload import Workload
-from gangsched_framework.objects import ClusterObject, CompositePodGroup, Pod, PodGroup, SelectorOwner
+from gangsched_framework.objects import ClusterObject, CompositePodGroup, Pod, PodGroup, PodSpec, SelectorOwner
 
 
 class Decoder:
@@ -102,6 +103,23 @@ class Decoder:
             error.where = error.where or where
             raise
 
+    @contextmanager
+    def reverting_classes(self) -> Iterator[None]:
+        """If the block raises, the classes, runtimes, LimitRanges and holds are as they were before it."""
+        context = self._context
+        classes = context.priority_classes.copy(), context.runtime_classes.copy(), context.training_runtimes.copy()
+        default = context.global_default
+        tables = {name: context.facts.get(name, {}).copy() for name in ("LimitRange", "holds")}
+        try:
+            yield
+        except BaseException:
+            context.priority_classes, context.runtime_classes, context.training_runtimes = classes
+            context.global_default = default
+            context.facts.update((name, table) for name, table in tables.items() if name in context.facts)
+            self._templates.forget()
+            self._pods.defaulted.clear()
+            raise
+
     def forget(self, kind: str, name: str, namespace: str = "") -> None:
         """An object was deleted: a priority class cannot be named any more, and a PodGroup's name is free."""
         if kind == "PodGroup":
@@ -148,6 +166,8 @@ class Decoder:
             if context.from_server:
                 Facts(context.facts).note_dump()
             return kind_of(context, manifest)
+        if context.from_server and not self.expansions.names_only:
+            warn_of_edit(context, manifest)
         Facts(context.facts).forget(key_of_manifest(manifest))
         if self.expansions.names_only:
             return None if manifest.get("kind") == "LimitRange" else kind_of(context, manifest)
@@ -170,6 +190,9 @@ class Decoder:
         return pod
 
     def _object(self, kind: Kind, manifest: Raw, now: int, current: ClusterObject | None) -> list[ClusterObject]:
+        if self.expansions is not None and self.expansions.names_only:
+            if (deleted := self._to_delete(kind, manifest, self.expansions)) is not None:
+                return deleted
         if kind.read is None and kind.expand is None:
             return [self._pod(kind, manifest, now, current)]
         if self._context.may_be_newer:
@@ -180,9 +203,6 @@ class Decoder:
         if meta.annotations:
             warn_of_unread(self._context, kind.scope.kind, meta.annotations)
         key = f"{kind.shape}/{meta.namespace}/{meta.name}"
-        if kind.expand is not None and self.expansions is not None and self.expansions.names_only:
-            self.expansions.add(Expansion(key))
-            return [SelectorOwner(kind.shape, meta.namespace, meta.name, None)] if kind.read else []
         objects: list[ClusterObject] = []
         if kind.read is not None:
             read = kind.read(self._context, manifest, meta)
@@ -192,13 +212,35 @@ class Decoder:
                 objects.append(read)
         if kind.expand is not None and self._expands(kind, manifest, meta):
             warn_of_marks(self._context, kind.scope.kind, meta.labels, meta.annotations)
-            uid, names = self.expansions.earlier(key) if self.expansions else ("", {})
-            meta = meta._replace(uid=uid or meta.uid)
-            objects += kind.expand(Workload(self._context, self._pods, manifest, meta, now, names))
+            earlier = self.expansions.earlier(key) if self.expansions else Earlier()
+            if earlier.workload and earlier.workload.uid:
+                meta = meta._replace(uid=earlier.workload.uid)
+            objects += kind.expand(Workload(self._context, self._pods, manifest, meta, now, earlier))
             if self.expansions is not None:
                 named = {**manifest, "metadata": {**manifest["metadata"], "name": meta.name}}
                 self.expansions.add(Expansion(key, meta.uid, named, tuple(objects)))
         return objects
+
+    def _to_delete(self, kind: Kind, manifest: Raw, expansions: Expansions) -> list[ClusterObject] | None:
+        """What a deletion needs of a pod, workload or runtime, whose spec does not matter. None for other kinds."""
+        context = self._context
+        if kind.shape not in ("Pod", "RuntimeClass", "TrainingRuntime") and kind.expand is None:
+            return None
+        if dig(manifest, "metadata", "generateName") and not dig(manifest, "metadata", "name"):
+            context.tell(f"{label_of(manifest)}: generateName names no object, so nothing is deleted; give its name")
+            return []
+        meta = read_metadata(context, kind.scope, manifest, 0, None)
+        if kind.shape == "Pod":
+            return [Pod(namespace=meta.namespace, name=meta.name, uid=meta.uid, spec=PodSpec())]
+        if kind.expand is not None:
+            expansions.add(Expansion(f"{kind.shape}/{meta.namespace}/{meta.name}"))
+            return [SelectorOwner(kind.shape, meta.namespace, meta.name, None)] if kind.read else []
+        if kind.shape == "RuntimeClass":
+            context.runtime_classes.pop(meta.name, None)
+            self._templates.forget()
+        else:
+            context.training_runtimes.pop(f"{meta.namespace}/{meta.name}", None)
+        return []
 
     def _expands(self, kind: Kind, manifest: Raw, meta: Metadata) -> bool:
         """Whether the object's pods are to be made: not when a controller has made them already."""

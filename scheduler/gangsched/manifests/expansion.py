@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from typing import Any
 
-from attrs import Factory, define, frozen
+from attrs import Factory, define, evolve, frozen
 
+from gangsched_framework.errors import InputError
 from gangsched_framework.objects import ClusterObject, Pod, SelectorOwner
 
 Identity = tuple[str, str, str]
@@ -38,25 +40,52 @@ class Expansion:
         return [obj for obj in self.objects if isinstance(obj, Pod)]
 
 
+@frozen
+class Earlier:
+    """What exists of a workload that is read again."""
+
+    workload: Expansion | None = None
+    names: Sequence[str] = ()
+    """The names of its pods, those to keep first."""
+    succeeded: Collection[str] = ()
+    """The names of its pods that have succeeded."""
+
+    def names_by_prefix(self) -> dict[str, list[str]]:
+        """The names to use again for each ``generateName``, the first choice last."""
+        by_prefix: dict[str, list[str]] = {}
+        for name in reversed(dict.fromkeys((*self.names, *self.succeeded))):
+            by_prefix.setdefault(name.rpartition("-")[0] + "-", []).append(name)
+        return by_prefix
+
+
 @define
 class Expansions:
-    """Collects the workloads of one read. ``applied`` gives the uid and the pod names that a workload already has."""
+    """Collects the workloads of one read. ``applied`` gives what the engine already has of a workload."""
 
-    applied: Callable[[str], tuple[str, Iterable[str]]]
+    applied: Callable[[str], Earlier] = lambda _: Earlier()
     names_only: bool = False
     """For a deletion: the workloads are listed and not expanded."""
     latest: dict[str, Expansion] = Factory(dict)
     superseded: list[Expansion] = Factory(list)
+    places: list[tuple[Sequence[ClusterObject], Callable[[], str]]] = Factory(list)
+    """The objects of each manifest in a file, and what finds its ``FILE:LINE``."""
 
-    def earlier(self, key: str) -> tuple[str, dict[str, list[str]]]:
-        """The uid to keep, and the names to use again for each ``generateName``, the first choice last."""
-        uid, names = self.applied(key)
+    def earlier(self, key: str) -> Earlier:
+        earlier = self.applied(key)
         if known := self.latest.get(key):
-            uid, names = known.uid, [*names, *(pod.name for pod in known.pods)]
-        by_prefix: dict[str, list[str]] = {}
-        for name in reversed(dict.fromkeys(names)):
-            by_prefix.setdefault(name[: name.rfind("-") + 1], []).append(name)
-        return uid, by_prefix
+            return evolve(earlier, workload=known, names=[*earlier.names, *(pod.name for pod in known.pods)])
+        return earlier
+
+    @contextmanager
+    def locating(self, objects: Sequence[ClusterObject]) -> Iterator[None]:
+        """Give an InputError the file and line of the manifest that made ``objects``."""
+        try:
+            yield
+        except InputError as error:
+            own = set(map(identity_of, objects))
+            lines = (line() for made, line in reversed(self.places) if not own.isdisjoint(map(identity_of, made)))
+            error.where = next(lines, "")
+            raise
 
     def add(self, expansion: Expansion) -> None:
         if known := self.latest.get(expansion.key):

@@ -69,11 +69,12 @@ def read_files(
     beside: Iterable[ClusterObject] = (),
     progress: Progress | None = None,
     first: Iterable[Source] = (),
+    known_nodes: Iterable[str] = (),
 ) -> Loaded:
     """Read manifests from ``paths``: files, directories (their *.yaml, *.yml, *.json in name order), ``-``; also .gz.
 
     A source may hold objects, lists, watch events or the output of ``kubectl cluster-info dump``.
-    The sources in ``first`` are read before the paths.
+    The sources in ``first`` are read before the paths. ``known_nodes`` are the names of nodes that exist already.
     Priority and runtime classes are known to all objects, wherever they stand. ``now``: engine time in nanoseconds.
     Objects given twice, nodes and parents of queues that are named and not there are warned about; ``beside`` are
     objects that will be there, too. Raises InputError with file and line, for an unknown class that a strict
@@ -89,7 +90,7 @@ def read_files(
             raise InputError(
                 "found no object; give YAML or JSON with apiVersion and kind", where=", ".join(map(shown, paths))
             )
-        objects = reading.objects(beside)
+        objects = reading.objects(beside, known_nodes)
     if unread := unread_folders(paths):
         more = f" ({len(unread) - 1} more)" if len(unread) > 1 else ""
         decoder.tell(f"{shown(unread[0])}: subfolders are not read; name them with -f{more}")
@@ -181,7 +182,7 @@ class _Reading:
                 entry = pod
         self._entries.append(None if event == "DELETED" else (place, entry))
 
-    def objects(self, beside: Iterable[ClusterObject]) -> list[ClusterObject]:
+    def objects(self, beside: Iterable[ClusterObject], known_nodes: Iterable[str]) -> list[ClusterObject]:
         entries = self._entries
         classes = {
             index: self._decode(entry[0], entry[1])
@@ -189,7 +190,7 @@ class _Reading:
             if entry and not isinstance(entry[1], Pod) and str(entry[1].get("kind")) in CLASS_KINDS
         }
         objects: list[ClusterObject] = []
-        doubts, links = Doubts(), Links(self._context)
+        doubts, links = Doubts(nodes=dict.fromkeys(known_nodes)), Links(self._context)
         hypernodes: dict[str, tuple[HyperNode, Callable[[], str], bool]] = {}
         for obj in beside:
             doubts.add(obj, "", str)
@@ -203,6 +204,8 @@ class _Reading:
             else:
                 decoded = classes[index] if index in classes else self._decode(place, content)
                 links.add(content, decoded, place.source.name)
+                if self._decoder.expansions is not None:
+                    self._decoder.expansions.places.append((decoded, place.line))
                 if decoded and isinstance(decoded[0], HyperNode):
                     hypernodes[decoded[0].name] = decoded[0], place.line, not is_from_server(content)
             for obj in decoded:

@@ -152,3 +152,142 @@ def test_a_trace_says_that_it_does_not_scale_a_workload_down(tmp_path):
     notes = []
     replay_trace(tmp_path / "t.jsonl", "1x8gpu", on_note=notes.append)
     assert sum("its earlier pods stay" in note for note in notes) == 1
+
+
+def manifest(kind, name, api="v1", **fields):
+    return {"apiVersion": api, "kind": kind, "metadata": {"name": name}, **fields}
+
+
+POD = manifest("Pod", "p", spec=template(1)["spec"])
+DEFAULTS = [
+    manifest("PriorityClass", "usual", "scheduling.k8s.io/v1", value=5, globalDefault=True),
+    manifest("LimitRange", "usual", spec={"limits": [{"type": "Container", "defaultRequest": {"memory": "1Gi"}}]}),
+]
+
+
+def dumped(obj, **meta):
+    return {**obj, "metadata": {**obj["metadata"], "uid": obj["metadata"]["name"], "resourceVersion": "1", **meta}}
+
+
+@pytest.fixture
+def dump(tmp_path):
+    """What ``kubectl get deploy,pods`` prints: the ReplicaSet in between is missing."""
+    owner = {"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "x-5d9c", "uid": "r", "controller": True}
+    meta = {"labels": {"app": "x", "pod-template-hash": "5d9c"}, "ownerReferences": [owner]}
+    pods = [dumped(manifest("Pod", f"x-5d9c-{end}", spec=template(1, nodeName="n")["spec"]), **meta) for end in "ab"]
+    items = [dumped(workload("apps/v1", "Deployment", 2)), *pods]
+    (tmp_path / "dump.json").write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": items}))
+    return tmp_path / "dump.json"
+
+
+def test_a_dumped_deployment_scales_and_keeps_its_running_pods(dump):
+    engine = cluster(dump)
+    for size in (2, 3, 3, 4, 2):
+        engine.apply(workload("apps/v1", "Deployment", size))
+        assert len(uids(engine)) == size
+        assert uids(engine) >= {"x-5d9c-a", "x-5d9c-b"}
+    assert engine.warnings == []
+
+
+def test_a_dumped_deployment_rolls_out_a_new_template(dump):
+    engine = cluster(dump)
+    engine.apply(workload("apps/v1", "Deployment", 2, cpu=2))
+    assert [pod.incoming.requested.milli_cpu for pod in engine.cluster.pods.values()] == [2000, 2000]
+    assert "are replaced" in engine.warnings[0]
+
+
+@pytest.mark.parametrize("name", ["deploy/x", "rs/x-5d9c", workload("apps/v1", "Deployment", 2)])
+def test_deleting_a_dumped_deployment_removes_its_pods(dump, name):
+    engine = cluster(dump)
+    engine.delete(name)
+    assert objects(engine) == {}
+
+
+def test_an_update_that_does_not_reach_a_dumps_pods_says_so(dump):
+    scaled = workload("apps/v1", "Deployment", 3)
+    assert "the edit changes no pod" in cluster(dump, dumped(scaled)).warnings[0]
+    assert "stay beside the new ones" in cluster(dump, scaled).warnings[0]
+
+
+@pytest.mark.parametrize("default", DEFAULTS)
+@pytest.mark.parametrize("api, kind", [("batch/v1", "Job"), ("apps/v1", "Deployment")])
+def test_a_default_that_was_added_since_is_no_new_template(api, kind, default):
+    engine = cluster(workload(api, kind, 2))
+    before = uids(engine)
+    engine.apply(default, workload(api, kind, 3))
+    assert before < uids(engine)
+
+
+def test_a_refused_apply_leaves_no_default_behind():
+    engine = cluster()
+    with pytest.raises(InputError):
+        engine.apply(*DEFAULTS, manifest("Pod", "bad", spec=3))
+    engine.apply(POD)
+    pod = engine.cluster.pods["default/p"]
+    assert (pod.priority, pod.incoming.requested.memory) == (0, 0)
+
+
+@pytest.mark.parametrize(
+    "changed", [workload("batch/v1", "Job", 2, cpu=2), {**POD, "spec": template(1, nodeName="m")["spec"]}]
+)
+def test_a_refused_update_names_its_file_and_line(changed, tmp_path):
+    engine, file = cluster(workload("batch/v1", "Job", 2), POD), tmp_path / "new.yaml"
+    file.write_text(f"# new\n---\n{json.dumps(changed)}")
+    with pytest.raises(InputError, match="cannot change") as raised:
+        engine.apply(file)
+    assert (raised.value.source, raised.value.line) == (str(file), 3)
+
+
+@pytest.mark.parametrize("mode", ["NonIndexed", "Indexed"])
+def test_a_job_runs_all_its_completions(mode):
+    spec = {"parallelism": 2, "completions": 5, "completionMode": mode, "template": template(1, restartPolicy="Never")}
+    engine, running, ended = cluster(job := manifest("Job", "x", "batch/v1", spec=spec)), [], []
+    while engine.bindings:
+        running.append(len(engine.bindings))
+        ended.append(max(engine.bindings))
+        engine.finish(ended[-1])
+        engine = engine.fork()
+        engine.run()
+    engine.apply(job)
+    assert (running, objects(engine)) == ([2, 2, 2, 2, 1], {})
+    assert [int(name.split("-")[1]) for name in ended] == [1, 2, 3, 4, 0]
+
+
+def test_a_finished_job_stays_finished():
+    engine = cluster(workload("batch/v1", "Job", 2))
+    engine.finish("x")
+    engine.apply(workload("batch/v1", "Job", 3))
+    assert (objects(engine), engine.warnings) == (
+        {},
+        ["Job/default/x: it has finished; delete it first to run it again"],
+    )
+
+
+def test_a_volcano_job_scales_to_zero_and_back():
+    engine = cluster()
+    for size in (2, 0, 3):
+        engine.apply(workload("batch.volcano.sh/v1alpha1", "Job", size))
+        engine.run()
+        assert len(engine.bindings) == size
+
+
+def test_pods_that_a_quota_holds_back_are_seen_and_can_be_named():
+    job = manifest("Job", "x", "batch/v1", spec={"parallelism": 3, "template": template(1, restartPolicy="Never")})
+    engine = cluster(manifest("ResourceQuota", "q", spec={"hard": {"pods": 1}}), job, POD)
+    assert [(len(job.pods), job.state) for job in engine.cluster.jobs.values()] == [
+        (3, "partly running"),
+        (1, "waiting"),
+    ]
+    engine.finish("x-00001")
+    engine.delete("p", "quota/q")
+    engine.apply(job)
+    engine.run()
+    assert list(engine.bindings) == ["default/x-00000", "default/x-00002"]
+
+
+def test_a_deletion_needs_only_the_name():
+    runtime = manifest("RuntimeClass", "vm", "node.k8s.io/v1", handler="vm", overhead={"podFixed": {"cpu": 1}})
+    engine = cluster(runtime, POD)
+    engine.delete(manifest("Pod", "p"), runtime, {**POD, "metadata": {"generateName": "p-"}})
+    assert (objects(engine), engine.decoder.context.runtime_classes) == ({}, {})
+    assert "nothing is deleted" in engine.warnings[0]

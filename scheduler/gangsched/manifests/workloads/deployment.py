@@ -8,6 +8,7 @@ from __future__ import annotations
 import hashlib
 import json
 
+from gangsched.manifests.facts import has_server_uid
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.selectors import label_selector
 from gangsched.manifests.validation.cluster import validate_selector
@@ -31,7 +32,7 @@ def expand_deployment(workload: Workload) -> list[ClusterObject]:
     if spec.get("paused"):
         workload.unmodelled("spec.paused")
     template = spec.get("template") or {}
-    digest = _hash(template)
+    digest = _earlier_hash(workload, template) or _hash(template)
     name = f"{meta.name}-{digest}"
     member = Member(generate_name=f"{name}-", labels={HASH_LABEL: digest})
     owner = Owner("apps/v1", "ReplicaSet", name)
@@ -43,6 +44,16 @@ def expand_deployment(workload: Workload) -> list[ClusterObject]:
         SelectorOwner("ReplicaSet", meta.namespace, name, chosen),
         *with_min_member(workload, pods, meta.name, meta.annotations),
     ]
+
+
+def _earlier_hash(workload: Workload, template: Raw) -> str:
+    """The pods of a dump keep their cluster's hash, or scaling the Deployment would replace them all."""
+    old = workload.earlier.workload
+    if old is None or not old.pods:
+        return ""
+    newest = max(old.pods, key=lambda pod: pod.creation_timestamp)
+    same = has_server_uid(newest) if old.manifest is None else old.manifest["spec"].get("template") == template
+    return newest.labels.get(HASH_LABEL, "") if same else ""
 
 
 def _hash(template: Raw) -> str:

@@ -5,13 +5,15 @@ The PodGroup bears the name of the job; a real controller appends a hash.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import islice
 from typing import Any
 
 from attrs import evolve
 
 from gangsched.documents.errors import Step, describe, found, missing, not_one_of
 from gangsched.manifests.context import GROUPS
+from gangsched.manifests.facts import dig, items_at
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.workloads.gangs import with_min_member
 from gangsched.manifests.workloads.workload import Member, Owner, Workload
@@ -54,7 +56,8 @@ def job_pods(
         workload.unmodelled("spec.managedBy")
     if workload.suspended(spec, *path):
         pods = 0
-    members = _members(spec, name, pods, {**_labels(workload, name), **(labels or {})}, annotations or {})
+    indexes = _indexes(workload, spec, name, pods)
+    members = _members(spec, name, indexes, {**_labels(workload, name), **(labels or {})}, annotations or {})
     owner = Owner(API_VERSION, "Job", name)
     return workload.pods(spec.get("template"), (*path, "template"), members, owner, defaults=defaults)
 
@@ -73,10 +76,26 @@ def _pod_count(workload: Workload, spec: Raw, path: tuple[Step, ...]) -> int:
     return min(parallelism, completions)
 
 
+def _indexes(workload: Workload, spec: Raw, name: str, pods: int) -> Iterable[int]:
+    """The completions to run now: if they cannot all run at once, the lowest that have not succeeded."""
+    completions = spec.get("completions") or 0
+    if completions <= pods:
+        return range(pods)
+    if spec.get("completionMode") == "Indexed":
+        return islice((index for index in range(completions) if not workload.take_succeeded(f"{name}-{index}-")), pods)
+    return range(workload.take_succeeded(f"{name}-"), completions)[:pods]
+
+
+def has_later_completions(manifest: Raw) -> bool:
+    """Whether a Job, or one of a JobSet, has more completions than it runs at once."""
+    specs = (dig(each, "template", "spec") for each in items_at(manifest, "spec", "replicatedJobs"))
+    return any((dig(spec, "completions") or 0) > (dig(spec, "parallelism") or 1) for spec in (manifest["spec"], *specs))
+
+
 def _members(
-    spec: Raw, name: str, pods: int, labels: Mapping[str, str], annotations: Mapping[str, str]
+    spec: Raw, name: str, indexes: Iterable[int], labels: Mapping[str, str], annotations: Mapping[str, str]
 ) -> Iterator[Member]:
-    for index in range(pods):
+    for index in indexes:
         if spec.get("completionMode") == "Indexed":
             number = {INDEX: str(index)}
             yield Member("", f"{name}-{index}-", {**labels, **number}, {**annotations, **number})

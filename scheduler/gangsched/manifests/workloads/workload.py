@@ -9,6 +9,7 @@ from attrs import define, field, frozen
 
 from gangsched.documents.errors import InputError, Step, describe, found, missing
 from gangsched.manifests.context import Context
+from gangsched.manifests.expansion import Earlier
 from gangsched.manifests.fields import Raw, texts
 from gangsched.manifests.groups import read_pod_group
 from gangsched.manifests.marks import KUEUE_QUEUE, warn_of_marks
@@ -49,9 +50,13 @@ class Workload:
     manifest: Raw
     meta: Metadata
     now: int
-    names: dict[str, list[str]] = field(factory=dict)
+    earlier: Earlier = field(factory=Earlier)
+    _names: dict[str, list[str]] = field(init=False)
     """By ``generateName``: the names of the pods that the workload already has. They are used before new ones."""
     _pods: int = field(default=0, init=False)
+
+    def __attrs_post_init__(self) -> None:
+        self._names = self.earlier.names_by_prefix()
 
     @property
     def spec(self) -> Raw:
@@ -124,8 +129,14 @@ class Workload:
         self.reserve(count, *path, "replicas")
         return self.pods(template, (*path, "template"), map(member, range(count)), self.owner)
 
+    def take_succeeded(self, prefix: str) -> int:
+        """How many pods of this ``generateName`` have succeeded. The expansion then leaves their names out."""
+        names = self._names.get(prefix, [])
+        self._names[prefix] = [name for name in names if name not in self.earlier.succeeded]
+        return len(names) - len(self._names[prefix])
+
     def _name(self, member: Member) -> dict[str, str]:
-        if known := self.names.get(member.generate_name):
+        if known := self._names.get(member.generate_name):
             return {"name": known.pop()}
         return {"name": member.name} if member.name else {"generateName": member.generate_name}
 
