@@ -71,7 +71,7 @@ def test_a_pod_reads_as_it_is_written() -> None:
 
 POD, NODE, GROUP = make_pod("p"), make_node("n"), make_pod_group("g")
 EFFECTS = "'NoSchedule', 'PreferNoSchedule', 'NoExecute'"
-RESOURCES = "cpu, memory, ephemeral-storage, hugepages-* or a name with a domain such as example.com/gpu"
+RESOURCES = "cpu, memory, ephemeral-storage, gpu, hugepages-* or a name with a domain such as example.com/gpu"
 
 MISTAKES: dict[str, tuple[Callable[[], object], str]] = {
     "a misspelt effect": (
