@@ -25,9 +25,9 @@ from gangsched_framework.policies import (
     PodDisruptionBudget,
     PriorityClass,
     Queue,
+    ResourceQuota,
     SelectorOwner,
 )
-from gangsched_framework.resource_quota import ResourceQuota
 from gangsched_framework.resources import NOTHING, PodRequests, Resources, StatusAmounts
 from gangsched_framework.values import UNSET, value
 

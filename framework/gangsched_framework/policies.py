@@ -6,7 +6,7 @@ from collections.abc import Mapping
 
 from attrs import frozen
 
-from gangsched_framework.pod_spec import LabelSelector
+from gangsched_framework.pod_spec import LabelSelector, Requirement
 from gangsched_framework.values import UNSET
 
 PREEMPT_LOWER_PRIORITY = "PreemptLowerPriority"
@@ -36,6 +36,22 @@ class PodDisruptionBudget:
     selector: LabelSelector | None
     disruptions_allowed: int = 0
     disrupted: frozenset[str] = frozenset()
+
+
+@frozen
+class ResourceQuota:
+    """Amounts are nano-units by the quota's own names, such as ``requests.cpu``. ``used`` is None without a status.
+
+    ``scopes`` holds ``spec.scopes`` and the scope selector. ``used_elsewhere`` is the part of ``used`` that the pods
+    read with the quota do not explain; None if the quota was read alone.
+    """
+
+    namespace: str
+    name: str
+    hard: Mapping[str, int] = {}
+    used: Mapping[str, int] | None = None
+    scopes: tuple[Requirement, ...] = ()
+    used_elsewhere: Mapping[str, int] | None = None
 
 
 @frozen

@@ -1,56 +1,39 @@
-"""ResourceQuota, and what a pod uses of one."""
+"""What a pod uses of a ResourceQuota."""
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Mapping
-from typing import TYPE_CHECKING
+from collections.abc import Iterable
 
-from attrs import evolve, frozen
+from attrs import evolve
 
+from gangsched_framework.objects import Group, Pod, ResourceQuota
 from gangsched_framework.pod_requests import amounts_of_pod, containers_need
-from gangsched_framework.pod_spec import LabelSelector, PodSpec, Requirement
+from gangsched_framework.pod_spec import LabelSelector, PodSpec
 from gangsched_framework.quantity import UNIT
 from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, MEMORY, PODS
 
-if TYPE_CHECKING:
-    from gangsched_framework.objects import Group, Pod
+
+def covers(quota: ResourceQuota, pod: Pod) -> bool:
+    """Whether the pod counts. It is taken to have no affinity across namespaces."""
+    if pod.namespace != quota.namespace or pod.terminal:
+        return False
+    if not quota.scopes:
+        return True
+    requested = pod.incoming.requested
+    lifetime = "NotTerminating" if pod.spec.active_deadline is None else "Terminating"
+    facts = {lifetime: "", "NotBestEffort" if requested.milli_cpu or requested.memory else "BestEffort": ""}
+    if pod.priority_class_name:
+        facts["PriorityClass"] = pod.priority_class_name
+    return LabelSelector((), quota.scopes).matches(facts)
 
 
-@frozen
-class ResourceQuota:
-    """Amounts are nano-units by the quota's own names, such as ``requests.cpu``. ``used`` is None without a status.
-
-    ``scopes`` holds ``spec.scopes`` and the scope selector. ``used_elsewhere`` is the part of ``used`` that the pods
-    read with the quota do not explain; None if the quota was read alone.
-    """
-
-    namespace: str
-    name: str
-    hard: Mapping[str, int] = {}
-    used: Mapping[str, int] | None = None
-    scopes: tuple[Requirement, ...] = ()
-    used_elsewhere: Mapping[str, int] | None = None
-
-    def covers(self, pod: Pod) -> bool:
-        """Whether the pod counts. It is taken to have no affinity across namespaces."""
-        if pod.namespace != self.namespace or pod.terminal:
-            return False
-        if not self.scopes:
-            return True
-        requested = pod.incoming.requested
-        lifetime = "NotTerminating" if pod.spec.active_deadline is None else "Terminating"
-        facts = {lifetime: "", "NotBestEffort" if requested.milli_cpu or requested.memory else "BestEffort": ""}
-        if pod.priority_class_name:
-            facts["PriorityClass"] = pod.priority_class_name
-        return LabelSelector((), self.scopes).matches(facts)
-
-    def used_with(self, pods: Iterable[Pod]) -> Counter[str]:
-        """What the quota controller would report while ``pods`` exist."""
-        counted = quota_usage(filter(self.covers, pods))
-        if self.used_elsewhere is None:
-            return counted | Counter(self.used)
-        return counted + Counter(self.used_elsewhere)
+def used_with(quota: ResourceQuota, pods: Iterable[Pod]) -> Counter[str]:
+    """What the quota controller would report while ``pods`` exist."""
+    counted = quota_usage(pod for pod in pods if covers(quota, pod))
+    if quota.used_elsewhere is None:
+        return counted | Counter(quota.used)
+    return counted + Counter(quota.used_elsewhere)
 
 
 def quota_usage(pods: Iterable[Pod]) -> Counter[str]:

@@ -865,8 +865,8 @@ MUTATIONS: tuple[Mutation, ...] = (
     _framework(
         "volcano/infos",
         "a job is ready one task below its minimum",
-        "best_effort >= self.min_available",
-        "best_effort >= self.min_available - 1",
+        "best_effort >= self.min_available\n\n    @property\n    def role_minimums",
+        "best_effort >= self.min_available - 1\n\n    @property\n    def role_minimums",
     ),
     _queue("wakeup/wake", "a release retries no job", "backlog.release()", "pass"),
     _queue(

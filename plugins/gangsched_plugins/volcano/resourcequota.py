@@ -7,7 +7,7 @@ from collections.abc import Mapping
 
 from gangsched_framework.objects import POD, ResourceQuota
 from gangsched_framework.quantity import UNIT
-from gangsched_framework.resource_quota import created_on_admission, quota_usage
+from gangsched_framework.resource_quota import created_on_admission, quota_usage, used_with
 from gangsched_framework.resources import MEMORY
 from gangsched_framework.volcano import (
     PERMIT,
@@ -44,7 +44,7 @@ class Quotas(InTreePlugin):
             for job in self._session.jobs.values():
                 held_back = job.phase == PENDING and created_on_admission(job.group)
                 pods += [task.pod for task in job.tasks if task.node_name or not held_back]
-            self._used[namespace] = [quota.used_with(pods) for quota in self._quotas[namespace]]
+            self._used[namespace] = [used_with(quota, pods) for quota in self._quotas[namespace]]
         return self._used[namespace]
 
     def _enqueueable(self, job: JobInfo) -> Vote:

@@ -13,8 +13,7 @@ from gangsched.engine.placing.pod_algorithm import PodAlgorithm
 from gangsched.engine.scheduler import Scheduler
 from gangsched_framework.columns import ColumnarPlugin, ParticularColumns
 from gangsched_framework.framework import Framework
-from gangsched_framework.objects import EntityKey, HyperNode, Node, Pod, PriorityClass, Queue
-from gangsched_framework.resource_quota import ResourceQuota
+from gangsched_framework.objects import EntityKey, HyperNode, Node, Pod, PriorityClass, Queue, ResourceQuota
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.volcano import Diagnosis, Session
 from gangsched_framework.volcano.tiers import VOLCANO, VolcanoConfig

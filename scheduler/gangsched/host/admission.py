@@ -13,8 +13,8 @@ from gangsched.engine.scheduler import Scheduler
 from gangsched.manifests.context import Context
 from gangsched.manifests.facts import ORDERED, SUSPENDED, Facts, has_server_uid, workload_key
 from gangsched.manifests.limit_range import limit_violations
-from gangsched_framework.objects import ClusterObject, Pod, PodSpec
-from gangsched_framework.resource_quota import ResourceQuota, created_on_admission, quota_usage
+from gangsched_framework.objects import ClusterObject, Pod, PodSpec, ResourceQuota
+from gangsched_framework.resource_quota import covers, created_on_admission, quota_usage, used_with
 from gangsched_framework.volcano.infos import PENDING
 from gangsched_framework.volcano.tiers import VOLCANO
 
@@ -58,7 +58,7 @@ class Admission:
         if pod.node_name or pod.terminal or has_server_uid(pod) or self._core.pod(pod.key) is not None:
             self.held.pop(pod.key, None)
             return False
-        covered = any(quota.covers(pod) for quota in quotas.values())
+        covered = any(covers(quota, pod) for quota in quotas.values())
         if not (covered or pod.key in self.held or self.rules().obstacle(pod)):
             return False
         if pod.scheduler_name == VOLCANO and self._core.volcano is None:
@@ -93,12 +93,12 @@ class Rules:
         self._violations: dict[tuple[str, PodSpec], str] = {}
 
     def quotas_of(self, pod: Pod) -> list[ResourceQuota]:
-        return [quota for quota in self._core.world.resource_quotas.values() if quota.covers(pod)]
+        return [quota for quota in self._core.world.resource_quotas.values() if covers(quota, pod)]
 
     def used(self, quota: ResourceQuota) -> Counter[str]:
         key = quota.namespace, quota.name
         if key not in self._used:
-            self._used[key] = quota.used_with(self._core.world.pods.values())
+            self._used[key] = used_with(quota, self._core.world.pods.values())
         return self._used[key]
 
     def charge(self, pod: Pod) -> None:

@@ -26,9 +26,8 @@ from gangsched.manifests.observations import observe
 from gangsched.manifests.server import is_from_server
 from gangsched.manifests.workloads.job import has_later_completions
 from gangsched_framework.errors import GangschedError
-from gangsched_framework.objects import POD_GROUP, ClusterObject, Group, Node, Pod
+from gangsched_framework.objects import POD_GROUP, ClusterObject, Group, Node, Pod, ResourceQuota
 from gangsched_framework.plain import plain_document
-from gangsched_framework.resource_quota import ResourceQuota
 from gangsched_framework.resources import NOTHING
 
 Source = str | os.PathLike[str] | Mapping[str, Any] | ClusterObject

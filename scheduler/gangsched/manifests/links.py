@@ -17,8 +17,14 @@ from gangsched.manifests.groups import COSCHEDULING_API
 from gangsched.manifests.kinds import WORKLOAD_KINDS
 from gangsched.manifests.server import is_from_server, wants_pods
 from gangsched.manifests.uncreated import is_suspended, reports_pods, uncreated
-from gangsched_framework.objects import ClusterObject, CompositePodGroup, Pod, PodDisruptionBudget, PodGroup
-from gangsched_framework.resource_quota import ResourceQuota
+from gangsched_framework.objects import (
+    ClusterObject,
+    CompositePodGroup,
+    Pod,
+    PodDisruptionBudget,
+    PodGroup,
+    ResourceQuota,
+)
 
 _KEPT_OF_NAME = 40
 """Characters of a workload's name that remain when a controller shortens the name of a pod."""

@@ -11,9 +11,9 @@ from gangsched.manifests.context import Context
 from gangsched.manifests.facts import has_server_uid
 from gangsched.manifests.fields import Raw, part
 from gangsched.manifests.metadata import Metadata
-from gangsched_framework.objects import ClusterObject, Pod
+from gangsched_framework.objects import ClusterObject, Pod, ResourceQuota
 from gangsched_framework.pod_spec import Requirement
-from gangsched_framework.resource_quota import ResourceQuota, quota_usage
+from gangsched_framework.resource_quota import covers, quota_usage
 
 
 def read_resource_quota(_context: Context, manifest: Raw, meta: Metadata) -> ResourceQuota:
@@ -42,5 +42,5 @@ def relate_quotas(objects: list[ClusterObject]) -> None:
         if isinstance(obj, Pod) and (obj.node_name or has_server_uid(obj)):  # the others are not created yet
             pods.setdefault(obj.namespace, []).append(obj)
     for at, quota in quotas.items():
-        explained = quota_usage(filter(quota.covers, pods.get(quota.namespace, ())))
+        explained = quota_usage(pod for pod in pods.get(quota.namespace, ()) if covers(quota, pod))
         objects[at] = evolve(quota, used_elsewhere=dict(Counter(quota.used) - explained))

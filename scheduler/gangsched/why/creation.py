@@ -13,8 +13,8 @@ from gangsched.why.jobs import Goal
 from gangsched.why.kueue import local_queue, quota_lines
 from gangsched.why.queues import budget_holders
 from gangsched.why.wording import counted, listed, quota_number
-from gangsched_framework.objects import Pod
-from gangsched_framework.resource_quota import ResourceQuota, quota_usage
+from gangsched_framework.objects import Pod, ResourceQuota
+from gangsched_framework.resource_quota import covers, quota_usage
 
 SUSPENDED_TEXT = "it is suspended (suspend: true), so it has no pods."
 
@@ -55,7 +55,7 @@ def _over_quota(cluster: Cluster, goal: Goal, needed: list[Pod], quota: Resource
     summary = f"ResourceQuota {quota.name} refuses {len(refused):,} of the {counted(len(needed), 'pod')} it needs:"
     summary += f" {name} would be {used} + {more}, above the limit of {hard}."
     users: Counter[str] = Counter()
-    for pod in filter(quota.covers, cluster.view.pods.values()):
+    for pod in (each for each in cluster.view.pods.values() if covers(quota, each)):
         users[cluster.jobs.of_pod(pod).name] += quota_usage([pod])[name]
     others = [f"{job} ({quota_number(name, n)})" for job, n in users.most_common() if n and job != goal.job.name]
     return Finding("quota", summary, [f"The quota is used by {listed(others)}."] if others else [], goal.group, needed)
