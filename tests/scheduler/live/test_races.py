@@ -95,6 +95,12 @@ def test_a_pod_is_told_once_that_its_group_is_absent():
     assert live.run(11) == {"a": "n1"}
 
 
+def test_a_pod_is_told_once_that_its_gang_is_too_small():
+    live = SteppedHost(*nodes(1), *job("g", 2)[:2])
+    assert live.settle() == {}
+    assert ["waiting for minCount pods" in each.note for each in live.events] == [True]
+
+
 def test_a_pod_may_join_its_group_later():
     group, first, second = job("g", 2, cpu=4)
     live = SteppedHost(group, first, pod("g-1", cpu=4))
