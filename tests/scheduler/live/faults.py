@@ -13,7 +13,7 @@ from pathlib import Path
 from gangsched.cli.main import main
 from gangsched.live import cache, client, evictor
 from tests.claim_manifests import node
-from tests.scheduler.live.control_plane import PODS
+from tests.scheduler.live.control_plane import LEASES, PODS
 from tests.scheduler.live.objects import COSCHEDULING, VOLCANO, job, pod
 from tests.scheduler.live.proxy import FaultyProxy
 
@@ -28,7 +28,7 @@ def _schedule(kubeconfig, log):
     cache._COMPACT_AFTER = 0
     for stream in (1, 2):
         os.dup2(os.open(log, os.O_WRONLY | os.O_APPEND), stream)
-    main(["schedule", "--allow-preemption", "--lease-seconds", "3", "--kubeconfig", kubeconfig])
+    main(["schedule", "--allow-preemption", "--lease-seconds", "6", "--kubeconfig", kubeconfig])
 
 
 class FaultRun:
@@ -85,6 +85,7 @@ class FaultRun:
         time.sleep(0.2)
         if not self.scheduler.is_alive():
             assert self.scheduler.exitcode in (-9, 2)  # 2: it could not read the cluster at its start
+            self.plane.delete(LEASES)  # else most faults would pass while the Lease expires
             self._start()
         self.pods = self.plane.items(PODS)
         assert min(self._free().values()) >= 0, f"a node is overcommitted: {self._free()}"

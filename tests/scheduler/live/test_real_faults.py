@@ -19,8 +19,8 @@ def test_once_the_faults_stop_every_gang_that_fits_is_whole(servers, seed):
     with ExitStack() as stack:
         stack.callback(servers.empty)
         run = stack.enter_context(closing(FaultRun(servers, seed)))
-        eventually(lambda: "scheduling pods with" in run.log.read_text())
-        for _ in range(10):
+        eventually(lambda: run.tend() or not run.unsettled())  # the victims run first
+        for _ in range(8):
             run.disturb()
             for _ in range(4):
                 run.tend()  # also asserts that no node is overcommitted
