@@ -144,6 +144,7 @@ def test_a_stateful_set_uses_existing_claims_and_creates_the_others(scheduler):
     meta = {"labels": {"app": "db"}, "annotations": {"volcano.sh/task-spec": "db"}}
     template = {"metadata": meta, "spec": pod("", group="g", schedulerName=scheduler)["spec"]}
     spec = {"replicas": 2, "selector": {"matchLabels": {"app": "db"}}, "template": template}
+    spec["podManagementPolicy"] = "Parallel"  # OrderedReady would never create the gang's second pod
     database = manifest("apps/v1", "StatefulSet", "db", spec=spec | {"volumeClaimTemplates": [pvc("data")]})
     engine = cluster(pv("v", "n3"), pv("w", "n2"), pvc("data-db-0", volumeName="v"), gang("g", 2), database)
     assert (outcome(engine, "db-0"), outcome(engine, "db-1")) == ("n3", "n2")

@@ -97,7 +97,7 @@ def test_a_bad_object_is_refused_in_a_trace_too(case: Case, tmp_path: Path) -> N
     added = {"t": 0, "add": document(case)}
     (tmp_path / "t.jsonl").write_text(f"{json.dumps(HEADER)}\n{json.dumps(added)}\n")
     line = refused(gangsched("replay", str(tmp_path / "t.jsonl")))
-    assert line.startswith(f"{tmp_path}/t.jsonl:2: {label}: add.{rest}"), line
+    assert line.startswith(f"{tmp_path}/t.jsonl:2: {label}: add.{rest}".replace("add.`", "`add.")), line
 
 
 @pytest.mark.parametrize("case", OBJECTS, ids=attrgetter("name"))

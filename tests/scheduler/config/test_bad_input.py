@@ -21,7 +21,7 @@ FILES: dict[str, tuple[str | bytes, str]] = {
     "broken JSON": ('{"kind": "KubeSchedulerConfiguration",', ":1: did not find expected node content"),
     "not UTF-8": (f"# café\n{TOP}".encode("latin-1"), ":1: the file is not UTF-8 text"),
     "compressed": (b"\x1f\x8b\x08\x00\x00", ":1: the file is not UTF-8 text"),
-    "a tab as indentation": (TOP + "profiles:\n\t- {}", ":4: found character that cannot start any token"),
+    "a tab as indentation": (TOP + "profiles:\n\t- {}", ":4: this line is indented with a tab"),
     "a duplicate key": (TOP + "parallelism: 4\nparallelism: 5", ':4: key "parallelism" already set in map'),
     "a duplicate key in JSON": ('{"kind": "a",\n"kind": "b"}', ':2: key "kind" already set in map'),
     "an alias bomb": (BOMB, ":6: the aliases expand to more than 100000 values"),

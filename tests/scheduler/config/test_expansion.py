@@ -151,8 +151,8 @@ BUILD_ERRORS = {
         'ScorePlugin "Pakker" does not exist',
     ),
     "an unknown plugin at multiPoint is missed at the first point built": (
-        "multiPoint: {enabled: [{name: Coscheduling}]}",
-        'PreFilterPlugin "Coscheduling" does not exist',
+        "multiPoint: {enabled: [{name: Vendor}]}",
+        'PreFilterPlugin "Vendor" does not exist',
     ),
     "a plugin at a point it does not serve": (
         "score: {enabled: [{name: NodeName}]}",

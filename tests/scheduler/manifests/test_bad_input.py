@@ -285,7 +285,7 @@ OBJECTS = [
     Case(
         "a part of a huge page",
         changed(POD, "      requests:", "      limits: {cpu: 1, hugepages-2Mi: 3Mi}\n      requests:"),
-        "in.yaml:10: Pod/web-0: spec.containers[0].resources.limits.hugepages-2Mi: found a part of a page, allowed a multiple of 2Mi",
+        "in.yaml:10: Pod/web-0: spec.containers[0].resources.limits.hugepages-2Mi: found an amount that is not a whole number of huge pages, allowed a multiple of 2Mi",
     ),
     Case(
         "huge pages of no size",

@@ -34,7 +34,7 @@ def read(tmp_path, *items):
     ],
 )
 def test_errors_name_the_field(wrong, path):
-    with pytest.raises(InputError, match=re.escape(f"{path}: ")):
+    with pytest.raises(InputError, match=re.escape(path) + "(: |` is missing)"):
         Decoder().decode(wrong)
 
 

@@ -75,7 +75,7 @@ def _validate_pages(name: str, amount: int, field: str) -> None:
     if size <= 0 or size % UNIT:
         raise found(f"pages of {printable(text)}", "a size of pages such as hugepages-2Mi", field, name)
     if amount % size:
-        raise found("a part of a page", f"a multiple of {text}", field, name)
+        raise found("an amount that is not a whole number of huge pages", f"a multiple of {text}", field, name)
 
 
 def _huge_pages_need_company(limits: Mapping[str, int], requests: Mapping[str, int]) -> None:
