@@ -13,6 +13,8 @@ PREEMPT_LOWER_PRIORITY = "PreemptLowerPriority"
 QUEUE_NAME = "scheduling.volcano.sh/queue-name"
 """Annotation of a pod or of the root of its tree: the Queue it belongs to."""
 DEFAULT_QUEUE = "default"
+NODE_GROUP = "volcano.sh/nodegroup-name"
+"""Label of a node: the group that a Queue's affinity names."""
 TASK_NAME = "volcano.sh/task-spec"
 """Annotation or label of a pod: its task, which ``PodGroup.min_task_member`` counts by."""
 

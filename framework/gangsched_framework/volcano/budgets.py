@@ -4,8 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from gangsched_framework.objects import PodDisruptionBudget
+from gangsched_framework.objects import Pod, PodDisruptionBudget
 from gangsched_framework.volcano.infos import TaskInfo
+
+
+def counts_for(budget: PodDisruptionBudget, pod: Pod) -> bool:
+    """Whether the budget selects the pod, and does not count it as gone already."""
+    near = pod.namespace == budget.namespace and pod.name not in budget.disrupted
+    return near and budget.selector is not None and budget.selector.matches(pod.labels)
 
 
 def over_budget(
@@ -14,8 +20,6 @@ def over_budget(
     """The victims for which a budget has no disruption left, if they are evicted in this order."""
     found: dict[TaskInfo, PodDisruptionBudget] = {}
     for budget in budgets:
-        if budget.selector is not None:
-            near = (t for t in victims if t.pod.namespace == budget.namespace and t.pod.name not in budget.disrupted)
-            selected = [task for task in near if budget.selector.matches(task.pod.labels)]
-            found.update(dict.fromkeys(selected[max(budget.disruptions_allowed, 0) :], budget))
+        selected = [task for task in victims if counts_for(budget, task.pod)]
+        found.update(dict.fromkeys(selected[max(budget.disruptions_allowed, 0) :], budget))
     return found

@@ -109,7 +109,8 @@ class Diagnosis:
     maps the pods that had found a node, before the gang fell short, to that node. ``vetoes`` is filled by
     ``VolcanoScheduler.diagnose`` and while tracing. Only ``diagnose`` fills ``kept``: the status, Pipelined or
     Allocated, of each pod that held a node to the end of the session and was not bound. ``warnings`` names the
-    surprising rules of Volcano that decide about the job.
+    surprising rules of Volcano that decide about the job. ``topology_limit``, filled like ``vetoes``, names the best
+    HyperNode of a job that would not start without its topology either.
     """
 
     refusals: dict[str, Refusal] = field(factory=dict)
@@ -119,6 +120,7 @@ class Diagnosis:
     kept: dict[str, str] = field(factory=dict)
     shortfall: Shortfall | None = None
     warnings: list[str] = field(factory=list)
+    topology_limit: str = ""
 
     @property
     def cause(self) -> Refusal | None:

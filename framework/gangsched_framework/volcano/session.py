@@ -6,11 +6,11 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from operator import attrgetter
 from typing import Any, Protocol
 
-from attrs import define, field
+from attrs import define, evolve, field
 
 from gangsched_framework.accounting.vectors import Vector
 from gangsched_framework.handle import Handle
-from gangsched_framework.objects import Condition, EntityKey, ResourceQuota
+from gangsched_framework.objects import Condition, EntityKey, PodDisruptionBudget, ResourceQuota
 from gangsched_framework.volcano.callbacks import Callbacks
 from gangsched_framework.volcano.infos import JobInfo, NodeInfo, QueueInfo, TaskInfo
 from gangsched_framework.volcano.reasons import Diagnosis, Refusal, natural
@@ -34,6 +34,7 @@ class ClusterInfo:
     topology: Topology = field(factory=Topology)
     resource_quotas: Mapping[str, ResourceQuota] = field(factory=dict)
     has_sub_groups: bool = False
+    disruptions: Mapping[tuple[str, str], int] = field(factory=dict)
 
 
 class Session(Callbacks):
@@ -91,6 +92,17 @@ class Session(Callbacks):
     def resource_quotas(self) -> Mapping[str, ResourceQuota]:
         """By ``namespace/name``."""
         return self._cluster.resource_quotas
+
+    @property
+    def disruption_budgets(self) -> list[PodDisruptionBudget]:
+        """With what they still allow after the evictions of earlier sessions."""
+        used = self._cluster.disruptions
+        return [
+            evolve(each, disruptions_allowed=max(0, each.disruptions_allowed - used[each.namespace, each.name]))
+            if (each.namespace, each.name) in used
+            else each
+            for each in self._handle.disruption_budgets
+        ]
 
     def amounts(self, vector: Sequence[float]) -> dict[str, float]:
         """An amount by resource name, in CPUs, bytes and pieces. Zeros are left out."""

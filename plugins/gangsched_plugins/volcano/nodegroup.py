@@ -8,7 +8,7 @@ from functools import lru_cache
 from typing import Any, ClassVar
 
 from gangsched_framework.accounting.vectors import Vector, minus, plus, written_amounts
-from gangsched_framework.policies import NodeGroupAffinity
+from gangsched_framework.policies import NODE_GROUP, NodeGroupAffinity
 from gangsched_framework.quantity import parse_amount
 from gangsched_framework.status import Status, unresolvable
 from gangsched_framework.volcano import (
@@ -20,7 +20,6 @@ from gangsched_framework.volcano import (
 from gangsched_framework.volcano.infos import HOLDING, PIPELINED
 from gangsched_plugins.volcano.base import InTreePlugin
 
-_GROUP = "volcano.sh/nodegroup-name"
 _LIMITS = "volcano.sh/nodegroup-resource-limits"
 _NO_AFFINITY = NodeGroupAffinity()
 _UNLABELLED = unresolvable("node group label not found")
@@ -55,7 +54,7 @@ class NodeGroup(InTreePlugin):
 
     def _predicate(self, task: TaskInfo, node: NodeInfo) -> Status | None:
         """A group must be named to be allowed. Naming it in the preferred anti-affinity allows it too."""
-        queue, group = task.job.queue, node.node.labels.get(_GROUP)
+        queue, group = task.job.queue, node.node.labels.get(NODE_GROUP)
         affinity, limits = self._affinity(queue), _parse_limits(queue.queue.annotations.get(_LIMITS) or "{}")
         if limits is None:
             return _INVALID
@@ -73,7 +72,7 @@ class NodeGroup(InTreePlugin):
         return None
 
     def _score(self, task: TaskInfo, node: NodeInfo) -> float:
-        affinity, group = self._affinity(task.job.queue), node.node.labels.get(_GROUP)
+        affinity, group = self._affinity(task.job.queue), node.node.labels.get(NODE_GROUP)
         if group in affinity.avoided:
             return -1.0
         score = 100.0 if group in affinity.required else 0.0
@@ -94,7 +93,7 @@ class NodeGroup(InTreePlugin):
     def _count(self, task: TaskInfo, sign: int) -> None:
         held = self._held.get(task.job.queue)
         if held is not None and (node := self._session.node(task.node_name)) is not None:
-            group = node.node.labels.get(_GROUP)
+            group = node.node.labels.get(NODE_GROUP)
             held[group] = (plus if sign > 0 else minus)(held.get(group, ()), task.request)
 
     def on_session_close(self, session: Session) -> None:

@@ -17,7 +17,7 @@ class Pdb(InTreePlugin):
     name = "pdb"
 
     def on_session_open(self, session: Session) -> None:
-        self._budgets = [each for each in self.handle.disruption_budgets if each.selector and not each.selector.empty]
+        self._budgets = [each for each in session.disruption_budgets if each.selector and not each.selector.empty]
         self._unlabelled: dict[JobInfo, TaskInfo] = {}
         session.add_preemptable(self._within_budgets)
         session.add_reclaimable(self._within_budgets)

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 
 from gangsched_framework.objects import POD, ResourceQuota
 from gangsched_framework.quantity import UNIT
-from gangsched_framework.resource_quota import created_on_admission, quota_usage, used_with
+from gangsched_framework.resource_quota import covers, created_on_admission, quota_usage, used_with
 from gangsched_framework.resources import MEMORY
 from gangsched_framework.volcano import (
     PERMIT,
@@ -20,6 +20,7 @@ from gangsched_framework.volcano.infos import PENDING
 from gangsched_plugins.volcano.base import InTreePlugin
 
 _OF_CONTROLLERS = ("Job", "Deployment", "ReplicaSet", "StatefulSet")
+_TWICE = "the plugin resourcequota counts its pods twice, as pods that exist and as its minResources"
 
 
 class Quotas(InTreePlugin):
@@ -59,6 +60,11 @@ class Quotas(InTreePlugin):
                     unit, suffix = (UNIT << 30, "Gi") if name.endswith((MEMORY, "storage")) else (UNIT, "")
                     held, more, limit = (f"{each / unit:g}{suffix}" for each in (used[name], asked[name], hard))
                     text = f"ResourceQuota {quota.name} would need {held} + {more} {name}, above its limit of {limit}"
+                    if job in self._session.changed and not created_on_admission(job.group):
+                        own = quota_usage(task.pod for task in job.tasks if covers(quota, task.pod))
+                        if used[name] - own[name] + asked[name] <= hard:
+                            fix = f"raise {name} of ResourceQuota {quota.name} to {(used[name] + asked[name]) / unit:g}"
+                            self._session.warn(job, "quota twice", f"{_TWICE}; {fix}{suffix}")
                     return Refusal("ResourceQuota", text)
         return PERMIT
 

@@ -90,7 +90,7 @@ STATE = _keys(
             accounts=_keys("resources tenants"),
         ),
         binding=[(_QUEUED_POD, None, None)],
-        volcano=_keys("finished phases binding changed queues_changed times warnings", plugins=_PLUGINS),
+        volcano=_keys("finished phases disruptions binding changed queues_changed times warnings", plugins=_PLUGINS),
         plugins=[_PLUGINS],
     ),
     workloads=_keys("applied held succeeded"),

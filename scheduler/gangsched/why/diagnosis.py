@@ -8,7 +8,7 @@ from __future__ import annotations
 from gangsched.why.admission import not_admitted
 from gangsched.why.attempt import Attempt
 from gangsched.why.cluster import Cluster, Finding
-from gangsched.why.hypernodes import topology_finding, with_sub_groups
+from gangsched.why.hypernodes import topology_finding, topology_limit, with_sub_groups
 from gangsched.why.jobs import Goal, size_of
 from gangsched.why.model import Cause
 from gangsched.why.nodes import Exclusion, requests_of, shapes_of, total_of
@@ -74,6 +74,7 @@ class _Shortage:
         details = [self._tree()]
         if cause != "pod-too-large":
             details += [self._exclusions_text(), self._filtered_text(), topology[1] if topology else ""]
+            details.append(topology_limit(self.cluster, self.goal))
         if cause in ("queue", "capacity"):
             details.append(
                 borrowers(self.cluster, self.pod, attempt.limit.resource if attempt.limit else self.resource)

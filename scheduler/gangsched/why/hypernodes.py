@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+import numpy as np
+
 from gangsched.why.attempt import Attempt
 from gangsched.why.cluster import Cluster, Finding
 from gangsched.why.jobs import Goal, is_ungated
-from gangsched.why.wording import counted
+from gangsched.why.wording import counted, listed
 from gangsched_framework.hypernodes import SubGroupPolicy
 from gangsched_framework.objects import Group, Pod
 from gangsched_framework.volcano import Diagnosis
@@ -40,7 +42,24 @@ def topology_finding(cluster: Cluster, goal: Goal) -> Finding | None:
     domain = [row for each in topology.hypernodes if each.name == short.hypernode for row in topology.rows(each)]
     attempt, left = Attempt(group=goal.job.root, placed=short.fits), needed[short.fits :] or needed[-1:]
     details = ["Without its networkTopology it would find nodes."]
-    return Finding("topology", f"{cause.message}.", details, goal.job.root, needed, left, attempt, domain=domain)
+    summary = f"{cause.message}.{_outside(cluster, left[0], short.tier) if left else ''}"
+    return Finding("topology", summary, details, goal.job.root, needed, left, attempt, domain=domain)
+
+
+def _outside(cluster: Cluster, pod: Pod, highest: int) -> str:
+    """Names the nodes that would take the pod, but that no HyperNode up to the tier selects."""
+    outside = (cluster.nodes.slots(pod) > 0) & cluster.nodes.allowed(pod)
+    for tier, holders in cluster.topology.by_tier.items():
+        if tier <= highest:
+            outside &= holders < 0
+    names = [cluster.nodes.infos[row].node.name for row in np.flatnonzero(outside).tolist()]
+    return f" Nodes with room that no such HyperNode selects: {listed(names)}." if names else ""
+
+
+def topology_limit(cluster: Cluster, goal: Goal) -> str:
+    """The best HyperNode of a job whose main cause is another one; '' if its topology is no limit."""
+    text = _diagnosis(cluster, goal).topology_limit if volcano_group(cluster, goal) else ""
+    return text and f"Also, {text}."
 
 
 def _sub_groups(cluster: Cluster, goal: Goal) -> SubGroups:

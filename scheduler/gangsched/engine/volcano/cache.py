@@ -33,11 +33,13 @@ class Records:
     """What sessions need and the World does not hold.
 
     ``finished``: the Succeeded and Failed pods of each group, which still count for its minimum. ``phases``: the phase
-    of each job that is a single pod without a PodGroup.
+    of each job that is a single pod without a PodGroup. ``disruptions``: by a budget's namespace and name, the pods
+    evicted since it was written and not replaced yet.
     """
 
     finished: dict[EntityKey, dict[str, Pod]] = field(factory=dict)
     phases: dict[EntityKey, str] = field(factory=dict)
+    disruptions: dict[tuple[str, str], int] = field(factory=dict)
 
 
 class SessionCache:

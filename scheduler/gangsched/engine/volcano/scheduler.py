@@ -21,12 +21,23 @@ from gangsched.engine.volcano.cache import Records, SessionCache, job_key
 from gangsched.engine.volcano.outcome import Outcome
 from gangsched.engine.volcano.plugins import SessionPlugins
 from gangsched.engine.volcano.search import Search
-from gangsched.engine.volcano.surprises import warn_of_budgets, warn_of_idle_constraints
-from gangsched_framework.objects import POD, ClusterObject, EntityKey, HyperNode, Pod, PodGroup, PriorityClass, Queue
+from gangsched.engine.volcano.surprises import warn_of_evictions, warn_of_idle_constraints
+from gangsched_framework.objects import (
+    POD,
+    ClusterObject,
+    EntityKey,
+    HyperNode,
+    Pod,
+    PodDisruptionBudget,
+    PodGroup,
+    PriorityClass,
+    Queue,
+)
 from gangsched_framework.registry import Registry
 from gangsched_framework.runtime.plugin_state import export_plugins, restore_plugins
 from gangsched_framework.saved_state import State
 from gangsched_framework.volcano import Diagnosis, JobInfo, Session
+from gangsched_framework.volcano.budgets import counts_for
 from gangsched_framework.volcano.infos import ALLOCATED, INQUEUE, PENDING, PIPELINED, RUNNING
 from gangsched_framework.volcano.job_status import UNSCHEDULABLE, next_phase
 from gangsched_framework.volcano.tiers import VOLCANO, VolcanoConfig
@@ -73,6 +84,8 @@ class VolcanoScheduler:
             self._touch(obj.key)
             if deleted:
                 self.records.finished.pop(obj.key, None)
+        elif isinstance(obj, PodDisruptionBudget):
+            self.records.disruptions.pop((obj.namespace, obj.name), None)
         elif isinstance(obj, Queue | PriorityClass | HyperNode):
             if isinstance(obj, Queue) and not deleted:
                 self._cache.add_queue(obj)
@@ -142,6 +155,7 @@ class VolcanoScheduler:
         if handle.oracle:
             self._cache.drop()
         cluster = self._cache.refresh()
+        cluster.disruptions = self.records.disruptions
         if self._queues_changed:
             self._changed, self._queues_changed = self._cache.job_keys(), False
         keys: Iterable[EntityKey] = cluster.jobs if explaining else self._changed
@@ -163,7 +177,7 @@ class VolcanoScheduler:
                 evicted = len(session.evictions)
                 _ACTIONS[session.action](session, self._search)
                 if len(session.evictions) > evicted:
-                    warn_of_budgets(session, self.handle.disruption_budgets, evicted)
+                    warn_of_evictions(session, evicted)
         session.action = "session"
 
     def close(self, session: Session, number: int) -> CycleReport:
@@ -183,6 +197,8 @@ class VolcanoScheduler:
             self._touch(task.job.key)
         for victim, _ in session.evictions:
             self._touch(victim.job.key)
+        if session.evictions or self.records.disruptions:
+            self._count_disruptions(session)
         for job in session.changed:
             if any(task.status in (PIPELINED, ALLOCATED) for task in job.tasks):
                 self._touch(job.key)
@@ -196,6 +212,15 @@ class VolcanoScheduler:
         self._deadline = None if wake_at is None else _whole_second(wake_at)
         session.callbacks.clear()  # breaks a reference cycle, so the session is freed at once
         return self._report(outcome, number)
+
+    def _count_disruptions(self, session: Session) -> None:
+        """Stands in for the disruption controller: an eviction uses up a budget until another of its pods is bound."""
+        for budget in self.handle.disruption_budgets:
+            used = self.records.disruptions.pop((budget.namespace, budget.name), 0)
+            used += sum(counts_for(budget, victim.pod) for victim, _ in session.evictions)
+            used -= sum(counts_for(budget, task.pod) for task in session.binds) if used else 0
+            if used > 0:
+                self.records.disruptions[budget.namespace, budget.name] = used
 
     def _outcome(self, session: Session, changed: Iterable[EntityKey]) -> Outcome:
         outcome, left_out = Outcome(session, self._world, self.handle.clock.time), self._cache.left_out
@@ -297,6 +322,7 @@ class VolcanoScheduler:
             "plugins": export_plugins(self.plugins.by_name, self._registry),
             "finished": {key: dict(pods) for key, pods in self.records.finished.items()},
             "phases": dict(self.records.phases),
+            "disruptions": dict(self.records.disruptions),
             "binding": dict(self.binding),
             "changed": sorted(self._changed),
             "queues_changed": self._queues_changed,
@@ -308,6 +334,7 @@ class VolcanoScheduler:
         self.records.finished = {key: dict(pods) for key, pods in state["finished"].items()}
         self.records.phases, self.binding = dict(state["phases"]), dict(state["binding"])
         self._changed, self._queues_changed = dict.fromkeys(state["changed"]), state["queues_changed"]
+        self.records.disruptions = dict(state.get("disruptions", {}))
         self._due, self._deadline, self._earliest = state["times"]
         self.warnings = {subject: dict(jobs) for subject, jobs in state.get("warnings", {}).items()}
         restore_plugins(self.plugins.by_name, state.get("plugins", {}))

@@ -6,8 +6,7 @@ from collections.abc import Sequence
 
 from gangsched_framework.errors import did_you_mean
 from gangsched_framework.hypernodes import NetworkTopology
-from gangsched_framework.objects import PodDisruptionBudget
-from gangsched_framework.volcano import JobInfo, Session, TaskInfo
+from gangsched_framework.volcano import JobInfo, Session, SubJobInfo, TaskInfo
 from gangsched_framework.volcano.budgets import over_budget
 from gangsched_framework.volcano.infos import HOLDING, PIPELINED
 
@@ -48,8 +47,36 @@ def _why_idle(session: Session, wanted: NetworkTopology) -> str:
     return f"no HyperNode has the tierName {wanted.tier_name!r}{hint}"
 
 
-def warn_of_budgets(session: Session, budgets: Sequence[PodDisruptionBudget], first: int) -> None:
-    """Name the budgets that the running action broke. Its evictions begin at position ``first``."""
+def warn_of_crossing(session: Session, job: JobInfo, fix: str) -> None:
+    """After an action that knows no HyperNodes has chosen nodes for the job."""
+    limited: list[JobInfo | SubJobInfo] = [job, *job.sub_jobs]
+    for of in limited if session.callbacks["hypernode_gradients"] else ():
+        if of.tier is not None:
+            nodes = (session.node(t.node_name) for t in of.tasks if t.status in HOLDING or t.status == PIPELINED)
+            span = session.topology.spanning([node.row for node in nodes if node is not None])
+            if span is not None and span.tier > of.tier:
+                text = f"{session.action} ignores its hard networkTopology and chose nodes across {span}; {fix}"
+                session.warn(job, f"{session.action} topology", text)
+                return
+
+
+def warn_of_evictions(session: Session, first: int) -> None:
+    """The evictions of the running action begin at position ``first``."""
+    _warn_of_budgets(session, first)
+    action, evictions = session.action, session.evictions[first:]
+    for job, by in {by.job: by for _, by in evictions}.items():
+        if action == "reclaim":
+            warn_of_crossing(session, job, "the evictions may be in vain, so use the action gangreclaim instead")
+        elif by.pod.preemption_policy == "Never":
+            session.warn(job, "never", f"{action} evicts for it although its preemptionPolicy is Never")
+    for part, by in {victim.sub_job: by for victim, by in evictions}.items():
+        if part is not None and part.name and part.job.is_ready and not part.is_ready:
+            if left := sum(task.status in HOLDING for task in part.tasks):
+                text = f"{action} breaks subgroup {part.name} of {part.job.uid} and leaves {left} of its pods running"
+                session.warn(by.job, "broken subgroup", text)
+
+
+def _warn_of_budgets(session: Session, first: int) -> None:
     if session.action.startswith("gang"):
         why = f'{session.action} ignores budgets; annotate the pods with volcano.sh/preemptable: "false"'
     elif "pdb" in session.config.plugins:
@@ -59,7 +86,7 @@ def warn_of_budgets(session: Session, budgets: Sequence[PodDisruptionBudget], fi
         )
     else:
         why = "add the plugin pdb, in one tier with all other plugins that choose victims"
-    broken = over_budget(budgets, [victim for victim, _ in session.evictions])
+    broken = over_budget(session.disruption_budgets, [victim for victim, _ in session.evictions])
     by_budget = {broken[victim]: (victim, by) for victim, by in reversed(session.evictions[first:]) if victim in broken}
     for budget, (victim, by) in by_budget.items():
         name = f"{budget.namespace}/{budget.name}"

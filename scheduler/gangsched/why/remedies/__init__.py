@@ -27,6 +27,7 @@ from gangsched.why.remedies.edit_job import (
 )
 from gangsched.why.remedies.edit_nodes import add_nodes, uncordon
 from gangsched.why.remedies.edit_queue import (
+    allow_node_group,
     allow_reclaim,
     lower_guarantee,
     open_queue,
@@ -52,7 +53,7 @@ _BY_CAUSE: Mapping[Cause | None, tuple[Callable[[Cluster, Finding, Prover], Iter
     "pod-too-large": (add_nodes, lower_minimum),
     "capacity": _FOR_RESOURCES,
     "fragmentation": _FOR_RESOURCES,
-    "constraint": (uncordon, relax_node_rules, relax_pod_rules, *_FOR_RESOURCES),
+    "constraint": (uncordon, relax_node_rules, relax_pod_rules, allow_node_group, *_FOR_RESOURCES),
     "topology": (add_nodes, widen_topology, remove_topology, *_FOR_RESOURCES[1:]),
 }
 _SECOND_ONLY = ("lower-minimum", "wait-for-jobs")

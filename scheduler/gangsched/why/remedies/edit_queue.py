@@ -18,6 +18,7 @@ from gangsched.why.proof import Prover
 from gangsched.why.queues import capability_of, exceeded, own_limit
 from gangsched.why.wording import amount, in_bytes, per_unit
 from gangsched_framework.objects import DEFAULT_QUEUE, Queue
+from gangsched_framework.policies import NODE_GROUP, NodeGroupAffinity
 from gangsched_framework.quantity import UNIT
 from gangsched_framework.resources import PODS
 
@@ -32,6 +33,29 @@ def open_queue(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[R
     elif queue is not None and queue.state != "Open":
         change = Change(patch=((evolve(queue, state="Open"), {"status": {"state": "Open"}}),))
         yield prover.proved(Remedy("open-queue", f"open queue {name}", change))
+
+
+def allow_node_group(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
+    """Tries the three node groups with the most room. It overrides neither an anti-affinity nor a parent's affinity."""
+    pod, config, nodes = (finding.left or finding.needed)[0], cluster.view.volcano_config, cluster.nodes
+    if config is None or "nodegroup" not in config.plugins or not cluster.jobs.in_sessions(pod):
+        return
+    queue = cluster.view.queues.get(cluster.queue_of(pod)) or Queue(cluster.queue_of(pod))
+    if queue.affinity is None and config.plugins["nodegroup"].hierarchy:
+        return
+    old, slots = queue.affinity or NodeGroupAffinity(), nodes.slots(pod) * nodes.allowed(pod)
+    named = {*old.required, *old.preferred, *old.forbidden, *old.avoided}
+    room = Counter({name: slots[rows].sum() for name, rows in nodes.domains(NODE_GROUP).items() if name not in named})
+    kind = "preferred" if old.preferred and not old.required else "required"
+    for name, _ in (+room).most_common(3):
+        groups = (*getattr(old, kind), name)
+        patch = {
+            "spec": {"affinity": {"nodeGroupAffinity": {f"{kind}DuringSchedulingIgnoredDuringExecution": [*groups]}}}
+        }
+        change = Change(patch=((evolve(queue, affinity=evolve(old, **{kind: groups})), patch),))
+        yield prover.proved(
+            Remedy("allow-node-group", f"add {name} to the {kind} node groups of queue {queue.name}", change)
+        )
 
 
 def raise_limit(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:

@@ -131,6 +131,7 @@ def _named(engine: Engine, text: str, namespace: str | None) -> list[ClusterObje
     view, forest = Inspector(engine.core), Inspector(engine.core).forest
     index: dict[Name, list[ClusterObject]] = {Name("node", "", name): [node] for name, node in view.nodes.items()}
     index |= {Name("queue", "", name): [queue] for name, queue in view.queues.items()}
+    index |= {Name("hypernode", "", name): [each] for name, each in view.hypernodes.items()}
     index |= {Name("resourcequota", each.namespace, each.name): [each] for each in view.resource_quotas.values()}
     for obj, key in (
         *((p, p.group_key) for p in Cluster(engine).pods.values()),

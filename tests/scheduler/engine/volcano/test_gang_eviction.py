@@ -2,6 +2,7 @@
 
 import pytest
 
+from gangsched import Engine
 from tests.scheduler.engine.volcano.cluster import conf
 from tests.scheduler.engine.volcano.racks import (
     RACK,
@@ -77,3 +78,41 @@ def test_a_broken_budget_draws_a_warning(action, allowed, victims):
     engine = after(first, [urgent(2)], actions=action, tiers=("priority gang pdb",))
     assert len(engine.evicted) == victims
     assert ("disruption budget default/b" in warned(engine)) == bool(victims)
+
+
+@pytest.mark.parametrize("guard", ["pdb", ""])
+def test_an_eviction_uses_up_a_budget_until_a_replacement_runs(guard, tmp_path):
+    spec = {"minAvailable": 2, "selector": {"matchLabels": {"volcano.sh/job-name": "low"}}}
+    budget = manifest("policy/v1", "PodDisruptionBudget", "b", spec=spec, status={"disruptionsAllowed": 1})
+    first = [*racks(a=3), budget, vcjob(3, name="low", minAvailable=1)]
+    after(first, [urgent(1)], actions="preempt", tiers=(f"priority gang {guard}",)).save(tmp_path / "saved")
+    engine = Engine.load(tmp_path / "saved").fork()
+    engine.apply(urgent(1, name="k"))
+    engine.run()
+    assert (racks_of(engine, "low"), "budget default/b" in warned(engine)) == (("aa", False) if guard else ("a", True))
+    engine.delete(urgent(1), urgent(1, name="k"))
+    for each in (vcjob(5, name="low", minAvailable=1), urgent(1, name="last")):
+        engine.apply(each)
+        engine.run()
+    assert (racks_of(engine, "low"), racks_of(engine, "last")) == ("aa", "a")
+
+
+@pytest.mark.parametrize(("action", "placed"), [("reclaim", ""), ("gangreclaim", "cc")])
+def test_reclaim_evicts_across_racks_in_vain(action, placed):
+    queues = queue("p", deserved={"cpu": 1}), queue("q", deserved={"cpu": 3})
+    first = [*racks(a=1, b=1, c=2), *queues, vcjob(4, name="low", queue="p", minAvailable=1)]
+    engine = after(first, [vcjob(2, RACK, queue="q")], actions=action, tiers=("gang capacity", TIERS[1]))
+    assert (len(engine.evicted), racks_of(engine)) == (2, placed)
+    assert ("reclaim ignores its hard networkTopology" in warned(engine)) == (not placed)
+
+
+def test_gangpreempt_ignores_the_preemption_policy():
+    never = manifest("scheduling.k8s.io/v1", "PriorityClass", "polite", value=9, preemptionPolicy="Never")
+    first = [*racks(a=1), never, vcjob(1, name="low")]
+    engine = after(first, [vcjob(1, priorityClassName="polite")], actions="gangpreempt")
+    assert (racks_of(engine), "preemptionPolicy is Never" in warned(engine)) == ("a", True)
+
+
+def test_preempt_takes_half_a_partition():
+    engine = after([*racks(a=4), vcjob(4, name="low", partitions=pairs(2, 1))], [urgent(1)], actions="preempt")
+    assert "preempt breaks subgroup w-0 of default/low and leaves 1 of its pods running" in warned(engine)

@@ -5,6 +5,7 @@ import pytest
 from gangsched import Engine
 from gangsched_framework.errors import GangschedError, GangschedWarning
 from gangsched_framework.testing import make_node, make_pod
+from tests.scheduler.engine.volcano.cluster import amounts, job
 from tests.scheduler.engine.volcano.racks import (
     after,
     manifest,
@@ -91,3 +92,23 @@ def test_a_vendors_plugin_is_named_as_not_modelled(name):
 def test_a_near_miss_is_an_error(name):
     with pytest.raises(GangschedError, match="did you mean"):
         Engine(with_plugin(name))
+
+
+@pytest.mark.parametrize(("hard", "expected"), [(3, ""), (4, "aa")])
+def test_a_quota_counts_existing_pods_beside_their_min_resources(hard, expected):
+    quota = manifest("v1", "ResourceQuota", "q", spec={"hard": {"cpu": hard}})
+    gang = job("j", 2, queue="default", min_resources=amounts(cpu=2))
+    engine = after([*racks(a=2), quota, *gang], config=with_plugin("resourcequota"))
+    assert racks_of(engine) == expected
+    assert ("raise cpu of ResourceQuota q to 4" in warned(engine)) == (not expected)
+
+
+@pytest.mark.parametrize("affinity", [None, {REQUIRED: ["a"]}, {PREFERRED: ["a"]}])
+def test_why_offers_another_node_group(affinity):
+    queues = [queue("default", affinity={"nodeGroupAffinity": affinity})] if affinity else []
+    engine = after([*racks(a=1, b=1, c=3), *queues, vcjob(3)], config=with_plugin("nodegroup"))
+    [remedy] = (each for each in engine.why("j").remedies if each.kind == "allow-node-group")
+    assert next(iter(affinity or [REQUIRED])) in str(remedy.document()["change"])
+    remedy.apply(engine)
+    engine.run()
+    assert racks_of(engine) == ("acc" if affinity else "ccc")

@@ -132,3 +132,12 @@ def test_a_train_job_has_the_topology_of_its_runtime():
     runtime = manifest(api, "ClusterTrainingRuntime", "r", spec=spec)
     train = manifest(api, "TrainJob", "j", spec={"runtimeRef": {"name": "r"}})
     assert racks_of(after([*racks(a=1, b=2), runtime, train])) == "bb"
+
+
+@pytest.mark.parametrize(("size", "expected"), [(1, {"a"}), (10, {"a", "b"})])
+def test_pods_without_requests_cross_racks_with_a_warning(size, expected):
+    submitted = vcjob(size, RACK)
+    submitted["spec"]["tasks"][0]["template"] = {"spec": {"containers": [{"name": "c", "image": "i"}]}}
+    engine = after([*racks(a=1, b=1), submitted])
+    assert set(racks_of(engine)) == expected
+    assert ("give every pod a request" in warned(engine)) == (len(expected) > 1)

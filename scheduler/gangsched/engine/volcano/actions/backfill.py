@@ -5,6 +5,7 @@ from __future__ import annotations
 from gangsched.engine.volcano.actions.common import by_queue, in_order, in_task_order, is_schedulable
 from gangsched.engine.volcano.actions.placing import record_fit_errors
 from gangsched.engine.volcano.search import Search
+from gangsched.engine.volcano.surprises import warn_of_crossing
 from gangsched_framework.volcano import JobInfo, Session, Statement, TaskInfo
 from gangsched_framework.volcano.infos import ALLOCATED, PIPELINED
 from gangsched_framework.volcano.statement import dispatch, unpipeline
@@ -42,3 +43,6 @@ def backfill(session: Session, search: Search) -> None:
         else:
             statement.keep()
             unbound[job].append(task)
+    for job in unbound:
+        if job.sub_jobs and session.job_ready(job):
+            warn_of_crossing(session, job, "give every pod a request")

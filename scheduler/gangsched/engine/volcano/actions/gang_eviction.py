@@ -22,6 +22,7 @@ from gangsched_framework.volcano.tiers import GANG_ARGUMENTS
 from gangsched_framework.volcano.topology import capped
 
 _NO_VICTIMS = Refusal("NoVictims", "evicting all that may be evicted would not make room for the pending pods")
+_NO_DOMAIN = Refusal("NoVictims", f"{_NO_VICTIMS.message} within their networkTopology")
 _NO_SURPLUS = Refusal("NoVictims", "allowWholeBundle is false, and the pods above the gangs' minimums are too few")
 
 
@@ -77,7 +78,9 @@ class _Attempt:
                 f"{session.action} evicts only if all {len(self._pending)} pending pods get room, not only the minimum"
             )
             session.warn(job, "elastic evictor", f"{text}; lower the replicas")
-        return _NO_VICTIMS if self._arguments["allowWholeBundle"] else _NO_SURPLUS
+        if not self._arguments["allowWholeBundle"]:
+            return _NO_SURPLUS
+        return _NO_DOMAIN if candidates and job.has_topology else _NO_VICTIMS
 
     def _candidates(self) -> dict[HyperNodeInfo, dict[JobInfo, list[TaskInfo]]]:
         session, own = self._session, self._job

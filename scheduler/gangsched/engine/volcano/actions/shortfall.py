@@ -11,8 +11,7 @@ from gangsched_framework.volcano.reasons import Shortfall
 from gangsched_framework.volcano.topology import TOP
 
 _ELASTIC = (
-    "Volcano starts a gang with a networkTopology only where all its pending pods have room, not only its minimum; "
-    "lower the replicas or allow a higher tier"
+    "Volcano starts a gang with a networkTopology only where all its pending pods have room, not only its minimum"
 )
 
 
@@ -45,12 +44,20 @@ def explain_failure(session: Session, search: Search, job: JobInfo, sheet: SubJo
             trial.statement.revert()
         return trial is not None
 
-    shortfall = None
+    def measured() -> Shortfall:
+        of_sub_job = measuring.shortfall if job.group.sub_groups and not works(measuring) else None
+        tasks = [task for _, _, sub_job in sheet.line(session) for task in reversed(sheet.tasks[sub_job])]
+        return of_sub_job or _measure(session, search, job, tasks)
+
+    shortfall = also = None
     with unrecorded(session):
-        if session.callbacks["hypernode_gradients"] and works(anywhere):
-            shortfall = measuring.shortfall if job.group.sub_groups and not works(measuring) else None
-            tasks = [task for _, _, sub_job in sheet.line(session) for task in reversed(sheet.tasks[sub_job])]
-            shortfall = shortfall or _measure(session, search, job, tasks)
+        if session.callbacks["hypernode_gradients"]:
+            if works(anywhere):
+                shortfall = measured()
+            elif session.explaining:
+                also = measured()
+    if also is not None and also.tier < top.tier and also.fits < also.needed:
+        session.changed[job].topology_limit = _message(job, also)
     if shortfall is None:
         works(anywhere)  # this time the refusals of queue and nodes are recorded
         return
@@ -58,7 +65,8 @@ def explain_failure(session: Session, search: Search, job: JobInfo, sheet: SubJo
     plugin = session.callbacks["hypernode_gradients"][0][0]
     session.refuse(job, Refusal("NetworkTopology", _message(job, shortfall), plugin=plugin))
     if shortfall.needed <= shortfall.fits < shortfall.pending and (shortfall.sub_job or not job.group.sub_groups):
-        session.warn(job, "elastic topology", _ELASTIC)
+        fix = "allow a higher tier" if shortfall.tier < top.tier else "remove the networkTopology"
+        session.warn(job, "elastic topology", f"{_ELASTIC}; lower the replicas or {fix}")
 
 
 def _measure(session: Session, search: Search, of: JobInfo | SubJobInfo, tasks: list[TaskInfo]) -> Shortfall:
@@ -83,6 +91,8 @@ def _measure(session: Session, search: Search, of: JobInfo | SubJobInfo, tasks: 
 def _message(job: JobInfo, short: Shortfall) -> str:
     who = f"subgroup {short.sub_job}" if short.sub_job else "the job"
     rule = f"{who} must fit into one HyperNode of tier {short.tier} or lower"
+    if short.hypernode == TOP:
+        rule = f"{who} has a networkTopology"
     running = any(each.hypernode for each in job.sub_jobs if short.sub_job in ("", each.name))
     if not short.hypernode:
         return f"{rule}, and " + ("none holds all its running pods" if running else "there is none")
