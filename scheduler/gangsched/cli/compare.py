@@ -106,7 +106,8 @@ def compare(context: click.Context, /, sources: tuple[str, ...], output: str, re
             raise click.UsageError(f"{option.opts[-1]} needs a TRACE, as run folders are not replayed")
     with calm_collector():
         result = comparison.compare(*traces, runs=folders, causes=report is not None, **_arguments(**asked))
-        warn(result.warnings)
+        told = {text for run in result.runs[len(folders) :] for text in run.summary.get("warnings", ())}
+        warn([text for text in result.warnings if text not in told])
         if report is not None:
             write_report(result, report)
     if output == "json":

@@ -102,8 +102,8 @@ class Comparison:
     @property
     def warnings(self) -> list[str]:
         differ = self._traces_differ
-        idle = dict.fromkeys(text for run in self.runs for text in idle_warnings(run.jobs))
-        return ["these runs did not replay the same trace, or not the same part of it", *idle] if differ else [*idle]
+        own = dict.fromkeys(chain(*([*idle_warnings(run.jobs), *run.summary.get("warnings", ())] for run in self.runs)))
+        return ["these runs did not replay the same trace, or not the same part of it", *own] if differ else [*own]
 
     def write_report(self, path: File, command: str = "") -> None:
         """Write one self-contained HTML file. It names ``command`` as the way to reproduce it."""

@@ -30,6 +30,9 @@ def _caveat(table: Sequence[Row], ranked: Sequence[Row]) -> str:
     if starving := [row for row in table if row["never_placed"]]:
         counts = ", ".join(f"{row['never_placed']:,} of {row['jobs']:,} under {row['run']}" for row in starving)
         return f"That leaves out the jobs that were never placed: {counts}."
+    if ranked[0]["evictions"]:
+        times = ", ".join(f"{_time(row, 'completion_mean')} under {row['run']}" for row in ranked)
+        return f"That leaves out the waits after an eviction; the mean time to completion is {times}."
     best, safest = ranked[0], min(ranked, key=lambda row: row["wait_max"])
     longest, shortest = _time(best, "wait_max"), _time(safest, "wait_max")
     if longest == shortest:

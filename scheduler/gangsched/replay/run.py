@@ -18,6 +18,7 @@ from gangsched.engine.inspection import Inspector
 from gangsched.manifests import InputError
 from gangsched.manifests.sources import manifests_in
 from gangsched.replay import result_tables as tables
+from gangsched.replay.caveats import caveats
 from gangsched.replay.decision_log import OutcomeLog
 from gangsched.replay.evictions import Fate, default_fate
 from gangsched.replay.folder import CsvTable, RunFolder
@@ -53,6 +54,9 @@ from gangsched_framework.volcano.tiers import VOLCANO
 
 LONG_REPLAY = 5000
 """From this many jobs on, a note says why a table is replayed on the engine."""
+
+_WARNING = "warning: "
+"""Notes on a job table that begin with this are kept in its summary too."""
 
 _ENGINE_OPTIONS = ("policy", "retry", "plugins", "node_order", "group_scheduling", "tracing", "logging", "idle")
 
@@ -113,7 +117,13 @@ def replay_trace(
     """
     options = merge_options(replay_trace, options, keywords, trace=trace, nodes=nodes)
     path = _path(options.trace)
-    complaints = Complaints("<rows>" if path is None else path, options.lenient, tell=options.note)
+    told: list[str] = []
+
+    def tell(line: str) -> None:
+        told.append(line.strip())
+        options.note(line)
+
+    complaints = Complaints("<rows>" if path is None else path, options.lenient, tell=tell)
     source = _open(options, complaints)
     engine = _engine(options, source.header, complaints)
     present = _cluster(source, engine, options.nodes, options.queues, options.policy, complaints.tell)
@@ -127,6 +137,11 @@ def replay_trace(
             replay = _play_jobs(options, engine, source, present, complaints, log)
         else:
             replay = _play_events(options, engine, source, present, complaints, log, notes)
+        if isinstance(source, TableTrace):
+            for text in caveats(replay.figures.records, source, present, engine.config):
+                tell(_WARNING + text)
+            warnings = tuple(line.removeprefix(_WARNING) for line in told if line.startswith(_WARNING))
+            replay = Replay(evolve(replay.figures, warnings=warnings), replay._shares)
         for line in notes.lines():
             complaints.tell(line)
         if folder is not None:

@@ -115,6 +115,8 @@ class ReplaySummary:
     preemption: PreemptionSummary | None = None
     result: ReplayResult | None = None
     """The player's result, if the replay ran on the engine."""
+    warnings: tuple[str, ...] = ()
+    """What limits the trust in a job table's result."""
 
     def utilisation_of(self, resource: str | None) -> tuple[float | None, float | None]:
         """Of ``gpu``, ``cpu`` or ``memory``: over the whole replay, and until the last arrival."""
@@ -169,6 +171,7 @@ class ReplaySummary:
             **({"skipped": [asdict(workload) for workload in self.skipped]} if self.skipped else {}),
             **({"preemption": self.preemption.document()} if self.preemption is not None else {}),
             **(self.queues.document() if self.queues is not None else {}),
+            **({"warnings": list(self.warnings)} if self.warnings else {}),
             "decisions": result.decisions,
             "decisions_hash": result.decisions_hash,
             "definitions": self._definitions(),

@@ -4,7 +4,8 @@ import random
 
 import pytest
 
-from gangsched import GangschedError, replay_trace
+from gangsched import GangschedError, compare, replay_trace
+from gangsched.experiments.finding import finding
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.formats import open_trace
 
@@ -155,3 +156,54 @@ def test_other_columns_reach_a_plugin_and_those_that_matter_are_named(capsys):
     rows = [job(gpus=8, deadline=deadline, qos="same", depends_on=on) for deadline, on in ((9, ""), (5, "x"))]
     assert waits(rows, "1x8gpu", plugins=[Deadline]) == [100, 0]
     assert "not modelled: depends_on\n" in capsys.readouterr().err
+
+
+def test_each_node_of_a_job_gives_whole_cpus():
+    assert waits([slurm("cpu=5,node=2"), slurm("cpu=2,node=1"), slurm("cpu=1,node=1")], "2xcpu=4") == [0, 0, 0]
+
+
+@pytest.mark.parametrize("policy", [*POLICIES, "conservative", "srtf"])
+@pytest.mark.parametrize(
+    "tres, nodes",
+    [
+        ("cpu=96,mem=256G,node=2", ["1xcpu=32,memory=128Gi", "1xcpu=64,memory=128Gi"]),
+        ("cpu=64,mem=640G,node=2", ["1xcpu=32,memory=128Gi", "1xcpu=32,memory=512Gi"]),
+        ("cpu=96,mem=640G,node=2", ["1xcpu=64,memory=128Gi", "1xcpu=32,memory=512Gi"]),
+        ("cpu=96,gres/gpu=8,node=2", ["1x4gpu,cpu=32", "1x4gpu,cpu=64", "2xcpu=128"]),
+        ("cpu=64,gres/gpu=12,node=2", ["1x4gpu,cpu=32", "1x8gpu,cpu=32"]),
+    ],
+)
+def test_a_job_runs_on_nodes_that_differ_in_any_resource(tres, nodes, policy):
+    assert waits([slurm(tres)], nodes, policy=policy) == [0]
+
+
+PARTITIONS = [job(cpu=1, partition=name) for name in "aab"], ["1xcpu=1,partition=a", "1xcpu=1,partition=b"]
+
+
+@pytest.mark.parametrize(
+    "rows, nodes, policy, words",
+    [
+        (*PARTITIONS, "easy", "across all partitions"),
+        (*PARTITIONS, "strict-fifo", "across all partitions"),
+        (*PARTITIONS, "fairshare", None),
+        ([job(cpu=5), job(cpu=5), job(cpu=6)], "2xcpu=8", "fifo", "enough CPUs were free"),
+        ([job(cpu=5), job(cpu=5)], "2xcpu=8", "fifo", None),
+        ([job(cpu=5), job(cpu=5)], "1xcpu=8", "fifo", None),
+        ([job(gpus=3), job(gpus=3), job(gpus=6)], "3x4gpu", "fifo", "--pod-per-gpu"),
+        ([job(gpus=8, user=name) for name in "ab"], "1x8gpu", "fairshare", "queue=user"),
+        ([job(cpu=0.25)] * 111, "1xcpu=64", "fifo", "slots"),
+        ([job(cpu=0.25)] * 111, "1xcpu=8", "fifo", None),
+        ([slurm("cpu=1,gres/gpumem=1G,gres/shard=2,license/x=1")], "1xcpu=8", "fifo", ": gres/shard, license/x"),
+        ([slurm("cpu=1", JobID="7+1")], "1xcpu=8", "fifo", "heterogeneous"),
+    ],
+)
+def test_a_limit_that_may_decide_the_result_is_in_the_answer(rows, nodes, policy, words):
+    run = replay_trace(rows, nodes, policy=policy)
+    warnings = run.summary.get("warnings", [])
+    assert [words in text for text in warnings] == ([True] if words else [])
+    assert compare(runs={"run": run}).warnings == warnings
+
+
+def test_the_finding_does_not_hide_the_waits_of_evicted_jobs():
+    table = compare([job(gpus=8), job(gpus=8, submit=10, duration=10)], "1x8gpu", policies=["fifo", "srtf"]).table
+    assert finding(table, None).endswith("completion is 1m under srtf, 1m 40s under fifo.")

@@ -42,12 +42,19 @@ def test_sinfo_gives_each_node_once(tmp_path, form):
         ("NODELIST|CPUS\nc[3-1]|8", "not a range"),
         ("NODELIST|CPUS\nc|8\nc|4", ":3: .*unique"),
         ("NODELIST|GRES\nc|gpu:nvidia_a100", "cut short"),
+        ("c01 8 1024 (null)", "with its header"),
+        ("NodeName=c01 CoresPerSocket=8", "sinfo -N"),
         ("c01|8|1024|(null)", "with its header"),
     ],
 )
 def test_sinfo_that_does_not_describe_the_nodes_is_refused(tmp_path, text, cause):
     with pytest.raises(GangschedError, match=cause):
         read_nodes(str(saved(tmp_path, text)), Decoder())
+
+
+def test_the_long_format_of_sinfo_may_have_cut_the_memory(tmp_path, capsys):
+    read_nodes(str(saved(tmp_path, "NODELIST CPUS MEMORY AVAIL_FE\nc 8 103186 (null)")), Decoder(), print)
+    assert "cuts MEMORY to six digits" in capsys.readouterr().out
 
 
 def test_several_node_lists_make_one_cluster(tmp_path):
@@ -97,6 +104,14 @@ def test_a_batsim_job_runs_for_its_delay_or_until_its_walltime(tmp_path, indent)
         ("=========\nqname        all.q\nstart_time   Fri Mar 1", "SGE.*convert"),
         ("7|lab|gpu|2024-03-01T10:00:00|00:01:00|cpu=1,node=1|COMPLETED", "sacct output without a header"),
         ("7_1|time|gpu|2024-03-01T10:00:00|00:01:00|cpu=1,node=1", "sacct output without a header"),
+        ("7|lab|1709280000|1709280001|60|8", "sacct output without a header"),
+        ("7,lab,2024-03-01T10:00:00,00:01:00,8,COMPLETED", "sacct output without a header"),
+        ("JobId=7 UserId=u(1) JobState=COMPLETED", "export the jobs with sacct"),
+        ("Job id  Name  User  Time Use S Queue\n7.head a u 00:00:01 R q", "PBS.*convert"),
+        ('{\n"timestamp":1,\n"pbs_version":"20.0.1","Jobs":{}}', "PBS.*convert"),
+        ('{\n"COMMAND":"bjobs",\n"RECORDS":[]}', "LSF.*convert"),
+        ("Job <7[1]>, Job Name <wrap\n   ped>, User <u>", "LSF.*convert"),
+        ("job-ID  prior   name  user  state submit/start at  queue", "SGE.*convert"),
         ("when|took|gpus\n2024-03-01T10:00:00|1|1", "--columns submit=NAME"),
     ],
     ids=lambda text: text[:20],

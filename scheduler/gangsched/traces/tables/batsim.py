@@ -10,6 +10,7 @@ from typing import Any
 from gangsched.documents.errors import InputError, describe
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.tables import json_records
+from gangsched.traces.tables.foreign import refuse_known_format
 from gangsched.traces.tables.rows import Table
 
 _DELAYS = ("delay", "DelayProfile")
@@ -34,6 +35,7 @@ def read(text: str, complaints: Complaints) -> tuple[Table, str | None]:
         raise complaints.at(getattr(problem, "lineno", 1), cause) from None
     jobs, profiles = (workload.get(key) if isinstance(workload, dict) else None for key in ("jobs", "profiles"))
     if not jobs or not isinstance(jobs, list) or not isinstance(profiles, dict):
+        refuse_known_format(list(enumerate(text[:2000].splitlines(), start=1)), complaints)
         fix = "give a JSON list of jobs, the output of sacct -P, or a native trace with one object on each line"
         raise complaints.at(1, InputError(f"this JSON is not a Batsim workload with jobs and profiles; {fix}"))
     size = workload.get("nb_res")

@@ -10,6 +10,9 @@ from gangsched.traces.tables.cells import is_missing
 from gangsched.traces.tables.columns import meaning_of, normal
 from gangsched.traces.tables.jobs import Job
 
+NOT_MODELLED = "not_modelled"
+"""The cell in which a format's ``adapt`` lists, with commas, what a job asks for and a replay ignores."""
+
 _CONSTRAINTS = (
     "dependency dependencies depends_on deps after parents preceding_job constraint constraints features "
     "node_selector affinity topology reservation exclusive licenses suspended requested_memory "

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from functools import lru_cache
 from math import gcd
+from operator import itemgetter, le
 
 from attrs import frozen
 
@@ -18,6 +19,9 @@ from gangsched_framework.quantity import UNIT
 from gangsched_framework.resources import CPU, MEMORY
 
 GPUS_PER_POD = 8
+
+Share = tuple[int, int, int]
+"""The GPUs, milli-CPUs and memory of one pod, in the order of ``Capacity``."""
 
 
 @frozen(cache_hash=True)
@@ -39,38 +43,29 @@ def gang_of(
 
     ``largest_milli_cpu`` is that of any node. ``by_name``: the scheduler tries pod 10 before pod 2.
     """
-    stated, apart = size.pods, False
+    apart = False
     if size.gpus and pod_per_gpu:
-        weights = gpus = pieces(size.gpus, 1)
+        pods = _in_proportion(pieces(size.gpus, 1), size)
+        stated = size.pods or len(pods)
     elif size.pods:
-        each, rest = divmod(size.gpus, size.pods)
-        weights, gpus = (1,) * size.pods, (each + 1,) * rest + (each,) * (size.pods - rest)
-        apart = size.distinct_nodes and size.pods > 1
-        if apart and (uneven := _on_unequal_nodes(size, pool)):
-            weights = _largest_first(uneven, by_name)
-            gpus = weights if size.gpus else gpus
+        stated, apart = size.pods, size.distinct_nodes and size.pods > 1
+        pods = _largest_first(_on_distinct_nodes(size, pool), by_name) if apart else _evenly(size, whole_cpus=False)
     else:
         amount = size.gpus or size.milli_cpu
         weights = pieces(amount, GPUS_PER_POD if size.gpus else largest_milli_cpu or amount) if amount else (1,)
         stated = len(weights)
         if amount and not _fit(weights[-size.minimum :], size, pool):
             weights = _on_any_nodes(size, pool) or weights
+        pods = _in_proportion(weights, size)
         if amount and len({_offered(size, node) for node in pool.capacities} - {0}) > 1:
             if not _fit(weights[:1] * len(weights), size, pool):
-                weights = _largest_first(weights, by_name)
-        gpus = weights if size.gpus else (0,) * len(weights)
-    stated = stated or len(weights)
+                pods = _largest_first(pods, by_name)
     if size.minimum > stated:
         raise found(str(size.minimum), f"at most the number of pods, {stated}", "minimum")
-    total, part = sum(weights), size.gpu_milli if shares_gpus else 0
-    pods = list(zip(gpus, weights, strict=True))
-    specs = {
-        (count, weight): _spec(count, part, size.milli_cpu * weight // total, size.memory * weight // total, pool.rule)
-        for count, weight in dict.fromkeys(pods)
-    }
+    specs = {pod: _spec(*pod, size.gpu_milli if shares_gpus else 0, pool.rule) for pod in dict.fromkeys(pods)}
     # Where the table's pods are cut further, the minimum stays the same part of the job.
     minimum = -(-size.minimum * len(pods) // stated) or len(pods)
-    apart = apart and _may_share_a_node(specs[min(pods)], pool)
+    apart = apart and _may_share_a_node(specs.values(), pool)
     return Gang(tuple([specs[pod] for pod in pods]), minimum, pool.names, apart)
 
 
@@ -107,37 +102,69 @@ def _on_any_nodes(size: Size, pool: Pool) -> tuple[int, ...] | None:
     return None
 
 
-def _on_unequal_nodes(size: Size, pool: Pool) -> tuple[int, ...] | None:
-    """Shares that fit the largest nodes, if even shares do not: a log records only a job's totals."""
-    left = size.gpus or size.milli_cpu
-    largest: list[int] = []
-    for node in sorted(pool.capacities, key=lambda node: -_offered(size, node)):
-        largest += [_offered(size, node)] * min(pool.capacities[node], size.pods - len(largest))
-    if size.minimum or len(largest) < size.pods or not 0 < largest[-1] * size.pods < left <= sum(largest):
-        return None
-    shares = []
-    while largest:
-        shares.append(min(left // len(largest), largest.pop()))
-        left -= shares[-1]
-    return tuple(shares)
+def _in_proportion(weights: Sequence[int], size: Size) -> list[Share]:
+    total = sum(weights)
+    return [
+        (size.gpus * each // total, size.milli_cpu * each // total, size.memory * each // total) for each in weights
+    ]
 
 
-def _largest_first(amounts: Sequence[int], by_name: bool) -> tuple[int, ...]:
+def _evenly(size: Size, *, whole_cpus: bool) -> list[Share]:
+    """The first pods get the GPUs, and the whole CPUs, that are left over."""
+    gpus, spare_gpus = divmod(size.gpus, size.pods)
+    cpu, spare_cpus = size.milli_cpu // size.pods, 0
+    if whole_cpus:
+        cpu, spare_cpus = cpu - cpu % 1000, size.milli_cpu // 1000 % size.pods
+    memory = size.memory // size.pods
+    return [(gpus + (at < spare_gpus), cpu + 1000 * (at < spare_cpus), memory) for at in range(size.pods)]
+
+
+def _on_distinct_nodes(size: Size, pool: Pool) -> list[Share]:
+    """Even shares or, if those never fit, shares for the largest nodes: a log records only a job's totals."""
+    whole_cpus = size.milli_cpu % 1000 == 0 and size.milli_cpu >= 1000 * size.pods
+    even = _evenly(size, whole_cpus=whole_cpus)
+    nodes_needed = {share: count for count, share in enumerate(even[-size.minimum :], start=1)}
+    if all(_nodes_that_hold(share, pool) >= count for share, count in nodes_needed.items()):
+        return even
+    totals, units = (size.gpus, size.milli_cpu, size.memory), (1, 1000 if whole_cpus else 1, 1)
+    usable = [node for node in pool.capacities if _offered(size, node)]
+    for resource in (at for at, total in enumerate(totals) if total):
+        largest: list[Capacity] = []
+        for node in sorted(usable, key=itemgetter(resource, 1, 2), reverse=True):
+            largest += [node] * min(pool.capacities[node], size.pods - len(largest))
+        gpus, cpu, memory = (_fill(totals[at], [node[at] for node in largest], units[at]) for at in range(3))
+        if len(largest) == size.pods and (sum(gpus), sum(cpu), sum(memory)) == totals:
+            return list(zip(gpus, cpu, memory, strict=True))
+    return even
+
+
+def _fill(total: int, limits: Sequence[int], unit: int) -> list[int]:
+    """As much of ``total`` as ``limits`` allow, as evenly as they allow, in whole units. The first get what is over."""
+    shares = [0] * len(limits)
+    for done, at in enumerate(sorted(range(len(limits)), key=lambda at: (limits[at], -at))):
+        shares[at] = min(total // (len(limits) - done), limits[at]) // unit * unit
+        total -= shares[at]
+    return shares
+
+
+def _largest_first(pods: Sequence[Share], by_name: bool) -> list[Share]:
     """Number the pods so that the large ones are tried first: a small one must not take a node that they need."""
-    tried = sorted(range(len(amounts)), key=str) if by_name else range(len(amounts))
-    return tuple(amount for _, amount in sorted(zip(tried, sorted(amounts, reverse=True), strict=True)))
+    tried = sorted(range(len(pods)), key=str) if by_name else range(len(pods))
+    return [pod for _, pod in sorted(zip(tried, sorted(pods, reverse=True), strict=True))]
 
 
-def _may_share_a_node(smallest: PodSpec, pool: Pool) -> bool:
-    asked = smallest.requests.requested
-    return not pool.capacities or any(
-        2 * asked.get(GPU) <= node.gpus and 2 * asked.milli_cpu <= node.milli_cpu and 2 * asked.memory <= node.memory
-        for node in pool.capacities
-    )
+def _nodes_that_hold(share: Sequence[int], pool: Pool) -> int:
+    return sum(count for node, count in pool.capacities.items() if all(map(le, share, node)))
+
+
+def _may_share_a_node(specs: Iterable[PodSpec], pool: Pool) -> bool:
+    asked = [spec.requests.requested for spec in specs]
+    twice = [2 * min(each.get(name) for each in asked) for name in (GPU, CPU, MEMORY)]
+    return not pool.capacities or _nodes_that_hold(twice, pool) > 0
 
 
 @lru_cache(maxsize=4096)
-def _spec(gpus: int, part: int, milli_cpu: int, memory: int, rule: NodeAffinity | None) -> PodSpec:
+def _spec(gpus: int, milli_cpu: int, memory: int, part: int, rule: NodeAffinity | None) -> PodSpec:
     """Pods of one size share one spec, so whatever is derived from it is computed once."""
     devices = {GPU_MILLI: part * UNIT} if part and gpus == 1 else {GPU: gpus * UNIT}
     amounts = {**devices, CPU: milli_cpu * UNIT // 1000, MEMORY: memory * UNIT}

@@ -29,8 +29,8 @@ _NODE_ALIASES = {
     **dict.fromkeys(("count", "nodecount", "nodes", "numnodes", "quantity"), "count"),
 }
 """Column names of node lists, besides those that job tables have too."""
-_SINFO = re.compile(r"\b(NODELIST|HOSTNAMES)\b|^[\w.-]+\|\d+\|")
-"""The header of sinfo's output, or a row of it."""
+_SINFO = re.compile(r"\b(NODELIST|HOSTNAMES)\b|^\w[\w.-]*(\|\d+\|| +\d+ +\d+\b)|^NodeName=")
+"""The header of sinfo's output, a row of it, or a node as scontrol shows it."""
 
 
 @define

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import unicodedata
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from gangsched.traces.tables.jobs import Size
@@ -50,6 +50,11 @@ class Pools:
         if key not in self._pools:
             self._pools[key] = self._pool(*key)
         return self._pools[key]
+
+    def has_separate_partitions(self, sizes: Iterable[Size]) -> bool:
+        """Whether the partitions of these jobs allow them different nodes."""
+        asked = {size.partitions for size in sizes if size.partitions and self._partitions}
+        return len({self._pool((), partitions).names for partitions in asked} - {frozenset()}) > 1
 
     def notes(self, sizes: Mapping[Size, int]) -> Iterator[str]:
         """Where the jobs, counted by size, and the nodes do not match."""

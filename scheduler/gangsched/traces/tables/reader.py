@@ -19,7 +19,7 @@ from gangsched.traces.tables.cells import (
     may_be_packed_date,
 )
 from gangsched.traces.tables.columns import RESOURCES, date_columns, find_columns, meaning_of, normal
-from gangsched.traces.tables.extras import Extras
+from gangsched.traces.tables.extras import NOT_MODELLED, Extras
 from gangsched.traces.tables.fields import FieldParser
 from gangsched.traces.tables.jobs import UNLIMITED, Job
 from gangsched.traces.tables.layouts import Layout
@@ -66,6 +66,7 @@ class JobReader:
         self.extras = Extras(table.header, {*read, *layout.dropped})
         self._held: list[tuple[Job, int]] = []  # jobs that became eligible after their submission, and how long after
         self._unusable: Counter[str] = Counter()
+        self._not_modelled: set[str] = set()
         self._dates_read: dict[str, str] = {}
         self._fields = FieldParser(self._columns, layout, Notation(given.get("decimal", ""), given.get("dates", "")))
         self._sizes = SizeReader(self._fields, self._columns, layout, self._counts_nodes)
@@ -138,6 +139,8 @@ class JobReader:
             if adapt is not None and (why := adapt(dict(zip(self._names, texts, strict=True)), cells)):
                 raise _CannotRun(why)
             jobs.append(self._job(line, row, cells))
+            if ignored := cells.get(NOT_MODELLED):
+                self._not_modelled.update(filter(None, ignored.split(",")))
             if self.extras.names:
                 jobs[-1].extra = self.extras.of(texts)
             if len(jobs) == 1:
@@ -290,6 +293,8 @@ class JobReader:
         read = {*self._dates_read.values(), *(column.name for column in columns.values())}
         for note in self.extras.notes(jobs, read, self._switched_off):
             tell(f"  {note}")
+        if self._not_modelled:
+            tell(f"  warning: these requests are not modelled: {', '.join(sorted(self._not_modelled)[:10])}")
         if not self._layout.columns:
             if self._counts_nodes and "pods" in columns:
                 tell(f"  a job's pods take different nodes (--columns pods={columns['pods'].name} lets them share)")

@@ -33,7 +33,7 @@ def node_table(table: Table, complaints: Complaints, most: int) -> Table:
     if {"cpus", "sct", "cpusaiot"}.isdisjoint(names) and "gres" not in names:
         raise complaints.at(table.line, InputError(f"this sinfo output has no CPUS or GRES column; run {COMMAND}"))
     rows: list[Row] = []
-    header, down = ["name", "cpu"], set[str]()
+    header, down, may_be_cut = ["name", "cpu"], set[str](), False
     for line, cells in table.rows:
         if is_totals(cells):
             continue
@@ -49,10 +49,13 @@ def node_table(table: Table, complaints: Complaints, most: int) -> Table:
         rows += [(line, [host, *amounts.values()]) for host in hosts]
         if len(rows) > 10 * most:
             raise complaints.at(line, InputError(f"the list names too many nodes; the limit is {most:,}"))
+        may_be_cut |= len(row.get("memory", "")) == 6
         if row.get("state", "").lower().startswith(_OUT_OF_SERVICE):
             down.update(hosts)
     if "gres" not in names:
         complaints.tell(f"{complaints.name}: without a GRES column the nodes have no GPUs ({COMMAND} lists them)")
+    if may_be_cut and "availfe" in names:  # the long format has %.6m, and cuts AVAIL_FEATURES too
+        complaints.tell(f"warning: sinfo -l cuts MEMORY to six digits, so 1 TB reads as 100 GB; run {COMMAND}")
     if down:
         complaints.tell(f"{complaints.name}: nodes that are down or drained now, and used all the same: {len(down):,}")
     if mixed := {cells[0] for _, cells in rows if any(MODEL_SEPARATOR in cell for cell in cells)}:

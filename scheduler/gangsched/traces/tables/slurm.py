@@ -8,6 +8,7 @@ from functools import lru_cache
 
 from gangsched.traces.tables.cells import is_missing
 from gangsched.traces.tables.columns import ALIASES, meaning_of, normal, parse_columns
+from gangsched.traces.tables.extras import NOT_MODELLED
 
 COLUMNS = (
     "submit=Submit,duration=ElapsedRaw Elapsed,start=Start,end=End,eligible=Eligible,wait=Planned Reserved,"
@@ -32,6 +33,7 @@ _SIZE_COLUMNS = sorted({name for names in _SOURCES.values() for name in names})
 _SIZE_FIELDS = (*_SOURCES, "gpu_model")
 _GRES = re.compile(r"(?:PER_NODE:|PER_JOB:)?(?:gres[/:])?(?:gpu|7696487)(:[^=:]+)??(?:[=:]([0-9]{1,9}))?")
 """Some old accounting databases hold the numeric id 7696487 in place of the name gpu."""
+_OTHER_TRES = re.compile(r"\b((?:gres/(?!gpu(?:mem|util)?\b)|license/|bb/)[\w.@-]+)[^=,]*=[1-9]")
 _EMPTY_FOR_STEPS = ("user", "uid", "group", "partition", "qos")
 _GPU_LISTS = ("reqtres", "reqgres", "alloctres", "allocgres")
 _THOUSANDS = re.compile(r"([0-9]{1,4}(?:\.[0-9]+)?)K")
@@ -63,6 +65,8 @@ def adapt(row: Mapping[str, str], cells: dict[str, str]) -> str | None:
     if state in ("RUNNING", "SUSPENDED") or is_missing(row.get("end", "0")):
         return "still running"
     cells.update(_requests(tuple(map(row.get, _SIZE_COLUMNS)), tuple(map(cells.get, _SIZE_FIELDS))))
+    if "+" in row.get("jobid", ""):
+        cells[NOT_MODELLED] += ",the common start of a heterogeneous job's parts"
     for field in ("duration", "time_limit", "wait"):
         if cells.get(field, "").count(":") == 1:  # MM:SS
             cells[field] = f"0:{cells[field]}"
@@ -90,6 +94,7 @@ def _requests(columns: tuple[str | None, ...], fields: tuple[str | None, ...]) -
         count = {"c": cells.get("cpu", ""), "n": nodes}.get(memory[3], "")
         size = round(float(memory[1]) * 1024 ** " KMGTP".index(memory[2] or "M"))
         cells["memory"] = f"{_times(str(size), count)}B"
+    cells[NOT_MODELLED] = ",".join(_OTHER_TRES.findall(row.get("alloctres") or row.get("reqtres", "")))
     return cells
 
 

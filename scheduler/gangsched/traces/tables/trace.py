@@ -60,7 +60,9 @@ class TableTrace:
         self._pod_per_gpu = pod_per_gpu
         self.scheduler = DEFAULT_SCHEDULER
         self._node_milli_cpu = 0
-        self._pools = Pools()
+        self.pools = Pools()
+        self.sizes: Mapping[Size, int] = {}
+        """How many jobs have each size, once the jobs are read."""
         self._jobs: list[Job] | None = None
         self.gang_of = lru_cache(maxsize=4096)(self._gang_of)
         """The pods of a job of this size. Call it after ``run_on``."""
@@ -87,7 +89,7 @@ class TableTrace:
         """Take from the cluster what a table leaves open: the scheduler's name, and how jobs are split into pods."""
         self.scheduler = DEFAULT_SCHEDULER if DEFAULT_SCHEDULER in profiles else next(iter(profiles))
         self._node_milli_cpu = max((node.allocatable.milli_cpu for node in nodes), default=0)
-        self._pools = Pools(nodes)
+        self.pools = Pools(nodes)
 
     def jobs(self) -> list[Job]:
         """The jobs by arrival. Each call returns the same list, which ``events`` empties. Raises InputError."""
@@ -103,6 +105,7 @@ class TableTrace:
                 size for size in sizes if size.minimum or size.milli_cpu > self._node_milli_cpu or size.gpus > MOST_PODS
             }
             self._jobs = [job for job in jobs if job.size not in doubtful or self._splits(job)] if doubtful else jobs
+            self.sizes = sizes if len(self._jobs) == len(jobs) else Counter(job.size for job in self._jobs)
         return self._jobs
 
     def events(self) -> Iterator[TraceEvent]:
@@ -121,7 +124,7 @@ class TableTrace:
             yield "(--plugin GPUSharing lets them share, except in Volcano sessions)"
         if self._pod_per_gpu and any(size.distinct_nodes and size.pods and size.gpus for size in sizes):
             yield "--pod-per-gpu ignores the number of nodes of jobs with GPUs"
-        yield from self._pools.notes(sizes)
+        yield from self.pools.notes(sizes)
         if wide := sum(count for size, count in sizes.items() if self._lacks_nodes(size)):
             yield f"warning: jobs that never start, because they ask for more nodes than they may use: {wide:,}"
             yield "(--columns nodes= ignores the number of nodes)"
@@ -129,12 +132,12 @@ class TableTrace:
     def _lacks_nodes(self, size: Size) -> bool:
         if not size.distinct_nodes or (size.gpus and self._pod_per_gpu):
             return False
-        return 0 < sum(self._pools.of(size).capacities.values()) < (size.minimum or size.pods)
+        return 0 < sum(self.pools.of(size).capacities.values()) < (size.minimum or size.pods)
 
     def _gang_of(self, size: Size) -> Gang:
         return gang_of(
             size,
-            self._pools.of(size),
+            self.pools.of(size),
             largest_milli_cpu=self._node_milli_cpu,
             pod_per_gpu=self._pod_per_gpu,
             shares_gpus=self.shares_gpus,

@@ -1,0 +1,78 @@
+"""The limits of the model that may have decided the waits of a job table."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+
+from gangsched.config import SchedulerConfig
+from gangsched.replay.records import JobRecord, Records
+from gangsched.traces.tables.gangs import GPUS_PER_POD
+from gangsched.traces.tables.trace import TableTrace
+from gangsched_framework.objects import Node, Queue
+from gangsched_plugins import names
+
+
+def caveats(
+    records: Records, table: TableTrace, present: Sequence[Node | Queue], config: SchedulerConfig
+) -> Iterator[str]:
+    """One sentence for each. If no job waited, no limit mattered."""
+    waited = [job for job in records.jobs if job.placed is not None and job.placed > job.created]
+    if not waited:
+        return
+    nodes = [obj for obj in present if isinstance(obj, Node)]
+    profiles = (profile for profile in config.profiles if profile.scheduler_name == table.scheduler)
+    plugins = {name for profile in profiles for name in profile.plugin_names()}
+    yield from _fixed_splits(waited, table)
+    if names.EASY_BACKFILL in plugins or names.NO_BACKFILL in plugins:
+        if table.pools.has_separate_partitions(table.sizes):
+            yield (
+                "easy and strict-fifo protect one first job across all partitions, unlike Slurm; "
+                "use --policy conservative, or replay each partition alone"
+            )
+    if names.DECAYED_USAGE in plugins and len({job.queue for job in records.jobs}) == 1:
+        yield (
+            "all jobs are in one queue, so past usage has no effect under fairshare; "
+            "name the column to share by, such as --columns queue=user"
+        )
+    if not table.limits_pods and _has_small_pods(table) and _ran_out_of_slots(records, nodes):
+        yield "a node ran as many pods as it has slots; to allow more, add pods=10000 to a shape in --nodes"
+
+
+def _fixed_splits(waited: Sequence[JobRecord], table: TableTrace) -> Iterator[str]:
+    """Pods of up to eight GPUs are meant to share a node, so a GPU job counts only if it was cut further."""
+    amounts = {(job.gpus, job.milli_cpu) for job in waited}
+    units = set()
+    for size in table.sizes:
+        if size.pods or (size.gpus, size.milli_cpu) not in amounts or sum(table.pools.of(size).capacities.values()) < 2:
+            continue
+        pods = len(table.gang_of(size).specs)
+        if -(-size.gpus // GPUS_PER_POD) < pods < size.gpus:
+            units.add(("GPUs", "--pod-per-gpu"))
+        elif not size.gpus and size.milli_cpu > 1000 * pods:
+            units.add(("CPUs", "one node with all the CPUs"))
+    for unit, remedy in sorted(units):
+        yield (
+            f"a job is split into pods once, so it may have waited while enough {unit} were free on several nodes; "
+            f"compare with {remedy}"
+        )
+
+
+def _has_small_pods(table: TableTrace) -> bool:
+    """A node has a slot for each CPU and GPU, so only smaller pods can run out of slots."""
+    return any(size.milli_cpu < 1000 * (size.pods or 1) and (size.gpu_milli or not size.gpus) for size in table.sizes)
+
+
+def _ran_out_of_slots(records: Records, nodes: Sequence[Node]) -> bool:
+    changes = []
+    for run in records.pods.runs():
+        if run.node is not None and run.bound is not None:
+            changes.append((run.bound, 1, run.node))
+            if (end := run.deleted if run.finished is None else run.finished) is not None:
+                changes.append((end, -1, run.node))
+    free = Counter({node.name: node.allocatable.pods for node in nodes})
+    for _, change, name in sorted(changes):
+        free[name] -= change
+        if not free[name]:
+            return True
+    return False
