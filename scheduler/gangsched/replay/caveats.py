@@ -16,7 +16,14 @@ from gangsched_plugins import names
 def caveats(
     records: Records, table: TableTrace, present: Sequence[Node | Queue], config: SchedulerConfig
 ) -> Iterator[str]:
-    """One sentence for each. If no job waited, no limit mattered."""
+    """One sentence for each."""
+    unplaced = {(job.pods, job.gpus) for job in records.jobs if job.placed is None and job.pods > 1}
+    spread = (size for size in table.sizes if size.distinct_nodes and (size.pods, size.gpus) in unplaced)
+    if any(len(table.pools.of(size).capacities) > 1 for size in spread):
+        yield (
+            "a job of several nodes was never placed; the nodes differ and the trace gives only its totals, "
+            "so another split may fit"
+        )
     waited = [job for job in records.jobs if job.placed is not None and job.placed > job.created]
     if not waited:
         return

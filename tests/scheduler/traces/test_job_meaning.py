@@ -185,6 +185,7 @@ PARTITIONS = [job(cpu=1, partition=name) for name in "aab"], ["1xcpu=1,partition
     [
         (*PARTITIONS, "easy", "across all partitions"),
         (*PARTITIONS, "strict-fifo", "across all partitions"),
+        ([job(cpu=13, nodes=2)], nodes_with("cpu", 4, 8), "fifo", "another split"),
         (*PARTITIONS, "fairshare", None),
         ([job(cpu=5), job(cpu=5), job(cpu=6)], "2xcpu=8", "fifo", "enough CPUs were free"),
         ([job(cpu=5), job(cpu=5)], "2xcpu=8", "fifo", None),

@@ -93,6 +93,7 @@ def test_a_batsim_job_runs_for_its_delay_or_until_its_walltime(tmp_path, indent)
         (workload({"profile": "flops"}), r":6: jobs\[0\]: .*depends on a platform"),
         (workload({"profile": "loop"}), "contains itself"),
         (workload({"profile": "other"}), 'no profile "other"'),
+        (workload({"profile": "old"}).replace(": 3,", ": 2.5,"), "nb_res must be a whole number"),
         (workload({}), "subtime, res and profile"),
         (workload({"profile": "old"})[:-5], "broken or cut"),
         ('{\n"meta": {}, "jobs": [{}]}', "sacct -P"),
@@ -119,3 +120,8 @@ def test_a_batsim_job_runs_for_its_delay_or_until_its_walltime(tmp_path, indent)
 def test_a_log_that_cannot_be_replayed_says_what_to_do(tmp_path, text, cause):
     with pytest.raises(GangschedError, match=cause):
         replay_trace(saved(tmp_path, text))
+
+
+def test_the_size_of_a_batsim_machine_may_be_written_with_a_point(tmp_path):
+    text = workload(*[{"profile": "new"}] * 2).replace(": 3,", ": 3.0,")
+    assert [job["wait"] for job in replay_trace(saved(tmp_path, text), policy="fifo").jobs] == [0, 100]

@@ -39,8 +39,10 @@ def read(text: str, complaints: Complaints) -> tuple[Table, str | None]:
         fix = "give a JSON list of jobs, the output of sacct -P, or a native trace with one object on each line"
         raise complaints.at(1, InputError(f"this JSON is not a Batsim workload with jobs and profiles; {fix}"))
     size = workload.get("nb_res")
+    if size is not None and not (isinstance(size, Decimal | int) and 0 < size < 10**9 and size % 1 == 0):
+        raise complaints.at(1, InputError("nb_res must be a whole number from 1; correct it, or remove it"))
     table = json_records.table(_jobs(jobs, _lines(text), profiles, complaints), complaints)
-    return table, f"1xcpu={size},pods={size}" if type(size) is int and size > 0 else None
+    return table, f"1xcpu={int(size)},pods={int(size)}" if size else None
 
 
 def _lines(text: str) -> Iterator[int]:
