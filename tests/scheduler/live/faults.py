@@ -78,7 +78,7 @@ class FaultRun:
         del self.jobs[name]
         for member in self.plane.items(PODS):
             if member.startswith(f"{name}-"):
-                self.plane.delete(f"{PODS}/{member}")
+                self._remove(member)
 
     def tend(self):
         """Restart the scheduler, end grace periods, and replace the pods that were evicted or lost their node."""
@@ -97,7 +97,7 @@ class FaultRun:
                     self.counts["evictions"] += "deletionTimestamp" in each["metadata"]
                 self._grace[name] -= 1
                 if self._grace[name] < 0:
-                    self.plane.delete(f"{PODS}/{name}")
+                    self._remove(name)
         for name, (template, size, _, _) in self.jobs.items():
             for _ in range(size - len(self._members(name))):
                 self.disrupted.add(name)
@@ -125,6 +125,13 @@ class FaultRun:
             rounds[evicts or binds] = rounds[evicts] + 1 if evicts else 0
             most = max(most, *rounds.values())
         return most
+
+    def _remove(self, name):
+        try:
+            self.plane.delete(f"{PODS}/{name}")
+        except client.ApiError as error:
+            if error.code != 404:  # a victim that was only assumed on its node has no grace period
+                raise
 
     def _members(self, name):
         return [each for key, each in self.pods.items() if key.startswith(f"{name}-") and key not in self._grace]
