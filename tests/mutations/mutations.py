@@ -783,8 +783,8 @@ MUTATIONS: tuple[Mutation, ...] = (
     _engine(
         "accel/columns/signature_column",
         "every refusing plugin is named for a node",
-        "                left = np.setdiff1d(left, np.concatenate([r for _, r in refused]), assume_unique=True)",
-        "                left = view.rows",
+        "                left = left[passes[left]]",
+        "                pass",
     ),
     _engine(
         "accel/columns/columns",
