@@ -17,7 +17,7 @@ from tests.scheduler.why import manifests as m
 
 both = pytest.mark.parametrize("scheduler", ["default-scheduler", "volcano"])
 sizes = pytest.mark.parametrize(
-    "seeds", [(7, 12, 20, 23), pytest.param(range(100), marks=pytest.mark.slow)], ids=["few", "many"]
+    "seeds", [(7, 12, 20, 23, 75), pytest.param(range(100), marks=pytest.mark.slow)], ids=["few", "many"]
 )
 
 

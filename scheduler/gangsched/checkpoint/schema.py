@@ -93,7 +93,7 @@ STATE = _keys(
         volcano=_keys("finished phases disruptions binding changed queues_changed times warnings", plugins=_PLUGINS),
         plugins=[_PLUGINS],
     ),
-    workloads=_keys("applied held succeeded"),
+    workloads=_keys("applied held first_pods succeeded"),
     host=_keys("bindings evicted controllers"),
     decoder=_keys(
         "defaults strict skipped priority_classes global_default runtime_classes training_runtimes operator_gangs "

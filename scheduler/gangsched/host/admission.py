@@ -38,6 +38,8 @@ class Admission:
     def __init__(self, core: Scheduler, context: Context) -> None:
         self._core, self._context = core, context
         self.held: dict[str, Pod] = {}
+        self.first_pods: dict[str, None] = {}
+        """The pods that were judged before the first cycle, in the order of the input."""
 
     def rules(self) -> Rules:
         return Rules(self.held, self._core, Facts(self._context.facts))
@@ -65,7 +67,20 @@ class Admission:
             self._core.add(pod)  # the core starts its sessions when it first sees a pod of Volcano
             self._core.delete(pod)
         self.held[pod.key] = pod
+        if not self._core.has_run:
+            self.first_pods[pod.key] = None
         return True
+
+    def start_over(self) -> None:
+        """Before the first cycle, judge the input's pods again, as if an edit had been part of the input.
+
+        Otherwise a later job would keep the quota that it got only because an earlier one was refused.
+        """
+        for key in () if self._core.has_run else self.first_pods:
+            if (pod := self.held.pop(key, None) or self._core.pod(key)) is not None and not pod.node_name:
+                self._core.delete(pod)
+                self.held[key] = pod
+        self.release()
 
     def after_cycle(self, report: CycleReport) -> None:
         ordered = ORDERED in Facts(self._context.facts).holds.values()

@@ -175,6 +175,7 @@ class Workloads:
         return {
             "applied": self.applied.copy(),
             "held": self._admission.held.copy(),
+            "first_pods": self._admission.first_pods.copy(),
             "succeeded": {key: names.copy() for key, names in self._succeeded.items()},
         }
 
@@ -183,6 +184,7 @@ class Workloads:
         self.applied.update(self.adopted() if state is None else state["applied"])
         self._succeeded = {} if state is None else state["succeeded"]
         self._admission.held.update((state or {}).get("held", {}))
+        self._admission.first_pods.update((state or {}).get("first_pods", {}))
 
 
 def _rolls_out(workload: Expansion) -> bool:

@@ -119,6 +119,7 @@ class Change:
                 engine.decoder.context.learn_priority_class(obj)
         engine.delete(self.delete)
         engine.apply(*self.put, *self.daemons)
+        engine.api_server.admission.start_over()
 
     def document(self) -> dict[str, Any]:
         """For JSON and YAML."""

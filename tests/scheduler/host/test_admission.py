@@ -38,7 +38,7 @@ def test_a_quota_lets_the_next_job_in_when_the_first_ends(make, tmp_path):
     assert [name[0] for name in bound(engine)] == ["a", "a"]
     answer = engine.why("b")
     assert (answer.cause, answer.details) == ("quota", ("The quota is used by podgroup/default/a (16).",))
-    assert [each.kind for each in answer.remedies] == ["raise-quota", "wait-for-jobs"]
+    assert [each.kind for each in answer.remedies] == ["raise-quota", "wait-for-jobs", "lower-minimum"]
     engine.save(tmp_path / "saved")
     engine = Engine.load(tmp_path / "saved")
     engine.finish("job/a")
