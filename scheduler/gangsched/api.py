@@ -18,7 +18,7 @@ from gangsched.config import SchedulerConfig
 from gangsched.config.effective import GivenConfig, effective_config
 from gangsched.config.plugin_loading import PluginSource, is_instance, plugin_sources
 from gangsched.config.plugin_loading import plugin_registry as plugin_registry
-from gangsched.config.user_plugins import require_same_plugins
+from gangsched.config.user_plugins import require_same_plugins, unused_by_sessions
 from gangsched.engine.model.decisions import Bind, DeallocateClaim, Decision, Evict
 from gangsched.engine.model.report import SESSION, CycleReport, SkippedRetries, changes
 from gangsched.engine.model.settings import SECOND, Settings
@@ -68,6 +68,14 @@ class Engine:
     - ``on_warning`` receives the configuration's warnings, in place of ``warnings.warn``.
 
     Raises GangschedError for bad input.
+
+    Attributes:
+        cluster (ClusterView): A read-only view of the nodes with their free resources, the pods, jobs and queues.
+        config (SchedulerConfig): The effective configuration.
+        core (Scheduler): The part that decides.
+        host (Host): The part that applies the decisions. Set its ``bind_call`` or ``evict`` to simulate failures.
+        on_report (list): Append a function here to receive the report of every cycle.
+        on_skipped (list): Append a function here to receive the retries that ``idle`` skips.
     """
 
     def __init__(
@@ -111,7 +119,6 @@ class Engine:
         self.decoder.heed_gates(self.gates)
         self.api_server = ApiServer(self.host, self.decoder, self._settle, idle=settings.idle)
         self.cluster = ClusterView(self)
-        """A read-only view of the nodes with their free resources, and of the pods, jobs and queues."""
         self._watch: ShareWatch | None = None
         self.on_report: list[Callable[[CycleReport], None]] = []
         self.on_skipped: list[Callable[[SkippedRetries], None]] = []
@@ -405,7 +412,7 @@ class Engine:
 
     @property
     def gates(self) -> Mapping[str, bool]:
-        """The feature gates in force; a profile may bring the plugin of topology constraints without their gate."""
+        """The feature gates in force. Enabling the topology placement plugin counts as enabling its gate."""
         placing = any(framework.generates_placements for framework in self.core.frameworks.values())
         return {**self.config.gates, **({"TopologyAwareWorkloadScheduling": True} if placing else {})}
 
@@ -424,8 +431,9 @@ class Engine:
 
     @property
     def warnings(self) -> list[str]:
-        """What the configuration and the manifests read so far hold that has no effect."""
-        return [*self.config.warnings, *self.decoder.warnings, *self.surprises]
+        """The settings, plugins and manifest fields that have no effect, followed by ``surprises``."""
+        unused = [] if self.core.volcano is None else unused_by_sessions(self.registry)
+        return [*self.config.warnings, *self.decoder.warnings, *unused, *self.surprises]
 
     @property
     def surprises(self) -> list[str]:
@@ -434,7 +442,7 @@ class Engine:
 
     @property
     def evicted(self) -> dict[str, EntityKey]:
-        """Victims of preemption and the entity each made room for."""
+        """Each evicted pod, and the pod or group that preempted it."""
         return self.host.evicted
 
     def explain(self, pod: str | Pod) -> Explanation:
@@ -470,8 +478,8 @@ class Engine:
     def shares(self) -> SharesView:
         """What every queue and job deserves, holds and asks for now.
 
-        Under a profile without fair sharing Proportion measures and decides nothing. The first call begins to keep
-        accounts, which costs a little from then on.
+        Without a fair-share plugin, the deserved amounts follow the queues' weights and do not affect scheduling.
+        The first call starts the accounting, which slows later cycles a little.
         """
         # A kube profile that shares fairly keeps the view unless the user has configured Volcano too.
         if (volcano := self.core.volcano) is not None and (self.config.volcano is not None or not self.shares_fairly):

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from gangsched_framework.errors import GangschedError
 from gangsched_framework.objects import Node, Pod
-from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, MEMORY, PODS, Resources
+from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, MEMORY, PODS, Resources, known_to_pods
 from gangsched_framework.state.node_rows import NodeRows
 
 
@@ -41,8 +42,14 @@ class NodeInfo:
         return column[self.row] if column is not None else 0
 
     def free(self, resource: str) -> int:
-        """Allocatable minus requested, as in ``node.free("nvidia.com/gpu")``. Negative if the node is overcommitted."""
-        return self.node.allocatable.get(resource) - self.requested(resource)
+        """Allocatable minus requested, as in ``node.free("nvidia.com/gpu")``. Negative if the node is overcommitted.
+
+        Raises GangschedError for a name that no pod can request, such as ``gpu``.
+        """
+        allocatable = self.node.allocatable.get(resource)
+        if not allocatable and resource != PODS and not known_to_pods(resource):
+            raise GangschedError(f'"{resource}" is not a resource; use its full name, such as "nvidia.com/gpu"')
+        return allocatable - self.requested(resource)
 
     @property
     def requested_milli_cpu(self) -> int:

@@ -10,20 +10,17 @@ from attrs import asdict
 
 from gangsched.api import plugin_registry
 from gangsched.cli.inputs import warn
-from gangsched.cli.options import Words, config_option, gates_option, groups_option, plugin_option
+from gangsched.cli.options import Words, config_option, gates_option, groups_option, plugin_option, policy_option
 from gangsched.cli.output import print_document
 from gangsched.config import (
     Description,
     FeatureGates,
     PluginRow,
     SchedulerConfig,
-    default_config,
     describe,
-    load_config,
-    override,
     parse_choices,
 )
-from gangsched.config.user_plugins import enable_supplied
+from gangsched.config.effective import effective_config
 from gangsched.documents.columns import columns
 from gangsched.engine.scheduler import Scheduler
 from gangsched.engine.slow_paths import SlowPath, slow_paths
@@ -47,11 +44,14 @@ def config(context: click.Context) -> None:
 
 @config.command()
 @config_option
+@policy_option
 @plugin_option
 @gates_option
 @groups_option
 @click.option("-o", "--output", type=Words(["table", "json", "yaml"]), default="table", show_default=True)
-def view(config: str | None, plugins: tuple[str, ...], gates: str, groups: str, output: str) -> None:
+def view(
+    config: str | None, policy: str | None, plugins: tuple[str, ...], gates: str, groups: str, output: str
+) -> None:
     """Print the settings, feature gates and plugins in force.
 
     Each value comes with its origin. The last table names any plugin or setting that switches a fast path off. Exit
@@ -63,8 +63,7 @@ def view(config: str | None, plugins: tuple[str, ...], gates: str, groups: str, 
     """
     registry = plugin_registry(plugins)
     switched = FeatureGates.parse(gates)
-    effective = default_config(switched, registry) if config is None else load_config(config, switched, registry)
-    effective = override(enable_supplied(effective, registry), parse_choices(groups))
+    effective = effective_config(config, registry, policy, None, switched.changes(), parse_choices(groups))
     warn(effective.warnings)
     description = describe(effective, registry)
     slow = _slow_paths(effective, registry)
@@ -82,7 +81,7 @@ def view(config: str | None, plugins: tuple[str, ...], gates: str, groups: str, 
 def _slow_paths(effective: SchedulerConfig, registry: Registry) -> list[SlowPath]:
     """Builds the plugins to read their declarations. The configuration is still shown if that fails."""
     try:
-        core = Scheduler(effective.profiles, registry, feature_gates=effective.gates)
+        core = Scheduler(effective.profiles, registry, settings=effective.settings(), feature_gates=effective.gates)
         return [each for framework in core.frameworks.values() for each in slow_paths(framework, registry)]
     except GangschedError as problem:
         warn([f"cannot tell which fast paths are off: {problem}"])

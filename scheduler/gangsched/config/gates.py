@@ -83,7 +83,7 @@ class FeatureGates(Mapping[str, bool]):
     """
 
     BASE: ClassVar[FeatureGates]
-    """Base set of the conformance recordings: groups, composite groups and placements on."""
+    """gangsched's defaults, which enable groups, composite groups and placements."""
     UPSTREAM: ClassVar[FeatureGates]
     """Defaults of kube-scheduler v1.37."""
 

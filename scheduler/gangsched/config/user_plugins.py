@@ -66,6 +66,15 @@ def enable_supplied(config: SchedulerConfig, registry: Registry) -> SchedulerCon
     return evolve(config, profiles=profiles, origins={**config.origins, **origins}, warnings=tuple(warnings))
 
 
+def unused_by_sessions(registry: Registry) -> list[str]:
+    """A warning for each passed plugin that serves only kube-scheduler's extension points."""
+    return [
+        f"plugin {name} is not called for pods that Volcano schedules; sessions call only plugins with on_session_open"
+        for name in registry.supplied
+        if not registry.opens_sessions(name)
+    ]
+
+
 def require_same_plugins(config: SchedulerConfig, registry: Registry) -> None:
     """Raise ConfigurationError unless the plugins passed to ``Engine.load`` are those the saved configuration needs."""
     enabled = [name for profile in config.profiles for name in profile.plugin_names()]

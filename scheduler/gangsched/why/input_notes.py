@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from gangsched.config.user_plugins import unused_by_sessions
 from gangsched.engine.inspection import Inspector
 from gangsched.manifests import Loaded
 from gangsched.manifests.facts import has_server_uid
@@ -69,10 +70,12 @@ def unheeded_queues(engine: Simulator, objects: Sequence[ClusterObject]) -> Iter
 
 
 def unheeded_by_volcano(engine: Simulator, objects: Sequence[ClusterObject]) -> Iterator[str]:
-    """Warnings about a Volcano configuration that serves no pod, and about groups that sessions only partly read."""
+    """Warnings about a Volcano configuration that serves no pod, and about plugins and groups that sessions skip."""
     served = {pod.group_key for pod in objects if isinstance(pod, Pod) and pod.scheduler_name == VOLCANO}
     if not served and engine.config.volcano is not None and VOLCANO not in Inspector(engine.core).profiles:
         yield f"the Volcano configuration decides nothing, as no pod has schedulerName {VOLCANO}"
+    if served and VOLCANO not in Inspector(engine.core).profiles:
+        yield from unused_by_sessions(engine.registry)
     yield from unheeded_groups(engine, objects)
 
 

@@ -1,4 +1,4 @@
-"""What ``Engine.why`` returns, and what this package needs of an engine."""
+"""What ``Engine.why`` returns."""
 
 from __future__ import annotations
 
@@ -18,6 +18,7 @@ from gangsched.why.wording import fitted, listed, not_modelled_text
 from gangsched_framework.accounting.shares import SharesView
 from gangsched_framework.durations import SECOND
 from gangsched_framework.objects import ClusterObject, EntityKey, Pod, PriorityClass
+from gangsched_framework.registry import Registry
 
 Cause = Literal[
     "quorum",
@@ -42,6 +43,7 @@ class Simulator(Protocol):
 
     core: Scheduler
     config: SchedulerConfig
+    registry: Registry
     decoder: Decoder
     api_server: ApiServer
     on_report: list[Callable[[CycleReport], None]]
