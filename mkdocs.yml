@@ -43,6 +43,7 @@ nav:
 - Reference:
   - docs/api.md
   - Engine and replay: reference/gangsched.md
+  - Results: reference/results.md
   - Answers of why: reference/gangsched.why.model.md
   - Plugin contract: reference/gangsched_framework.api.md
   - Plugin declarations: reference/gangsched_framework.declarations.md

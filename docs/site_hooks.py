@@ -26,6 +26,20 @@ MEMBERS = {
 }
 """What to show of the classes whose other methods only the engine calls."""
 
+FIRST = ("Engine", "replay_trace", "compare", "sweep")
+"""The names that open their page."""
+
+RESULTS = (
+    *(f"gangsched.why.explain.{name}" for name in ("Explanation", "NodeExplanation", "PluginScore")),
+    "gangsched.why.waiting.Waiting",
+    *(f"gangsched_framework.queue_state.{name}" for name in ("QueueState", "EntityState")),
+    *(f"gangsched_framework.accounting.shares.{name}" for name in ("SharesView", "QueueShare", "JobShare")),
+    "gangsched.engine.kube.cycle.Cycle",
+)
+"""What public methods return. Users read these and never import them."""
+
+HIDDEN = "!^(_|(has_untried|volcano_note|share_watch|with_decisions|export_state|restore_state)$)"
+
 
 def on_files(files, config):
     theme = [file for file in files if file.src_dir != config.docs_dir]
@@ -33,7 +47,10 @@ def on_files(files, config):
         File(path.relative_to(ROOT).as_posix(), str(ROOT), config.site_dir, config.use_directory_urls)
         for path in linked_from([*ROOT.glob("*.md"), *ROOT.glob("docs/*.md"), ROOT / "docs/site.css"])
     ]
-    reference = [File.generated(config, f"reference/{name}.md", content=reference_page(name)) for name in MODULES]
+    results = ["# Results", "What `Engine.explain`, `queue_state`, `shares` and `Scheduler.pop` return."]
+    texts = {name: reference_page(name) for name in MODULES}
+    texts["results"] = "\n\n".join([*results, *map(section, RESULTS)])
+    reference = [File.generated(config, f"reference/{name}.md", content=text) for name, text in texts.items()]
     return Files([*theme, *pages, *reference])
 
 
@@ -52,10 +69,12 @@ def linked_from(pending):
 def reference_page(module_name):
     module = import_module(module_name)
     own = [name for name, each in vars(module).items() if isinstance(each, type) and each.__module__ == module_name]
-    parts = [f"# `{module_name}`", module.__doc__]
-    for name in getattr(module, "__all__", NAMES.get(module_name, own)):
-        options = {"show_root_heading": True, "show_root_full_path": False, "filters": ["!^_"]}
-        if name in MEMBERS:
-            options["members"] = MEMBERS[name].split()
-        parts.append(f"::: {module_name}.{name}\n    options: {options}")
-    return "\n\n".join(parts)
+    names = sorted(getattr(module, "__all__", NAMES.get(module_name, own)), key=lambda name: name not in FIRST)
+    return "\n\n".join([f"# `{module_name}`", module.__doc__, *(section(f"{module_name}.{name}") for name in names)])
+
+
+def section(path):
+    options = {"show_root_heading": True, "show_root_full_path": False, "filters": [HIDDEN]}
+    if members := MEMBERS.get(path.rpartition(".")[2]):
+        options["members"] = members.split()
+    return f"::: {path}\n    options: {options}"

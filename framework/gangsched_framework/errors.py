@@ -13,7 +13,7 @@ MISSING = "is missing"
 
 
 class GangschedError(Exception):
-    """Base of every error caused by input or use; its text is fit to be shown to a user as it stands."""
+    """Base of every error caused by input or use; its message can be shown to a user."""
 
     def __reduce__(self) -> tuple[Any, ...]:
         # By default pickle calls the constructor with the finished text, which subclasses do not accept.
@@ -37,7 +37,7 @@ class ConfigurationError(GangschedError):
 
 
 class PluginError(GangschedError):
-    """A plugin raised (``__cause__``: what), or returned what its extension point does not allow."""
+    """A plugin raised the exception in ``__cause__``, or returned what its extension point does not allow."""
 
 
 class InputError(GangschedError):

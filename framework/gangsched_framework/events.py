@@ -39,7 +39,7 @@ class Resource(Enum):
 
 
 class Action(IntFlag):
-    """How it changed. A registration names a set, an event one bit; ``UPDATE`` holds every update bit."""
+    """How an object changed. A plugin may register several actions; ``UPDATE`` holds every update bit."""
 
     ADD = 1
     DELETE = 2

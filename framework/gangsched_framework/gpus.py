@@ -3,6 +3,7 @@
 from typing import Final
 
 GPU: Final = "nvidia.com/gpu"
+"""The resource name ``nvidia.com/gpu``."""
 
 GPU_MILLI: Final = "gangsched.dev/gpu-milli"
 """Thousandths of one GPU. A node that shares its GPUs offers ``WHOLE_GPU`` of this resource for each."""

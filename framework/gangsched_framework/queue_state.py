@@ -33,7 +33,16 @@ class EntityState:
 
 @frozen
 class QueueState:
-    """Every container of the scheduling queue."""
+    """The contents of the scheduling queue.
+
+    Attributes:
+        active: The jobs in activeQ.
+        backoff: The jobs in backoffQ.
+        parked: The unschedulable and gated jobs, which wait for a cluster event.
+        incomplete: The pods whose group, or one of its ancestors, does not exist.
+        pending: The pods that wait for the current cycle of their tree to end.
+        in_flight: The pods that are being scheduled.
+    """
 
     active: tuple[EntityState, ...] = ()
     backoff: tuple[EntityState, ...] = ()

@@ -16,12 +16,14 @@ from gangsched_framework.values import value
 
 
 class Code(Enum):
-    """What became of a step; the value is the name the real scheduler prints.
+    """The outcome of a plugin call; the value is the name the real scheduler prints.
 
-    * ``SUCCESS``: go on. * ``ERROR``: something unexpected; the pod is retried after *error* backoff.
+    * ``SUCCESS``: go on.
+    * ``ERROR``: something unexpected; the pod is retried after *error* backoff.
     * ``UNSCHEDULABLE``: refused now; preemption may help; retried after events or backoff.
     * ``UNSCHEDULABLE_AND_UNRESOLVABLE``: refused, and preemption cannot help.
-    * ``WAIT``: not yet decided (PlacementFeasible, Permit). * ``SKIP``: the plugin has nothing to say about this pod.
+    * ``WAIT``: not yet decided (PlacementFeasible, Permit).
+    * ``SKIP``: the plugin has nothing to say about this pod.
     * ``PENDING``: refused until something outside the cluster state happens; a hint skips the backoff.
     """
 

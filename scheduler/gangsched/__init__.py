@@ -1,6 +1,6 @@
-"""gangsched: kube-scheduler's queue and PodGroup cycle as an engine to embed, replay and benchmark.
+"""A gang scheduler engine to embed, replay and benchmark.
 
-The names below are the documented ones; everything else may move.
+Start with ``Engine`` to schedule objects, or with ``replay_trace``, ``compare`` and ``sweep`` for traces.
 """
 
 from importlib import import_module

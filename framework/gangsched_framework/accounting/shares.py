@@ -15,9 +15,12 @@ Natural = Mapping[str, float]
 
 @frozen
 class QueueShare:
-    """A tenant. ``state`` is '' when no such Queue exists. ``share``: allocated / deserved, of the worst resource.
+    """One queue's amounts.
 
-    ``refusal`` says why nothing of it may be popped now, '' when something may.
+    Attributes:
+        state: Empty if no such Queue object exists.
+        share: Allocated divided by deserved, for the resource where that is highest.
+        refusal: Why none of its jobs may be tried now. Empty if one may.
     """
 
     name: str
@@ -42,7 +45,7 @@ class QueueShare:
 
 @frozen
 class JobShare:
-    """A job: a root entity with all its unfinished pods."""
+    """The amounts of one job's unfinished pods. ``share`` is its part of the cluster's ``dominant`` resource."""
 
     key: str
     queue: str
@@ -79,8 +82,13 @@ class TreeShare:
 
 @frozen
 class SharesView:
-    """``policy``: who says what tenants deserve; in profiles without fair sharing Proportion measures and decides
-    nothing. ``rounds`` of Proportion, ``tree`` of HDRF."""
+    """How queues and jobs share the cluster. Amounts are by resource name.
+
+    Attributes:
+        policy: The plugin that computes the deserved amounts.
+        rounds: The rounds of Proportion's water-filling.
+        tree: The hierarchy of HDRF.
+    """
 
     policy: str
     total: Natural

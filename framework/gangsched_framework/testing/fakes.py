@@ -45,7 +45,7 @@ def make_snapshot(nodes: Iterable[Node] = (), pods: Iterable[Pod] = (), groups: 
 
 @define
 class FakeClock:
-    """Engine time that moves when told; ``time`` in nanoseconds."""
+    """A clock that only ``advance`` moves; ``time`` in nanoseconds."""
 
     time: int = 0
 

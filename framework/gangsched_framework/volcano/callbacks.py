@@ -23,6 +23,7 @@ from gangsched_framework.volcano.topology import Gradients, HyperNodeInfo
 PERMIT: Final = "Permit"
 ABSTAIN: Final = "Abstain"
 Vote = Literal["Permit", "Abstain"] | Refusal
+"""``PERMIT``, ``ABSTAIN`` or a ``Refusal``."""
 
 Key = tuple[Any, ...]
 VictimFilter = Callable[[TaskInfo, Sequence[TaskInfo]], Sequence[TaskInfo] | None]

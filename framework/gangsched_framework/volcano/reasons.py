@@ -40,7 +40,7 @@ class Limit:
 
 @value
 class Refusal:
-    """A plugin's no. ``reason`` is one CamelCase word. The session fills in ``plugin``."""
+    """A plugin's rejection. ``reason`` is one CamelCase word. The session fills in ``plugin``."""
 
     reason: str
     message: str = ""

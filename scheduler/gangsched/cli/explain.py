@@ -40,11 +40,11 @@ def explain(what: str, no_run: bool, output: str, **given: Any) -> None:
     For podgroup/NAME or compositepodgroup/NAME, it shows the group's tree and pods. If the pod or group waits, the
     output ends with the steps of its next scheduling attempt.
 
-    Exit code 0, whoever waits; 2 for bad input, an unknown name or an evicted pod.
+    Exit code 0 even if jobs wait; 2 for bad input, an unknown name or an evicted pod.
 
     \b
     Example:
-      gangsched explain pod/train-0 -f cluster.yaml -f job.yaml
+      gangsched explain pod/train-00000 -f cluster.yaml -f job.yaml
     """
     _subject(what, "default")  # a wrong name fails before a large input is read
     options = ClusterOptions(**given)
@@ -76,5 +76,5 @@ def _subject(what: str, namespace: str) -> EntityKey:
     kind = next((kind for kind, words in _KINDS.items() if given.lower() in words), None)
     if kind is None or len(names) > 2:
         allowed = "pod/NAME, podgroup/NAME and compositepodgroup/NAME, also with NAMESPACE/ before NAME"
-        raise click.UsageError(f"only pods and groups can be explained: {allowed}; found {what}")
+        raise click.UsageError(f"only pods and groups can be explained: {allowed}; found {what}. For a job, use why")
     return EntityKey.of(kind, *(names if len(names) == 2 else (namespace, *names)))

@@ -39,19 +39,19 @@ def plugin_option(command: Command) -> Command:
 
 def gates_option(command: Command) -> Command:
     """``--feature-gates Name=true,…``, as text for ``FeatureGates.parse``."""
-    text = "Gates to switch, as in kube-scheduler."
+    text = "Turn feature gates on or off, as in kube-scheduler."
     return click.option("--feature-gates", "gates", default="", metavar="NAME=BOOL,…", help=text)(command)
 
 
 def groups_option(command: Command) -> Command:
     """``--group-scheduling NAME=VALUE,…``, as text for ``parse_choices``."""
-    text = "Choices about groups: evaluation, childOrder, preCheck, extraPodPreemption (docs/choices.md)."
+    text = "How groups are evaluated: set evaluation, childOrder, preCheck or extraPodPreemption (docs/choices.md)."
     return click.option("--group-scheduling", "groups", default="", metavar="NAME=VALUE,…", help=text)(command)
 
 
 def nodes_option(command: Command) -> Command:
     """``--nodes FILE|COUNTxSHAPE``, as text for ``named_nodes``."""
-    text = "Nodes beside those of the manifests: more manifests, or like 80x8gpu."
+    text = "Add nodes from a file, or by count and shape, such as 80x8gpu."
     return click.option("--nodes", metavar="FILE|COUNTxSHAPE", help=text)(command)
 
 
@@ -79,7 +79,7 @@ policy_option = click.option(
     "--policy",
     type=Words(tuple(POLICIES)),
     metavar="NAME",
-    help=f"A preset, laid over the configuration: {', '.join(POLICIES)}.  [default: kube]",
+    help=f"A preset, applied on top of the configuration: {', '.join(POLICIES)}.  [default: kube]",
 )
 retry_option = click.option(
     "--retry",

@@ -33,7 +33,7 @@ def top(what: str, no_run: bool, output: str, **given: Any) -> None:
     -o wide adds limits, the rounds of water-filling and the tree of hierarchical DRF. -o metrics prints Prometheus
     metrics under Volcano's names, and needs the extra gangsched[metrics].
 
-    Exit code 0, whoever waits; 2 for bad input.
+    Exit code 0 even if jobs wait; 2 for bad input.
 
     \b
     Example:

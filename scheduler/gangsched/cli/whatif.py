@@ -47,7 +47,7 @@ def whatif(
 
     Schedules the manifests twice, with and without the changes. Changes may be repeated and combined.
 
-    Exit code 0, whoever waits; 2 for bad input or an unknown name.
+    Exit code 0 even if jobs wait; 2 for bad input or an unknown name.
 
     \b
     Example:

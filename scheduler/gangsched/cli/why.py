@@ -31,7 +31,7 @@ def why(name: str | None, everywhere: bool, output: str, **given: Any) -> None:
 
     For a dump or a live cluster, the state is the one that the cluster shows.
 
-    Exit code 0, whoever waits; 2 for bad input or an unknown name.
+    Exit code 0 even if jobs wait; 2 for bad input or an unknown name.
 
     \b
     Example:

@@ -387,7 +387,7 @@ class Scheduler:
         return evaluate(self._tools, key)
 
     def queue_state(self) -> QueueState:
-        """Every waiting entity and where it stands."""
+        """Every waiting pod and group, and the queue that holds it."""
         self._retries.queue_read()
         return self.queue.state()
 

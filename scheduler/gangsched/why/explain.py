@@ -55,12 +55,15 @@ class NodeExplanation:
 
 @frozen
 class Explanation:
-    """What an attempt to place ``pod`` alone would find now.
+    """The result of trying one pod alone, now. A bound pod is first taken off its node.
 
-    ``node``: where the pod stands; it is then explained as if it were not there. ``nodes``: feasible ones first, by
-    falling total, then by name. ``chosen``: the node an attempt would take, '' = none, and ``message`` says why.
-    ``by_nodes``: why some plugin is called node by node for the pod; '' = columns answer for all. ``waiting``: why it
-    waits; None when it has a node. ``attempt``: the steps its entity's attempt would take now.
+    Attributes:
+        node: The node that the pod is bound to, if any.
+        nodes: Feasible nodes first, by descending total score, then by name.
+        chosen: The node that the attempt would take. If it is empty, ``message`` says why.
+        by_nodes: Why a plugin is called node by node for this pod. Empty if all use columns.
+        waiting: The pod's state in the queue. None if it has a node.
+        attempt: The steps that the next cycle of the pod or its tree would take.
     """
 
     pod: str

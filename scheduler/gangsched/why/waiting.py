@@ -16,12 +16,16 @@ from gangsched_queue.stores.backoff import release_time
 
 @frozen
 class Waiting:
-    """Why a pod waits. ``container`` of its entity: ``active``, ``backoff``, ``parked``, ``incomplete`` (a group of its
-    tree is not there), ``in flight``, '' = nowhere.
+    """A waiting pod's state in the queue.
 
-    ``backoff_left`` in nanoseconds, None outside the backoff queue. ``gated_by``: the gating plugin, with its
-    ``reason``; without a gate, ``reason`` is why the entity is passed over or in no queue. ``rejected_by``: the pod's
-    rejector set. ``message``: what its last attempt, or its tree's, came to.
+    Attributes:
+        container: ``active``, ``backoff``, ``parked``, ``in flight``, or ``incomplete`` if a group of its tree is
+            missing. Empty if it is not queued. Under Volcano, the phase of its job.
+        backoff_left: In nanoseconds. None outside backoffQ.
+        gated_by: The PreEnqueue plugin that holds it.
+        reason: That plugin's reason, or else why the pod is skipped or not queued.
+        rejected_by: The plugins that rejected it.
+        message: The result of the last attempt of the pod or its tree.
     """
 
     container: str

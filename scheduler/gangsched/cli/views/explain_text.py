@@ -39,7 +39,7 @@ def _head(explanation: Explanation) -> Iterator[str]:
     if not explanation.nodes:
         yield f"  no node is looked at: {explanation.message}"
         return
-    alone = "were it not there" if explanation.node else "tried alone now"
+    alone = "if scheduled again" if explanation.node else "tried alone now"
     verdict = f"goes to {explanation.chosen}" if explanation.chosen else f"fits nowhere: {explanation.message}"
     yield f"  {alone}, it {verdict}"
     yield f"  looked at node by node: {explanation.by_nodes}" if explanation.by_nodes else "  looked at by columns"

@@ -26,9 +26,9 @@ Stage = Literal["popped", "decided", "submitted", "broken off"]
 
 @define(eq=False)
 class Cycle:
-    """``decide``, then ``submit``, each once; events may arrive before and between. Else raises GangschedError.
+    """An open cycle. Call ``decide`` and then ``submit``, once each; any other order raises GangschedError.
 
-    Whatever is raised inside breaks the cycle off, and ends its core.
+    You may deliver events before and between the calls. After an exception inside one, the core refuses all calls.
     """
 
     _cycle: AnyCycle
@@ -50,7 +50,7 @@ class Cycle:
         return f"the cycle of {self._cycle.entity.key} is {self._stage}"
 
     def decide(self) -> bool:
-        """Snapshot to algorithm. False when the cycle ends early; it is submitted all the same."""
+        """Choose the nodes. Returns False if the cycle ends early; you must still call ``submit``."""
         decided = self._walk("decide", "popped", "decided", self._cycle.decide)
         if self._cycle.holds:
             self._world.hold()  # its submit lets go

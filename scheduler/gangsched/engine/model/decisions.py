@@ -107,3 +107,5 @@ class RecordEvent:
 
 
 Decision = Bind | Nominate | Evict | SetCondition | SetGroupCondition | SetGroupPhase | DeallocateClaim | RecordEvent
+"""What a host carries out: ``Bind``, ``Nominate``, ``Evict``, ``SetCondition``, ``SetGroupCondition``,
+``SetGroupPhase``, ``DeallocateClaim`` or ``RecordEvent``."""
