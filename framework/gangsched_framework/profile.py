@@ -43,7 +43,8 @@ class Profile:
 
     ``points`` holds every extension point that has plugins, fully expanded, in call order. ``args`` maps plugin names
     to their arguments, defaults filled in. ``percentage_of_nodes_to_score``: 100 = all nodes, 0 = adaptive;
-    ``percentage_of_placements_to_score`` likewise (KEP-5732).
+    ``percentage_of_placements_to_score`` likewise (KEP-5732). ``not_modelled`` names the plugins that the file
+    enables and that are left out.
     """
 
     scheduler_name: str
@@ -51,6 +52,7 @@ class Profile:
     args: Mapping[str, Mapping[str, Any]] = {}
     percentage_of_nodes_to_score: int = 100
     percentage_of_placements_to_score: int = 100
+    not_modelled: tuple[str, ...] = ()
 
     def plugin_names(self) -> tuple[str, ...]:
         """Every plugin named at some point, in order of first appearance."""

@@ -63,7 +63,7 @@ class ClusterOptions:
             logging=logging,
         )
 
-    def load(self, engine: Engine, *, partial: bool = False) -> list[ClusterObject]:
+    def load(self, engine: Engine, *, partial: bool = False, more_pods: bool = False) -> list[ClusterObject]:
         """``partial``: go on if the user may not list the nodes, or the pods of all namespaces."""
         if not (self.files or self.more or self.kubeconfig or self.kube_context):
             raise click.UsageError("no cluster given: name manifests with -f FILE, or use --kubeconfig FILE")
@@ -77,4 +77,4 @@ class ClusterOptions:
             self.namespace = cluster.namespace
             if not partial:
                 cluster.require_nodes()
-        return apply_files(engine, (*self.files, *self.more), self.nodes, self.gangs, cluster)
+        return apply_files(engine, (*self.files, *self.more), self.nodes, self.gangs, cluster, more_pods=more_pods)

@@ -14,7 +14,7 @@ from gangsched.manifests import read_files
 from gangsched.manifests.context import OperatorGangs
 from gangsched.manifests.facts import Facts
 from gangsched.manifests.times import epoch_nanoseconds
-from gangsched.why.input_notes import dump_summary, unheeded_by_volcano, unheeded_queues
+from gangsched.why.input_notes import dump_summary, unheeded_by_volcano, unheeded_groups, unheeded_queues
 from gangsched_framework.errors import on_one_line
 from gangsched_framework.objects import ClusterObject
 
@@ -28,8 +28,13 @@ def apply_files(
     nodes: str | None,
     gangs: OperatorGangs = "auto",
     cluster: Snapshot | None = None,
+    *,
+    more_pods: bool = False,
 ) -> list[ClusterObject]:
-    """Apply ``nodes``, the snapshot of a ``cluster``, then the files in their order. Warnings go to stderr."""
+    """Apply ``nodes``, the snapshot of a ``cluster``, then the files in their order. Warnings go to stderr.
+
+    ``more_pods``: the caller will add some, so a configuration that serves none yet draws no warning.
+    """
     decoder = engine.decoder
     decoder.context.operator_gangs = gangs
     made: Sequence[ClusterObject] = ()
@@ -53,7 +58,7 @@ def apply_files(
             *engine.config.warnings,
             *decoder.warnings,
             *unheeded_queues(engine, loaded.objects),
-            *unheeded_by_volcano(engine, loaded.objects),
+            *(unheeded_groups if more_pods else unheeded_by_volcano)(engine, loaded.objects),
         )
     )
     if loaded.is_dump:

@@ -57,7 +57,7 @@ def whatif(
     if not changing and workload is None:
         raise click.UsageError("nothing to try: give --add, --add-nodes, --delete, --drain, --with-config or --fit")
     options = ClusterOptions(**given)
-    unchanged, changed = _engines(options, with_config)
+    unchanged, changed = _engines(options, with_config, more_pods=bool(add or workload))
     told = len(changed.decoder.warnings)
     evicted: dict[str, str] = {}
     for name in drain:
@@ -85,10 +85,10 @@ def whatif(
     print_text(text) if output == "table" else print_document(document, output)
 
 
-def _engines(options: ClusterOptions, other_config: tuple[str, ...]) -> tuple[Engine, Engine]:
+def _engines(options: ClusterOptions, other_config: tuple[str, ...], *, more_pods: bool) -> tuple[Engine, Engine]:
     """Two engines with the same objects. The input is read once, as it may be a pipe."""
     first = options.empty_engine()
-    objects = options.load(first)
+    objects = options.load(first, more_pods=more_pods)
     if not other_config:
         return first, first.fork()
     second = evolve(options, config=other_config).empty_engine()

@@ -22,7 +22,7 @@ from gangsched.config.model import NodeOrder, SchedulerConfig
 from gangsched.config.plugin_loading import plugin_registry
 from gangsched.config.policies import PRESET_PLUGINS
 from gangsched.config.problems import ConfigFileError, Problem, Source, dotted
-from gangsched.config.scheduler_plugins import without_scheduler_plugins
+from gangsched.config.scheduler_plugins import left_out_text, without_scheduler_plugins
 from gangsched.config.user_plugins import never_called
 from gangsched.config.validate import problems
 from gangsched.config.volcano import VolcanoReader, is_volcano
@@ -83,8 +83,11 @@ def load_config(
         found[is_volcano(content)] = place, content
     if (kube := found.get(False)) is not None:
         document, left_out = without_scheduler_plugins(read_document(kube[1], kube[0]), registry)
-        warnings += left_out
         config = _Builder(document, FeatureGates(gates), registry).config(node_order)
+        if left_out:
+            pairs = zip(config.profiles, left_out, strict=True)
+            config = evolve(config, profiles=tuple(evolve(profile, not_modelled=own) for profile, own in pairs))
+            warnings += dict.fromkeys(f"{kube[0].name}: {left_out_text(name)}" for own in left_out for name in own)
     else:
         config = default_config(gates, registry, node_order=node_order)
     if (volcano := found.get(True)) is not None:

@@ -11,42 +11,44 @@ from gangsched_framework.registry import Registry
 from gangsched_plugins import names
 
 COSCHEDULING = "Coscheduling"
+_SORTING = (COSCHEDULING, "QOSSort", "TopologicalSort")
 _OTHERS = (
-    *("CapacityScheduling", "LoadVariationRiskBalancing", "NetworkOverhead", "NodeResourceTopologyMatch"),
-    *("NodeResourcesAllocatable", "PreemptionToleration", "TargetLoadPacking"),
+    *("CapacityScheduling", "LoadVariationRiskBalancing", "LowRiskOverCommitment", "NetworkOverhead", "Peaks"),
+    *("NodeResourceTopologyMatch", "NodeResourcesAllocatable", "PodState", "PreemptionToleration", "SySched"),
+    "TargetLoadPacking",
 )
 
 
-def without_scheduler_plugins(document: Document, registered: Registry) -> tuple[Document, list[str]]:
-    """The document without that project's plugins, and a warning for each that it enabled."""
-    absent = [name for name in (COSCHEDULING, *_OTHERS) if name not in registered]
-    enabled = [name for name in absent if any(_enables(profile, name) for profile in document.profiles)]
-    if not enabled:
+def without_scheduler_plugins(document: Document, registered: Registry) -> tuple[Document, list[tuple[str, ...]]]:
+    """The document without that project's plugins, and those that each profile enabled; [] if none did."""
+    absent = [name for name in (*_SORTING, *_OTHERS) if name not in registered]
+    enabled = [tuple(name for name in absent if _enables(profile, name)) for profile in document.profiles]
+    if not any(enabled):
         return document, []
-    warnings = [
-        f"{document.source.name}: plugin {name} is not modelled"
-        + (
-            ": its PodGroups are scheduled whole, without its Permit wait, backoff and minResources check"
-            * (name == COSCHEDULING)
-        )
-        for name in enabled
-    ]
-    return evolve(document, profiles=tuple(_without(each, absent) for each in document.profiles)), warnings
+    sorts = any(name in _SORTING for own in enabled for name in own)
+    return evolve(document, profiles=tuple(_without(each, absent, sorts) for each in document.profiles)), enabled
+
+
+def left_out_text(plugin: str) -> str:
+    text = f"plugin {plugin} is not modelled"
+    if plugin == COSCHEDULING:
+        text += ": its PodGroups are scheduled whole, without its Permit wait, backoff and minResources check"
+    return text
 
 
 def _enables(profile: WrittenProfile, name: str) -> bool:
     return any(entry.name == name for plugins in profile.plugins.values() for entry in plugins.enabled)
 
 
-def _without(profile: WrittenProfile, absent: Container[str]) -> WrittenProfile:
+def _without(profile: WrittenProfile, absent: Container[str], sorts: bool) -> WrittenProfile:
     points = {
         point: evolve(plugins, enabled=tuple(entry for entry in plugins.enabled if entry.name not in absent))
         for point, plugins in profile.plugins.items()
     }
+    # All profiles share the one plugin that sorts the queue. If that is left out, PrioritySort takes its place.
+    if sorts and not points.get("queueSort", PluginSet()).enabled:
+        points["queueSort"] = PluginSet(enabled=(Entry(names.PRIORITY_SORT),))
     if COSCHEDULING in absent and _enables(profile, COSCHEDULING):
-        # Coscheduling also sorts the queue, by priority and then by age, so such a profile disables PrioritySort.
-        if not points.get("queueSort", PluginSet()).enabled:
-            points["queueSort"] = PluginSet(enabled=(Entry(names.PRIORITY_SORT),))
         if points.get("multiPoint", PluginSet()).disables(names.GANG_SCHEDULING) and not _enables(
             profile, names.GANG_SCHEDULING
         ):

@@ -10,7 +10,7 @@ NO_BREAK_SPACES = ("\u00a0", "\u2007", "\u202f")
 NO_BREAK = "this line has a no-break space (U+00A0) where YAML needs a space; replace it with an ordinary one"
 
 _FAULTS = (
-    (re.compile(r"```|~~~"), "this line is a Markdown code fence; remove it and keep the YAML between the fences"),
+    (re.compile(r" *```|~~~"), "this line is a Markdown code fence; remove it and keep the YAML between the fences"),
     (re.compile(r"[ -]*\t\s*[^\s#]"), "this line is indented with a tab; YAML allows only spaces"),
     (re.compile(rf"[ -]*(?:[\w./-]+:)?[{''.join(NO_BREAK_SPACES)}]"), NO_BREAK),
 )

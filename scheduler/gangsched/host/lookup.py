@@ -21,6 +21,7 @@ SHORT_NAMES = {
     "sts": "statefulset",
     "lws": "leaderworkerset",
     "quota": "resourcequota",
+    "sparkapp": "sparkapplication",
     "vcjob": "volcanojob",
     "vj": "volcanojob",
 }

@@ -119,6 +119,8 @@ class Links:
             key = key_of_manifest(manifest)
             kind, namespace, name = key.split("/", 2)
             if self._owners.get((namespace, kind, name), ("", ""))[0] in _EXPANDED or facts.manifest(key) is None:
+                if is_suspended(manifest):  # it has no pods that the dump could lack
+                    context.unskip_workload(key)
                 continue
             groups = [obj for obj in owned[key] if isinstance(obj, PodGroup)]
             own = [obj for obj in owned[key] if isinstance(obj, Pod)]

@@ -26,7 +26,7 @@ def observe(context: Context, manifest: Raw, *, workload: bool) -> None:
         for condition in items_at(manifest, "status", "conditions")[-1:]:
             _note_time(context, text_at(condition, "lastHeartbeatTime"))
     elif api.startswith(KUEUE_API) and kind == "Workload":
-        short = {**_trimmed(manifest), "spec": {"queueName": text_at(manifest, "spec", "queueName")}}
+        short = {**_trimmed(manifest), "spec": {name: dig(manifest, "spec", name) for name in ("queueName", "active")}}
         for owner in items_at(manifest, "metadata", "ownerReferences"):
             job = key_of(text_at(owner, "kind"), text_at(manifest, "metadata", "namespace"), text_at(owner, "name"))
             facts.keep(short, f"Workload/{job}")
@@ -37,19 +37,14 @@ def observe(context: Context, manifest: Raw, *, workload: bool) -> None:
         _condition(facts, key, manifest)
         if workload and not (kind == "ReplicaSet" and dig(manifest, "metadata", "ownerReferences")):
             facts.keep(_trimmed(manifest))
-    if (api, kind) == ("apps/v1", "StatefulSet"):
-        facts.note_hold(key, "" if dig(manifest, "spec", "podManagementPolicy") == "Parallel" else ORDERED)
+    note_order(context, manifest)
 
 
-def warn_of_edit(context: Context, manifest: Raw) -> None:
-    """A dumped workload with a new spec but the same resourceVersion was edited by a user, who expects an effect."""
-    key, version = key_of_manifest(manifest), ("metadata", "resourceVersion")
-    old = Facts(context.facts).manifest(key)
-    if old and manifest.get("kind") != "LimitRange" and dig(old, *version) == dig(manifest, *version):
-        if old.get("spec") != manifest.get("spec"):
-            context.tell(
-                f"{key}: the edit changes no pod; remove its uid, resourceVersion and managedFields to apply it"
-            )
+def note_order(context: Context, manifest: Raw) -> None:
+    """Note whether a StatefulSet creates its pods one after another."""
+    if (manifest.get("apiVersion"), manifest.get("kind")) == ("apps/v1", "StatefulSet"):
+        parallel = dig(manifest, "spec", "podManagementPolicy") == "Parallel"
+        Facts(context.facts).note_hold(key_of_manifest(manifest), "" if parallel else ORDERED)
 
 
 def _trimmed(manifest: Raw) -> Raw:

@@ -9,9 +9,11 @@ from gangsched.engine.inspection import Inspector
 from gangsched.engine.model.report import CycleReport
 from gangsched.engine.slow_paths import unrepeatable
 from gangsched.manifests import Decoder
+from gangsched.manifests.facts import ORDERED, Facts, has_server_uid, workload_key
+from gangsched.manifests.limit_range import limit_violations
 from gangsched.traces.events import TraceEvent
 from gangsched.why.input_notes import unheeded_by_volcano, unheeded_queues
-from gangsched_framework.objects import ClusterObject, Pod, PodGroup, Queue
+from gangsched_framework.objects import ClusterObject, Pod, PodGroup, Queue, ResourceQuota
 
 _MANY_ATTEMPTS = 100
 _MOST_CHECKED = 20_000
@@ -26,6 +28,7 @@ class Notes:
         self._queues = {obj.name: obj for obj in present if isinstance(obj, Queue)}
         self._work: list[Pod | PodGroup] = []
         self._schedulers: dict[str, Pod] = {}
+        self._quota_namespaces: set[str] = set()
 
     def watch_retries(self, tell: Callable[[str], None]) -> None:
         """Name the plugins that make retries run, once, when those begin to add up."""
@@ -49,6 +52,8 @@ class Notes:
                 self._schedulers.setdefault(obj.scheduler_name, obj)
             elif isinstance(obj, Queue):
                 self._queues[obj.name] = obj
+            elif isinstance(obj, ResourceQuota):
+                self._quota_namespaces.add(obj.namespace)
             if len(self._work) < _MOST_CHECKED and isinstance(obj, Pod | PodGroup):
                 self._work.append(obj)
             yield event
@@ -63,6 +68,18 @@ class Notes:
         for warning in (*decoder.warnings, *unheeded_queues(engine, objects), *unheeded_by_volcano(engine, objects)):
             yield f"warning: {warning}"
         yield from (f"warning: {text}" for text in engine.surprises)
+        yield from (f"warning: a replay creates every pod on arrival, despite {rule}" for rule in self._admission())
         if decoder.skipped:
             kinds = ", ".join(f"{kind} ({count})" for kind, count in sorted(decoder.skipped.items()))
             yield f"skipped objects of other kinds: {kinds}"
+
+    def _admission(self) -> Iterator[str]:
+        """The rules that could keep a pod of the trace from being created. A recorded pod has passed them."""
+        facts = Facts(self._decoder.context.facts)
+        pods = [obj for obj in self._work if isinstance(obj, Pod) and not has_server_uid(obj)]
+        if any(pod.namespace in self._quota_namespaces for pod in pods):
+            yield "a ResourceQuota"
+        if facts.keys("LimitRange") and any(any(limit_violations(facts, pod.namespace, pod.spec)) for pod in pods):
+            yield "the bounds of a LimitRange"
+        if facts.holds and any(facts.holds.get(workload_key(pod)) == ORDERED for pod in pods):
+            yield "a StatefulSet's podManagementPolicy OrderedReady"

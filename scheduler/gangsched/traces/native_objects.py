@@ -15,6 +15,7 @@ from gangsched.manifests import Decoder
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.kinds import KIND_NAMES
 from gangsched.manifests.lists import is_list, list_items, warn_of_partial_page
+from gangsched.manifests.observations import note_order
 from gangsched.manifests.skipped import skip
 from gangsched.traces.annotations import at, time_limit_of
 from gangsched.traces.complaints import Complaints
@@ -135,6 +136,7 @@ class NativeObjects:
 
         if manifest.get("kind") == "PodGroup" and (named := _named(manifest)) in self._optional:
             self._decoder.forget(named.kind, named.name, named.namespace)  # another API may take the name
+        note_order(context, manifest)
         reduced = None if was_skipped(manifest) else as_read(manifest)
         if reduced == manifest:
             return decode(manifest)

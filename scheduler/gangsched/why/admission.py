@@ -6,6 +6,7 @@ from gangsched.why.cluster import Cluster, Finding
 from gangsched.why.creation import not_created
 from gangsched.why.jobs import Goal, Jobs, is_ungated
 from gangsched.why.nodes import requests_of
+from gangsched.why.observed import was_refused
 from gangsched.why.waiting import end_of_climb, waiting
 from gangsched.why.wording import counted, listed
 from gangsched_framework.objects import POD_GROUP, EntityKey
@@ -32,6 +33,8 @@ def _no_scheduler(cluster: Cluster, goal: Goal) -> Finding | None:
     summary = f"no scheduler is named {pods[0].scheduler_name}, the schedulerName of {counted(len(pods), 'pod')}."
     if cluster.facts.is_observed(pods[0]):
         summary = f"its scheduler, {pods[0].scheduler_name}, does not exist in the cluster or is not modelled."
+    if was_refused(pods[0]):
+        summary = f"its scheduler, {pods[0].scheduler_name}, has refused it, and is not modelled."
     hint = f"The schedulers are {listed(served)}. A configuration (-c) can add a profile of that name."
     return Finding("no-scheduler", summary, [hint], left=pods)
 
@@ -92,6 +95,8 @@ def _quorum(jobs: Jobs, goal: Goal) -> Finding | None:
         noun, lacks, details = "child group", group.required - len(jobs.forest.children(key)), []
     who = "" if key == goal.job.root else f"child {key.name} "
     summary = f"{who}needs {counted(group.required, noun)} and has {group.required - lacks:,}; {lacks:,} missing."
+    if key.kind == POD_GROUP and details and len(jobs.members.get(key, ())) + lacks > group.required:
+        summary = f"{who}lacks {counted(lacks, 'pod')} for the minimums of its tasks."
     return Finding("quorum", summary, details, group=key)
 
 

@@ -6,8 +6,10 @@ from collections.abc import Container, Hashable, Sequence
 
 from attrs import evolve
 
+from gangsched.config.scheduler_plugins import COSCHEDULING
 from gangsched.engine.inspection import Inspector
-from gangsched.manifests.groups import VOLCANO_API
+from gangsched.manifests.facts import workload_key
+from gangsched.manifests.groups import COSCHEDULING_API, VOLCANO_API
 from gangsched.manifests.kinds import WORKLOAD_KINDS
 from gangsched.manifests.server import wants_pods
 from gangsched.manifests.uncreated import is_suspended
@@ -18,17 +20,20 @@ from gangsched.why.diagnosis import diagnose
 from gangsched.why.forecast import forecast
 from gangsched.why.hypernodes import surprises
 from gangsched.why.jobs import Goal, Job, state_of
-from gangsched.why.kueue import quota_lines
+from gangsched.why.kueue import beyond_quota, quota_lines
 from gangsched.why.model import Answer, Forecast, Simulator
 from gangsched.why.names import Name, means
-from gangsched.why.observed import disagreement, is_observed, notes, reports
+from gangsched.why.observed import disagreement, is_observed, left_out, notes, reports, was_refused
 from gangsched.why.preemption import why_no_preemption
 from gangsched.why.proof import Prover, settled
 from gangsched.why.remedies import find_pair, find_remedies
+from gangsched.why.start_order import deadlock
 from gangsched.why.wording import counted, listed
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.objects import COMPOSITE_POD_GROUP, POD, POD_GROUP, EntityKey, Pod
 from gangsched_framework.volcano.tiers import DEFAULT_VOLCANO, VOLCANO
+
+_ENDED = "It has ended, or is scaled to zero."
 
 
 def why(engine: Simulator, text: str | None, namespace: str | None) -> Answer | list[Answer]:
@@ -52,6 +57,13 @@ class _Question:
     """``given`` is the cluster as the user gave it, ``cluster`` the same after the scheduler has done all it can."""
 
     def __init__(self, given: Cluster) -> None:
+        self.assumed = _unknown_coschedulers(given)
+        if self.assumed:
+            engine, config = given.engine.fork(), given.engine.config
+            usual = evolve(config.profiles[0], not_modelled=(COSCHEDULING,))
+            added = (evolve(usual, scheduler_name=name) for name in self.assumed)
+            engine.reconfigure(evolve(config, profiles=(*config.profiles, *added)))
+            given = Cluster(engine)
         # Sessions begin with Volcano's first pod, and a dump may hold only its PodGroups.
         unserved = given.view.volcano_config is None and VOLCANO not in given.view.profiles
         if unserved and any(group.phase and group.api_group == VOLCANO_API for group in given.view.forest.groups()):
@@ -67,7 +79,7 @@ class _Question:
         answers = {job.name: answer for job, answer in simulated.items()}
         found = []
         for name, job in sorted(given.jobs.by_name.items()):
-            if namespace in (None, name.split("/")[1]) and given.jobs.waits(job):
+            if namespace in (None, name.split("/")[1]) and given.jobs.waits(job) and not self._has_ended(job):
                 goal = given.jobs.goal(job)
                 if answer := self._undecided(name, goal, job.pods) or answers.get(name):
                     found.append(self._completed(answer, goal, job.pods))
@@ -84,12 +96,18 @@ class _Question:
         goal = given.jobs.goal(next(filter(given.jobs.waits, jobs), jobs[0]), part)
         if pods and not given.jobs.pending(pods) and is_observed(given, goal.job):
             answer = _running(given, str(name), jobs, pods)
+        elif not pods and all(map(self._has_ended, jobs)):
+            answer = Answer(str(name), "finished", 0, 0, summary=_ENDED)
         else:
             answer = self._undecided(str(name), goal, pods) or self._simulated(str(name), jobs, part, pods)
         if answer.forecast is None:
             reason = "the model cannot tell when this cause ends" if answer.cause else "it does not wait"
             answer = evolve(answer, forecast=Forecast(reason=reason))
         return self._completed(answer, goal, pods)
+
+    def _has_ended(self, job: Job) -> bool:
+        """Whether only the group of a finished workload is left."""
+        return not job.pods and not all(wants_pods(self.given.manifest(workload_key(g)) or {}) for g in job.groups)
 
     def _undecided(self, name: str, goal: Goal, pods: list[Pod]) -> Answer | None:
         """The answer for a waiting job about which the simulation proves nothing."""
@@ -99,6 +117,8 @@ class _Question:
         if given.is_partial:
             summary = "the nodes, or the pods of other namespaces, were not read, so the model cannot place it."
             finding = not_admitted(given, goal) or Finding("unknown", summary)
+        elif absent := left_out(given, goal):
+            finding = absent
         elif is_observed(given, goal.job) and goal.is_met(cluster.core, cluster.jobs):
             finding = disagreement(given, goal, _victims(cluster, [goal.job], pods))
         else:
@@ -109,7 +129,11 @@ class _Question:
         """With its caveats. For a job of a dump, the state and the counts are the cluster's, not the model's."""
         given = self.given
         answer = evolve(answer, details=(*answer.details, *surprises(self.cluster, goal, waits=bool(answer.cause))))
-        answer = evolve(answer, not_modelled=given.caveats.of(pods, () if pods else goal.job.groups))
+        rules = given.caveats.of(pods, () if pods else goal.job.groups)
+        if goal.pending and (name := goal.pending[0].scheduler_name) in self.assumed:
+            like = given.engine.config.profiles[0].scheduler_name
+            rules = (f"the profile of {name}: that of {like} is assumed; give yours with -c", *rules)
+        answer = _with_obstacles(given, goal.job, evolve(answer, not_modelled=rules))
         if not is_observed(given, goal.job):
             return answer
         bound = sum(map(given.jobs.is_bound, pods))
@@ -146,7 +170,28 @@ class _Question:
             pair, next_cause = find_pair(finding, prover, part, [remedy.kind for remedy in remedies])
             remedies, details = (*pair, *remedies), details + next_cause
         start = forecast(self.given, cluster, goal) if finding.needed or finding.cause is None else None
+        if start is not None and start.starts_in_seconds is None and finding.cause == "pod-too-large":
+            start = evolve(start, reason="it fits no node, whichever jobs end")
         return evolve(answer, details=tuple(details), remedies=remedies, trials=prover.trials, forecast=start)
+
+
+def _unknown_coschedulers(given: Cluster) -> list[str]:
+    """The schedulers without a profile that have tried a gang of scheduler-plugins. Each is a kube-scheduler."""
+    groups = (group for group in given.view.forest.groups() if group.api_group == COSCHEDULING_API)
+    names = {pod.scheduler_name for group in groups for pod in given.jobs.below(group.key) if was_refused(pod)}
+    return sorted(names - {*given.view.profiles, VOLCANO})
+
+
+def _with_obstacles(given: Cluster, job: Job, answer: Answer) -> Answer:
+    """Add what would keep the job waiting in a real cluster, whatever the model does with it."""
+    observed = is_observed(given, job)
+    if not job.pods or (observed and any(pod.node_name for pod in job.pods)):
+        return answer
+    stuck = deadlock(given.jobs, job, given.manifest(workload_key(job.pods[0])))
+    lines = [*filter(None, (stuck, beyond_quota(given, job)))]
+    if lines and answer.state == "running":
+        answer = evolve(answer, summary="The model starts it, but a cluster would keep it waiting.")
+    return evolve(answer, details=(*lines, *answer.details))
 
 
 def _without_pods(given: Cluster, text: str, namespace: str | None) -> Answer | None:
@@ -163,7 +208,7 @@ def _without_pods(given: Cluster, text: str, namespace: str | None) -> Answer | 
             said = tuple(f"{name.kind}/{name.name}: {each}" for each in given.facts.reports(key))
             return evolve(answer, cause="unknown", summary=summary, not_modelled=(skipped[key].reason,), reported=said)
         if not wants_pods(manifest := given.manifest(key) or {}):
-            return evolve(answer, state="finished", summary="It has ended, or is scaled to zero.")
+            return evolve(answer, state="finished", summary=_ENDED)
         if is_suspended(manifest):
             return evolve(answer, state="waiting", cause="gated", summary=SUSPENDED_TEXT)
     return None

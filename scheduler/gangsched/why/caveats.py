@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 
+from gangsched.config.scheduler_plugins import COSCHEDULING, left_out_text
 from gangsched.engine.inspection import Inspector
 from gangsched.manifests.context import SkippedWorkload
 from gangsched.manifests.facts import SUSPENDED, Facts, has_server_uid, key_of, keys_of, workload_key
@@ -13,6 +14,7 @@ from gangsched.manifests.uncreated import reports_pods
 from gangsched.manifests.unsupported import consequence
 from gangsched.why.input_notes import unheeded_groups, unheeded_queues
 from gangsched.why.model import Simulator
+from gangsched.why.start_order import late_roles
 from gangsched.why.wording import listed
 from gangsched_framework.hypernodes import TOPOLOGY_MODE, TOPOLOGY_TIER
 from gangsched_framework.objects import DEFAULT_QUEUE, QUEUE_NAME, Group, Pod
@@ -67,6 +69,8 @@ class Caveats:
             *filter(None, (missing_for(key) for key in marks if key not in (TOPOLOGY_MODE, TOPOLOGY_TIER))),
             *self._of_objects(objects, samples),
             *(text for pod in samples for text in self._of_pod(pod)),
+            *self._of_profiles(pods),
+            *self._of_dump([pod for pod in pods if self._facts.is_observed(pod)], groups),
             *self._of_volcano([pod for pod in samples if self._view.in_sessions(pod)], list(marks)),
             *unheeded_queues(self._engine, [*self._view.queues.values(), *objects]),
             *unheeded_groups(self._engine, objects),
@@ -81,6 +85,7 @@ class Caveats:
         if not self._noted and not self._facts.unread:
             return
         keys = dict.fromkeys(key for obj in objects for key in keys_of(obj))
+        keys |= {key_of("PodGroup", pod.namespace, pod.group_name): None for pod in samples if pod.group_name}
         sessions = any(map(self._view.in_sessions, samples))
         queues = [name for obj in objects if (name := obj.annotations.get(QUEUE_NAME))] or [DEFAULT_QUEUE] * sessions
         keys |= dict.fromkeys(key_of("Queue", "", name) for name in queues)
@@ -100,6 +105,29 @@ class Caveats:
         uses |= {"PodGroup": any(pod.group_name for pod in samples)} | {key.partition("/")[0]: True for key in keys}
         if unread := [resource for resource, kind in self._facts.unread.items() if uses.get(kind)]:
             yield f"what could not be listed in the cluster: {', '.join(unread)}"
+
+    def _of_profiles(self, pods: Sequence[Pod]) -> Iterator[str]:
+        for name, grouped in dict.fromkeys((pod.scheduler_name, bool(pod.group_name)) for pod in pods):
+            for plugin in self._view.profiles[name].profile.not_modelled if name in self._view.profiles else ():
+                if grouped or plugin != COSCHEDULING:
+                    yield left_out_text(plugin)
+
+    def _of_dump(self, pods: Sequence[Pod], groups: Sequence[Group]) -> Iterator[str]:
+        """Kinds that the pods refer to and the dump may have left out, and rules that only their workloads show."""
+        view, kinds = self._view, self._engine.decoder.context.claim_kinds
+        queues = {group.annotations.get(QUEUE_NAME) or DEFAULT_QUEUE for group in groups} - {DEFAULT_QUEUE}
+        absent = {
+            "podgroups": any(pod.group_name for pod in pods) and not any(view.forest.groups()),
+            "queues": queues and not view.queues and any(map(view.in_sessions, pods)),
+            "pvc,pv,storageclasses": "PersistentVolumeClaim" not in kinds and any(pod.spec.claims for pod in pods),
+        }
+        if names := ",".join(name for name, lacks in absent.items() if lacks):
+            yield f"the input holds no {names}; if the cluster has some, add: kubectl get {names} -A -o yaml"
+        for key in dict.fromkeys(workload_key(pod) for pod in pods if pod.group_name):
+            roles, field = late_roles(self._facts.manifest(key))
+            if roles:
+                kind, _, name = key.split("/", 2)
+                yield f"{kind}/{name}: {field}: is not modelled and decides nothing here"
 
     def _is_held(self, pod: Pod) -> bool:
         return self._facts.holds.get(workload_key(pod)) == SUSPENDED or bool(pod.scheduling_gates)

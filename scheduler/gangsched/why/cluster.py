@@ -114,6 +114,13 @@ class Cluster:
     def terminating(self) -> list[Pod]:
         return [pod for pod in self.view.pods.values() if pod.node_name and pod.deleting]
 
+    @cached_property
+    def evicts_first(self) -> str:
+        """Volcano's evicting action that precedes allocate, or ''. It may pipeline a pod that allocate would bind."""
+        actions = self.view.volcano_config.actions if self.view.volcano_config else ()
+        before = actions[: actions.index("allocate")] if "allocate" in actions else ()
+        return next((action for action in before if action.endswith(("preempt", "reclaim"))), "")
+
     def has_queue_limits(self, pod: Pod) -> bool:
         """Whether the pod's own scheduler limits queues. The other scheduler's limits do not concern it."""
         return not _LIMIT_QUEUES.isdisjoint(self.view.plugins_of(pod.scheduler_name))

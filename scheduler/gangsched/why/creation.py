@@ -10,7 +10,7 @@ from gangsched.manifests.uncreated import is_suspended
 from gangsched.why.attempt import of_session
 from gangsched.why.cluster import Cluster, Finding
 from gangsched.why.jobs import Goal
-from gangsched.why.kueue import local_queue, quota_lines
+from gangsched.why.kueue import local_queue, quota_lines, suspension_text
 from gangsched.why.queues import budget_holders
 from gangsched.why.wording import counted, listed, quota_number
 from gangsched_framework.objects import Pod, ResourceQuota
@@ -36,8 +36,7 @@ def _held(cluster: Cluster, goal: Goal) -> Finding | None:
         return None
     if obstacle.kind == "suspended":
         if queue := local_queue(cluster, goal.job):
-            summary = f"Kueue keeps it suspended in queue {queue}, so it has no pods yet."
-            return Finding("queue", summary, quota_lines(cluster, goal.job))
+            return Finding("queue", suspension_text(cluster, goal.job, queue), quota_lines(cluster, goal.job))
         return Finding("gated", SUSPENDED_TEXT)
     if obstacle.kind == "ordered":
         summary = f"its gang never forms: {obstacle.text}, and that pod waits for the rest."

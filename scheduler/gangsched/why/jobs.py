@@ -9,7 +9,8 @@ from attrs import define, field
 
 from gangsched.engine.inspection import Inspector
 from gangsched.engine.scheduler import Scheduler
-from gangsched.why.names import Name, names_of, select
+from gangsched.host.workloads import expansion_key
+from gangsched.why.names import Name, means_volcano_job, names_of, select
 from gangsched_framework.objects import COMPOSITE_POD_GROUP, POD, POD_GROUP, EntityKey, Group, Pod
 from gangsched_framework.task_minimums import missing_by_task, task_of
 
@@ -87,6 +88,9 @@ class Jobs:
                 index.setdefault(name, []).append(job)
         found = select(text, namespace, index)
         jobs = index[found]
+        if found.kind == "job":  # a Job of Volcano may have the name of a batch Job
+            kind = "VolcanoJob/" if means_volcano_job(text) else "Job/"
+            jobs = [job for job in jobs if job.pods and expansion_key(job.pods[0]).startswith(kind)] or jobs
         if found.kind == COMPOSITE_POD_GROUP:  # under Volcano, each of its PodGroups is a job
             jobs = list(dict.fromkeys(map(self.of_pod, self.below(EntityKey(str(found)))))) or jobs
         return found, jobs
@@ -120,7 +124,7 @@ class Jobs:
         """The members that already count towards the minimum. Volcano also counts those that have succeeded."""
         return [*filter(self.is_bound, self.members.get(leaf, ())), *self.view.succeeded(leaf)]
 
-    def _ignores_minimum(self, key: EntityKey) -> bool:
+    def ignores_minimum(self, key: EntityKey) -> bool:
         """Without its gang plugin, a scheduler binds any pod that fits, so the first pod starts the job."""
         pods = self.members.get(key) if key.kind == POD_GROUP else self.below(key)
         if not pods or not (self.in_sessions(pods[0]) or pods[0].scheduler_name in self.view.profiles):
@@ -134,9 +138,9 @@ class Jobs:
             return 1
         if key.kind != POD_GROUP:
             met = sum(not self.missing(child, counts) for child in self.forest.children(key))
-            return 0 if met >= group.required or (met and self._ignores_minimum(key)) else group.required - met
+            return 0 if met >= group.required or (met and self.ignores_minimum(key)) else group.required - met
         pods = [*self._done(key), *filter(counts, self.pending(self.members.get(key, ())))]
-        if self._ignores_minimum(key):
+        if self.ignores_minimum(key):
             return 0 if pods else group.required
         return max(group.required - len(pods), self.missing_tasks(group, pods).total())
 
@@ -151,7 +155,7 @@ class Jobs:
         """The smallest pending pods that would give the group its minimum."""
         group = self.forest.group(key)
         assert group is not None
-        ignored = self._ignores_minimum(key)
+        ignored = self.ignores_minimum(key)
         required = min(group.required, 1) if ignored else group.required
         if key.kind != POD_GROUP:
             able = (child for child in self.forest.children(key) if not self.missing(child, is_ungated))

@@ -58,3 +58,8 @@ def means(text: str, name: Name, namespace: str | None = None) -> bool:
     if len(prefix) > 1:
         return of_kind and prefix[1:] == [name.namespace]
     return prefix == [name.namespace] or (of_kind and (namespace is None or name.namespace in (namespace, "")))
+
+
+def means_volcano_job(text: str) -> bool:
+    kind = text.partition("/")[0].lower()
+    return SHORT_NAMES.get(kind) == "volcanojob" or kind.endswith(".batch.volcano.sh")

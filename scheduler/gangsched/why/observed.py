@@ -9,7 +9,7 @@ from gangsched.why.cluster import Cluster, Finding
 from gangsched.why.jobs import Goal, Job
 from gangsched.why.kueue import workload_conditions
 from gangsched.why.wording import counted, listed
-from gangsched_framework.objects import Group, Pod
+from gangsched_framework.objects import DEFAULT_QUEUE, Group, Pod
 
 MAX_REPORTS = 3
 
@@ -17,6 +17,25 @@ MAX_REPORTS = 3
 def is_observed(given: Cluster, job: Job) -> bool:
     objects: Sequence[Pod | Group] = job.pods or job.groups
     return given.facts.is_dump and any(map(given.facts.is_observed, objects))
+
+
+def was_refused(pod: Pod) -> bool:
+    """Whether a scheduler has tried this pod of a cluster, which shows that the scheduler exists."""
+    condition = pod.condition("PodScheduled")
+    return has_server_uid(pod) and condition is not None and condition.reason == "Unschedulable"
+
+
+def left_out(given: Cluster, goal: Goal) -> Finding | None:
+    """For a job whose PodGroup or Queue must exist, since Volcano has used it, while the dump has none of that kind."""
+    pod, view = goal.pending[0], given.view
+    if not view.in_sessions(pod) or not is_observed(given, goal.job):
+        return None
+    if pod.group_name and not any(view.forest.groups()) and was_refused(pod):
+        return Finding("unknown", f"its PodGroup {pod.group_name} is not in the input, so the model cannot judge it.")
+    admitted = any(group.phase in ("Inqueue", "Running") for group in goal.job.groups)
+    if admitted and not view.queues and (queue := given.queue_of(pod)) != DEFAULT_QUEUE:
+        return Finding("unknown", f"its queue {queue} is not in the input, so the model cannot judge it.")
+    return None
 
 
 def reports(given: Cluster, goal: Goal) -> tuple[str, ...]:

@@ -14,7 +14,7 @@ from gangsched_framework.volcano.infos import PIPELINED
 
 def why_no_preemption(cluster: Cluster, goal: Goal, finding: Finding) -> str:
     """Empty for a job that is not tried at all."""
-    if not finding.needed or finding.cause == "quota":
+    if not finding.needed or finding.cause in ("quota", "no-scheduler"):
         return ""
     if finding.cause == "pod-too-large":
         return "Preemption cannot help: the pod fits no empty node."

@@ -95,7 +95,7 @@ def with_change(manifests, config, change):
         by_name.pop(entry.get("workload") or f"{entry['kind']}/{entry['name']}", None)
     config = deepcopy(config)
     for entry in change["config"]:
-        actions = [*config["actions"].split(", "), *entry["addActions"]]
+        actions = entry.get("actions") or [*config["actions"].split(", "), *entry["addActions"]]
         config["actions"] = ", ".join(each for each in actions if each not in entry["removeActions"])
         for tier in config["tiers"]:
             kept = (each for each in tier["plugins"] if each["name"] not in entry["removePlugins"])

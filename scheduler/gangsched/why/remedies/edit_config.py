@@ -29,6 +29,8 @@ def change_config(cluster: Cluster, finding: Finding, prover: Prover) -> Iterato
     for action, drop, switched in _candidates(cluster, finding, config, pod):
         if (remedy := _edited(cluster, config, action, drop, switched)) is not None:
             yield prover.proved(remedy)
+        if cluster.evicts_first and (remedy := _edited(cluster, config, action, drop, switched, reorder=True)):
+            yield prover.proved(remedy)
 
 
 def _candidates(
@@ -61,12 +63,16 @@ def _candidates(
 
 
 def _edited(
-    cluster: Cluster, config: VolcanoConfig, action: str, drop: str, switched: tuple[str, ...]
+    cluster: Cluster, config: VolcanoConfig, action: str, drop: str, switched: tuple[str, ...], *, reorder: bool = False
 ) -> Remedy | None:
     steps, actions, switch = [], [each for each in config.actions if each != drop], _SWITCHES.get(action, "")
     if action and action not in actions:
         actions.insert(int("enqueue" in actions) if action == "allocate" else len(actions), action)
         steps.append(f"add the action {action}")
+    if reorder:
+        actions.remove("allocate")
+        actions.insert(actions.index(cluster.evicts_first), "allocate")
+        steps.append(f"move allocate before {cluster.evicts_first}")
     if drop:
         steps.append(f"remove the {'action' if drop in config.actions else 'plugin'} {drop}")
     if switched:
@@ -84,6 +90,8 @@ def _edited(
         "removePlugins": [drop] if drop in config.plugins else [],
         "setOptions": {name: {switch: False} for name in switched},
     }
+    if reorder:
+        document["actions"] = actions
     new = evolve(cluster.engine.config, volcano=evolve(config, actions=tuple(actions), tiers=tiers))
     text = f"in Volcano's configuration, {' and '.join(steps)}"
     return Remedy("change-config", text, Change(configs=(ConfigEdit(new, document),)))

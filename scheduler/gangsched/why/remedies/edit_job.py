@@ -9,14 +9,17 @@ from typing import Any
 
 from attrs import evolve
 
+from gangsched.config.scheduler_plugins import COSCHEDULING
 from gangsched.manifests.facts import ORDERED, has_server_uid, workload_key
+from gangsched.manifests.groups import COSCHEDULING_API, VOLCANO_API
 from gangsched.manifests.marks import missing_for
 from gangsched.why.cluster import Cluster, Finding
 from gangsched.why.documents import fields_of, quantity
 from gangsched.why.edits import json_patch
-from gangsched.why.jobs import belongs_to_node
+from gangsched.why.jobs import belongs_to_node, role_of
 from gangsched.why.model import Change, Remedy, WorkloadEdit
 from gangsched.why.nodes import Exclusion
+from gangsched.why.observed import was_refused
 from gangsched.why.proof import Prover
 from gangsched.why.reasons import RULES
 from gangsched.why.wording import counted, listed, per_unit
@@ -33,6 +36,7 @@ from gangsched_framework.objects import (
 from gangsched_framework.pod_spec import Toleration
 from gangsched_framework.quantity import UNIT
 from gangsched_framework.task_minimums import task_of
+from gangsched_framework.volcano.tiers import VOLCANO
 
 SpecEdit = tuple[PodSpec, dict[str, Any]]
 """A new spec, and the patch of ``spec`` that leads to it."""
@@ -47,6 +51,7 @@ _NEVER_TOLERATED = (
 """Beginnings of the taints of nodes that run the control plane, are broken or not ready, or are about to be deleted."""
 _CONTROLLERS = (".k8s.io", "x-k8s.io", "kubernetes.io", "volcano.sh", "openshift.io", "kubevirt.io", "gke.io")
 """Endings of the domains whose scheduling gates a controller sets and removes."""
+_ONE_PER_JOB = ("master", "chief", "launcher", "leader", "driver", "headgroup")
 _HIGHEST_USER_PRIORITY = 1_000_000_000
 
 
@@ -103,7 +108,10 @@ def add_members(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[
         return
     members, missing = jobs.members[key], jobs.missing(key, lambda _: True)
     tasks = jobs.missing_tasks(_group_as_given(prover, key), members)
-    model = next((pod for pod in members if task_of(pod) in tasks), members[-1])
+    workers = [pod for pod in members if role_of(pod) not in _ONE_PER_JOB]
+    model = next((pod for pod in members if task_of(pod) in tasks), (workers or members)[-1])
+    if role_of(model) in _ONE_PER_JOB and task_of(model) not in tasks:
+        return
     if missing > min(cluster.nodes.slots(model, empty=True).sum(), 20_000):
         return
     names = (f"{key.name}-new-{n}" for n in count(1) if not cluster.core.pod(f"{key.full_name}-new-{n}"))
@@ -148,7 +156,15 @@ def remove_gates(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator
 
 
 def set_scheduler(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
-    for name in cluster.view.profiles if finding.left else ():
+    """Not away from a scheduler that is known to run, and only to one that reads the job's kind of PodGroup."""
+    if not finding.left or finding.needed or any(map(was_refused, finding.left)):
+        return
+    group, profiles = cluster.root_of(finding.left[0]), cluster.view.profiles
+    readers = {
+        VOLCANO_API: [VOLCANO],
+        COSCHEDULING_API: [name for name, each in profiles.items() if COSCHEDULING in each.profile.not_modelled],
+    }
+    for name in readers.get(group.api_group if group else "", list(profiles)):
         change = _recreated(prover, finding.left, {"schedulerName": name}, scheduler_name=name)
         yield prover.proved(Remedy("set-scheduler", f"set schedulerName to {name}", change))
 
