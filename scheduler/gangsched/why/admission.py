@@ -9,6 +9,7 @@ from gangsched.why.nodes import requests_of
 from gangsched.why.observed import was_refused
 from gangsched.why.waiting import end_of_climb, waiting
 from gangsched.why.wording import counted, listed
+from gangsched_framework.claims.of_pod import volume_claims
 from gangsched_framework.objects import POD_GROUP, EntityKey
 from gangsched_framework.resources import PODS
 from gangsched_framework.volcano.tiers import VOLCANO
@@ -23,6 +24,25 @@ def not_admitted(cluster: Cluster, goal: Goal) -> Finding | None:
         or _quorum(cluster.jobs, goal)
         or _gated(cluster, goal)
     )
+
+
+def not_listed(cluster: Cluster, goal: Goal) -> Finding | None:
+    """A group or a claim that the user may not list looks missing to the model, although it may well exist."""
+    if not cluster.facts.unread:
+        return None
+    root, ungated = goal.job.root, list(filter(is_ungated, goal.pending))
+    has_volumes, has_devices = any(map(volume_claims, ungated)), any(pod.spec.resource_claims for pod in ungated)
+    needs = {"PodGroup": root is not None and cluster.jobs.forest.group(root) is None}
+    needs |= dict.fromkeys(("PersistentVolumeClaim", "PersistentVolume"), has_volumes)
+    needs |= dict.fromkeys(("ResourceClaim", "ResourceSlice", "DeviceClass"), has_devices)
+    kind = next(filter(needs.get, cluster.facts.unread.values()), None)
+    if kind is None:
+        return None
+    unknown = Finding("unknown", f"{kind} objects could not be listed, so the model cannot place it.")
+    certain = not_created(cluster, goal) or _no_scheduler(cluster, goal)
+    if not needs["PodGroup"]:
+        certain = certain or _broken(cluster, goal) or _quorum(cluster.jobs, goal)
+    return certain or unknown
 
 
 def _no_scheduler(cluster: Cluster, goal: Goal) -> Finding | None:

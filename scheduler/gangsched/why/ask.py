@@ -13,7 +13,7 @@ from gangsched.manifests.groups import COSCHEDULING_API, VOLCANO_API
 from gangsched.manifests.kinds import WORKLOAD_KINDS
 from gangsched.manifests.server import wants_pods
 from gangsched.manifests.uncreated import is_suspended
-from gangsched.why.admission import not_admitted
+from gangsched.why.admission import not_admitted, not_listed
 from gangsched.why.cluster import Cluster, Finding
 from gangsched.why.creation import SUSPENDED_TEXT
 from gangsched.why.diagnosis import diagnose
@@ -114,6 +114,8 @@ class _Question:
         given, cluster = self.given, self.cluster
         if not goal.pending:
             return None
+        if (finding := not_listed(given, goal)) is not None:
+            return _answer(given, goal, finding, name, pods)
         if given.is_partial:
             summary = "the nodes, or the pods of other namespaces, were not read, so the model cannot place it."
             finding = not_admitted(given, goal) or Finding("unknown", summary)

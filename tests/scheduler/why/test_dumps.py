@@ -188,3 +188,24 @@ def test_a_user_who_sees_one_namespace_is_not_told_that_the_pod_fits():
     assert (answer.state, answer.cause, len(answer.reported)) == ("waiting", "unknown", 1)
     assert "would start" not in answer.summary
     assert answer.not_modelled == ("what could not be listed in the cluster: pods of other namespaces",)
+
+
+@pytest.mark.parametrize("also_unread", [[], ["Node"]])
+@pytest.mark.parametrize(
+    "kind, spec",
+    [
+        ("PodGroup", {"schedulingGroup": {"podGroupName": "g"}}),
+        ("PersistentVolumeClaim", {"volumes": [{"name": "v", "persistentVolumeClaim": {"claimName": "c"}}]}),
+        ("ResourceClaim", {"resourceClaims": [{"name": "r", "resourceClaimName": "c"}]}),
+    ],
+)
+def test_a_group_or_claim_that_may_not_be_listed_is_not_called_missing(kind, spec, also_unread):
+    waiting = dumped(pod("p"), conditions=[REFUSED])
+    waiting["spec"] |= spec
+    source = Source("cluster", as_list([node("n"), waiting]), is_json=True)
+    unread = tuple(Unread(each, f"{each.lower()}s", "", None) for each in (kind, *also_unread))
+    engine = Engine()
+    apply_files(engine, (), None, cluster=Snapshot((source,), "default", unread))
+    answer = engine.why("p")
+    assert (answer.cause, len(answer.reported)) == ("unknown", 1)
+    assert f"{kind} objects could not be listed" in answer.summary
