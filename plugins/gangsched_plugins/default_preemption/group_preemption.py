@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from gangsched_framework.handle import Handle, PluginRunner
 from gangsched_framework.infos import PoppedPodGroupInfo
 from gangsched_framework.interface import PodGroupPostFilterResult, RootAttempt, SchedulingFunction
+from gangsched_framework.objects import KUBE_GROUP_API
 from gangsched_framework.status import Code, Status, error, unresolvable, unschedulable
 from gangsched_plugins.default_preemption.disruption import compile_budgets
 from gangsched_plugins.default_preemption.emptied import Emptied, LesserUnits, UnitByUnit
@@ -78,7 +79,7 @@ class GroupPreemption:
 
         most = placed(len(units))
         if not most:
-            return NOT_CACHED, unresolvable(f"{PREFIX}it needs a victim whose eviction was refused")
+            return NOT_CACHED, unresolvable(f"{PREFIX}it needs a victim that cannot be evicted")
         return self._attempt(first(bisect_left(range(len(units)), most, key=placed)), schedule)
 
     def _attempt(self, emptied: Emptied, schedule: SchedulingFunction) -> Answer:
@@ -104,9 +105,12 @@ class GroupPreemption:
     # --- eligibility ------------------------------------------------------------------------------------
 
     def _never(self) -> bool:
-        if self._policy_gate:
-            return self._root.tree.group.preemption_policy == "Never"
-        return any(info.pod.preemption_policy == "Never" for info in self._root.members())
+        group = self._root.tree.group
+        by_group = group.preemption_policy == "Never"
+        by_pods = any(info.pod.preemption_policy == "Never" for info in self._root.members())
+        if group.api_group != KUBE_GROUP_API:  # only a native group must agree with its pods
+            return by_group or by_pods
+        return by_group if self._policy_gate else by_pods
 
     def _ongoing(self) -> bool:
         """Whether a nominated node of a member is still being emptied."""

@@ -16,6 +16,8 @@ NOT_CACHED = PodGroupPostFilterResult({})
 """Goes with a guard's refusal. A failure without a result is cached, but a guard's answer changes with time."""
 _OVERDUE = 60 * 10**9
 """A pod that outlasts its grace period by this long may never go."""
+_MIRROR = "kubernetes.io/config.mirror"
+"""Marks the API's copy of a static pod. Deleting it frees nothing: the pod runs on, and the kubelet copies it again."""
 
 
 class Guard(Protocol):
@@ -38,7 +40,10 @@ class VictimRules:
         self.protected = guard.protected()
 
     def allowed(self, units: Iterable[Unit]) -> list[Unit]:
-        return [unit for unit in units if not any(pod.uid in self.protected for pod, _ in unit.pods)]
+        def spared(pod: Pod) -> bool:
+            return pod.uid in self.protected or _MIRROR in pod.annotations
+
+        return [unit for unit in units if not any(spared(pod) for pod, _ in unit.pods)]
 
     def cheapest_first(self, units: Sequence[Unit]) -> list[Unit]:
         """The units of one gang stay together, and so do those of one node."""

@@ -94,7 +94,7 @@ def record(kubeconfig: str | None, kube_context: str | None, out: str, duration:
 def schedule(allow_preemption: bool, dry_run: bool, plugins: tuple[str, ...], output: str, **given: Any) -> None:
     """Run as a second scheduler in a real cluster.
 
-    Binds the pods whose schedulerName is its own, writes their conditions and events, and prints one line an event.
+    Binds the pods whose schedulerName is its own, writes their conditions and events, and prints one line per event.
     deploy/rbac.yaml holds the permissions. Exit code 0 after Ctrl-C or SIGTERM; 2 for bad input or a cluster that
     cannot be read at the start.
 

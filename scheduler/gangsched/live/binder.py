@@ -43,6 +43,8 @@ class _Batch:
     """The open bindings of one cycle. ``failure`` is why all of them return to the queue."""
 
     entity: EntityKey
+    has_evicted: bool
+    """It outlasts any number of transient errors. If it gave its room away, it would have to evict again."""
     bindings: dict[str, _Binding] = field(factory=dict)
     rounds: int = 0
     unanswered: int = 0
@@ -66,8 +68,8 @@ class Binder:
     def busy(self) -> bool:
         return any(binding.batch.rounds for binding in self._open.values())
 
-    def bind(self, entity: EntityKey, binds: Sequence[Bind]) -> None:
-        batch = _Batch(entity)
+    def bind(self, entity: EntityKey, binds: Sequence[Bind], has_evicted: bool) -> None:
+        batch = _Batch(entity, has_evicted)
         for bind in binds:
             binding = _Binding(self._cache.refs[Key("Pod", bind.pod)], bind, batch)
             batch.bindings[bind.uid] = self._open[bind.uid] = binding
@@ -127,8 +129,9 @@ class Binder:
         if cache.gangs.is_incomplete(batch.entity):
             batch.failure = None
         else:
+            exhausted = batch.rounds >= _ROUNDS and not batch.has_evicted
             for each in left:
-                refused = each.error and (batch.rounds >= _ROUNDS or not each.error.transient)
+                refused = each.error and (exhausted or not each.error.transient)
                 batch.failure = batch.failure or each.withdrawn or (str(each.error) if refused else None)
         ending = [each for each in left if each.withdrawn or batch.failure]
         if not any(each.uncertain for each in ending):

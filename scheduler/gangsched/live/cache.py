@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gc
 import warnings
+from operator import attrgetter
 from typing import Any
 
 from attrs import evolve
@@ -29,6 +30,7 @@ from gangsched_framework.objects import (
 )
 
 _COMPACT_AFTER = 1000
+_FIXED = attrgetter("priority", "gang", "preemption_policy")
 _KINDS = {"pod": "Pod", "podgroup": "PodGroup", "compositepodgroup": "CompositePodGroup"}
 
 
@@ -116,6 +118,11 @@ class Cache:
         self._nominations[ref.uid] = node
         self._deliver(self.objects[ref.key])
 
+    def nominated_node(self, pod: Pod) -> str:
+        """As the engine has it, which may be ahead of the server."""
+        known = self.engine.core.pod(pod.key)
+        return "" if known is None else known.status.nominated_node_name
+
     def retry_waiting(self) -> None:
         pods = (obj for obj in self.objects.values() if isinstance(obj, Pod) and not obj.node_name)
         self.engine.core.activate([known for pod in pods if (known := self.engine.core.pod(pod.key)) is not None])
@@ -171,8 +178,11 @@ class Cache:
             # A victim counts with its group's priority, and only a native group must agree with its pods.
             if obj.api_group != KUBE_GROUP_API and (highest := self._priorities.get(obj.key)) is not None:
                 obj = evolve(obj, priority=max(highest, obj.effective_priority) if obj.priority_class_name else highest)
+            named = self.objects.get(Key("PriorityClass", obj.priority_class_name))
+            if obj.api_group != KUBE_GROUP_API and named is not None:  # no admission plugin copies it to these groups
+                obj = evolve(obj, preemption_policy=named.preemption_policy)
             known = self.engine.core.known(obj)
-            if isinstance(known, PodGroup) and (known.priority, known.gang) != (obj.priority, obj.gang):
+            if isinstance(known, PodGroup) and _FIXED(known) != _FIXED(obj):
                 self.engine.core.delete(known)  # only native groups keep these fixed, as the engine expects
             self.engine.core.update(obj)
 

@@ -63,7 +63,7 @@ class LiveHost:
         self._timers, self._claims = timers, ClaimBinder(cache, writer, clock, seconds * SECOND, stale)
         self._binder = Binder(cache, writer, self._claims, timers, tell, self._answer)
         self._evictor = Evictor(cache, writer, self._status, timers, guard, setup.metrics, tell, self._clear_nomination)
-        self._stalls = Stalls(setup, cache, self._binder, self._status)
+        self._stalls = Stalls(setup, cache, self._binder, self._status, self._clear_nomination)
         self._tried: set[EntityKey] = set()
         self._tried_first: set[EntityKey] = set()
         """The incomplete gangs that have had a cycle since the last change that could help them."""
@@ -161,8 +161,9 @@ class LiveHost:
         if binds := [decision for decision in report.decisions if isinstance(decision, Bind)]:
             self._evictor.withdraw(key_of(report.entity), "it has found room")
             self._stalls.check_queue(cache.objects[Key("Pod", binds[0].pod)])
-            self._attempts |= {bind.uid: (cache.refs[key_of(report.entity)].uid, began) for bind in binds}
-            self._binder.bind(report.entity, binds)
+            uid = cache.refs[key_of(report.entity)].uid
+            self._attempts |= {bind.uid: (uid, began) for bind in binds}
+            self._binder.bind(report.entity, binds, has_evicted=self._setup.preemptions[uid] > 0)
         else:
             self._tried.add(report.entity)
         self._carry_out(self._preempt(report))

@@ -30,14 +30,18 @@ class Informer:
         with self._lock:
             return [reflector.resource for reflector in self._broken]
 
-    def listed(self) -> Iterator[Change]:
-        """Every object. Raises ApiError, unless an optional resource is absent or forbidden."""
+    def listed(self, unless_absent: Sequence[str] = ()) -> Iterator[Change]:
+        """Every object. Raises ApiError, unless an optional resource is absent or forbidden.
+
+        The kinds in ``unless_absent`` are required if the server has them.
+        """
         forbidden = []
         for reflector in self._reflectors:
             try:
                 yield from self._one_group_a_name(reflector.relist())
             except ApiError as error:
-                if reflector.resource.required or error.code not in (403, 404):
+                tolerated = (404,) if reflector.resource.kind in unless_absent else (403, 404)
+                if reflector.resource.required or error.code not in tolerated:
                     raise
                 if error.code == 403:
                     forbidden.append(str(reflector.resource))

@@ -118,11 +118,8 @@ def _impersonation(user: Entry) -> list[tuple[str, str]]:
 
 def _run_plugin(plugin: Entry, cluster: Entry) -> Credentials:
     """The plugin inherits stderr for its prompts, and stdin if that is a terminal."""
-    who, version, mode = (
-        f"the login plugin {plugin['command']}",
-        plugin.get("apiVersion"),
-        plugin.get("interactiveMode"),
-    )
+    who = "the login plugin " + re.sub(r"(?s)\s.*", " ...", plugin["command"])  # misplaced arguments may be secret
+    version, mode = plugin.get("apiVersion"), plugin.get("interactiveMode")
     if version not in _EXEC_VERSIONS:
         raise LoginError(f"{who} needs the apiVersion {' or '.join(_EXEC_VERSIONS)}")
     interactive = mode != "Never" and os.isatty(0)
@@ -188,6 +185,7 @@ def _read(entry: Entry, name: str) -> bytes:
     try:
         return path.read_bytes()
     except OSError as problem:
-        shown = "the file" if len(str(path)) > 200 else path  # a long one is the secret itself, in the wrong field
+        # A long one may be the secret itself, in the wrong field.
+        shown = "the file" if len(str(path)) > 200 or (name == "tokenFile" and len(path.name) > 15) else path
         cause = "does not exist" if isinstance(problem, FileNotFoundError) else f"cannot be read: {problem.strerror}"
         raise LoginError(f"{name}: {shown} {cause}") from None

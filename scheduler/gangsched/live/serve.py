@@ -30,6 +30,8 @@ _LONGEST_PAUSE = 60
 """Seconds after which a leader with a stale view gives up the Lease, since another copy may see the cluster."""
 _DECIDING = ("Namespace", "PriorityClass", "Queue", "PodGroup", "CompositePodGroup")
 """Besides the required resources, these can change any decision. The others affect only scores, or pods with claims."""
+_PRIORITIES = ("PriorityClass", "PodGroup", "CompositePodGroup")
+"""Without these, the members of an important gang can look like loose pods of priority 0."""
 
 
 def serve(client: Client, setup: Setup, lease: Lease | None, limit: RateLimit, stop: threading.Event) -> None:
@@ -79,7 +81,7 @@ def _lead(
         writer = Writer(client, inbox, lambda: lease is None or lease.held(), limit, paused, dry_run=lease is None)
         stack.enter_context(closing(writer)).start()
         host = LiveHost(setup, writer, Clock(), informer.stale)
-        host.load(informer.listed())
+        host.load(informer.listed(_PRIORITIES if setup.allow_preemption else ()))
         stack.enter_context(closing(informer)).start(inbox, host.apply)
         setup.tell(f"{client.name}: scheduling pods with schedulerName {setup.name}{'' if lease else ' (dry run)'}")
         paused_since = None

@@ -72,13 +72,13 @@ def snapshot(client: Client, profiles: Collection[str], tell: Tell, namespace: s
             if items:
                 text = json.dumps({"apiVersion": "v1", "kind": "List", "items": items})
                 sources.append(Source(client.name, text, is_json=True))
-    result = Snapshot(tuple(sources), namespace, tuple(unread))
-    if any(each.kind == "Pod" and not each.namespace for each in unread):
-        result.require_nodes()
+    for each in unread:
+        if each.kind == "Pod" and not each.namespace:
+            raise each.error
     if routed:
         tell(f"schedulerName {DEFAULT_NAME}: using the profile {first}")
     _warn(unread, tell)
-    return result
+    return Snapshot(tuple(sources), namespace, tuple(unread))
 
 
 def _list(client: Client, resource: Resource, namespace: str, unread: list[Unread]) -> dict[Key, Manifest]:

@@ -1,35 +1,52 @@
-"""Reports what no cycle would: gangs that stay bound in part, pods that never get a cycle, and unheeded queues."""
+"""Reports what no cycle would: gangs that stay bound in part, pods that never get a cycle, and unheeded queues.
+
+A pod that gets no cycle would keep its nomination for ever, so that is cleared here too.
+"""
 
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Callable
 
 from gangsched.engine.model.decisions import RecordEvent, event_note
+from gangsched.engine.model.settings import SECOND
 from gangsched.live.binder import Binder
 from gangsched.live.cache import Cache, key_of
-from gangsched.live.resources import Key
+from gangsched.live.resources import Key, Ref
 from gangsched.live.setup import Setup
 from gangsched.live.status import StatusWriter
 from gangsched.why.input_notes import unheeded_queues
 from gangsched_framework.objects import QUEUE_NAME, EntityKey, Pod
 
+_REPORT_AFTER_GRACE = 60 * SECOND
+_KEEP_NOMINATION = 15 * SECOND
+"""A Job replaces a failed pod after 10 seconds, and its gang should not have to evict again then."""
+
 
 class Stalls:
-    def __init__(self, setup: Setup, cache: Cache, binder: Binder, status: StatusWriter) -> None:
+    def __init__(
+        self, setup: Setup, cache: Cache, binder: Binder, status: StatusWriter, clear_nomination: Callable[[Ref], None]
+    ) -> None:
         self._setup, self._cache, self._binder, self._status = setup, cache, binder, status
         self._suspects: set[EntityKey] = set()
         self._stuck: set[EntityKey] = set()
         self._reported = 0
+        self._clear_nomination = clear_nomination
+        self._held_since: dict[str, int] = {}
+        """By uid, for nominated pods that get no cycle."""
         self._checked_queues: dict[str, object] = {}
 
     def report(self) -> None:
         """Call this every few seconds."""
-        gangs = self._cache.gangs
+        gangs, held = self._cache.gangs, []
         for key in gangs.members.keys() - gangs.groups.keys():
             for pod in gangs.waiting(key):
                 self._event(pod, "FailedScheduling", f'podgroup "{pod.group_name}" not found')
+                held.append(pod)
         self._report_incomplete_gangs()
-        self._report_waiting()
+        held += self._report_waiting()
+        self._expire_nominations(held)
+        self._report_stuck_victims()
 
     def check_queue(self, pod: Pod) -> None:
         """Warn if the pod is being bound without regard to its Queue: once for each queue and set of rules."""
@@ -62,9 +79,9 @@ class Stalls:
         self._suspects, self._stuck = suspects, stuck
         self._setup.metrics.incomplete_gangs.set(len(stuck))
 
-    def _report_waiting(self) -> None:
-        """A job that is held back, by its quorum or its queue, gets no cycle and so no event from one."""
-        state = self._cache.engine.core.queue_state()
+    def _report_waiting(self) -> list[Pod]:
+        """A job that is held back, by its quorum or its queue, gets no cycle and so no event. Returns its pods."""
+        state, held = self._cache.engine.core.queue_state(), []
         counts = Counter(active=0, backoff=0, unschedulable=0, gated=sum(map(len, state.incomplete.values())))
         for queue, entities in (("active", state.active), ("backoff", state.backoff), ("unschedulable", state.parked)):
             for entity in entities:
@@ -73,9 +90,34 @@ class Stalls:
                     loose = [self._cache.objects[key_of(entity.key)]] if not entity.members else []
                     for pod in loose or self._cache.gangs.waiting(entity.key):
                         self._event(pod, "FailedScheduling", entity.reason)
+                        if entity.gated_by:
+                            held.append(pod)
         self._reported = self._cache.engine.now
         for queue, count in counts.items():
             self._setup.metrics.pending.labels(queue).set(count)
+        return held
+
+    def _expire_nominations(self, held: list[Pod]) -> None:
+        cache, now = self._cache, self._cache.engine.now
+        nominated = [pod for pod in held if cache.nominated_node(pod)]
+        self._held_since = {pod.uid: self._held_since.get(pod.uid, now) for pod in nominated}
+        if expired := [pod for pod in nominated if now >= self._held_since[pod.uid] + _KEEP_NOMINATION]:
+            for pod in expired:
+                self._clear_nomination(cache.refs[Key("Pod", pod.key)])
+            cache.retry_waiting()
+
+    def _report_stuck_victims(self) -> None:
+        """As in kube-scheduler, a preemptor waits for its victims, even if a finalizer or a dead kubelet keeps one."""
+        if not self._setup.allow_preemption:
+            return
+        cache, now = self._cache, self._cache.engine.now
+        pods = [obj for obj in cache.objects.values() if isinstance(obj, Pod)]
+        late = (pod for pod in pods if (end := pod.deletion_timestamp) is not None and now > end + _REPORT_AFTER_GRACE)
+        stuck = {pod.node_name: pod.key for pod in late if pod.node_name and not pod.terminal}
+        for pod in pods if stuck else ():
+            if not pod.node_name and (node := cache.nominated_node(pod)) in stuck:
+                note = f"pod {stuck[node]} on the nominated node {node} is still terminating"
+                self._event(pod, "PreemptionStalled", f"{note} long after its grace period")
 
     def _event(self, pod: Pod, reason: str, note: str) -> None:
         event = RecordEvent("Warning", reason, pod.key, event_note(note))

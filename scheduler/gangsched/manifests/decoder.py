@@ -17,7 +17,7 @@ from gangsched.manifests.lists import flattened, is_list
 from gangsched.manifests.marks import warn_of_marks
 from gangsched.manifests.metadata import Metadata, read_metadata
 from gangsched.manifests.observations import observe, warn_of_edit
-from gangsched.manifests.odd_objects import read_odd
+from gangsched.manifests.odd_objects import read_odd, summable
 from gangsched.manifests.own_annotations import warn_of_unread
 from gangsched.manifests.pods import PodReader
 from gangsched.manifests.server import is_from_server, trimmed_pod, wants_pods
@@ -187,6 +187,8 @@ class Decoder:
         pod = self._pods.read(manifest, meta, now, current)
         if not pod.node_name:
             warn_of_marks(context, "Pod", meta.labels, meta.annotations)
+        elif (capped := summable(context, pod, manifest)) is not None:
+            pod = self._pods.read(capped, meta, now, current)
         return pod
 
     def _object(self, kind: Kind, manifest: Raw, now: int, current: ClusterObject | None) -> list[ClusterObject]:

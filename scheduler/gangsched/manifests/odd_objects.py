@@ -15,7 +15,7 @@ from gangsched.manifests.fields import Raw
 from gangsched.manifests.kinds import Kind
 from gangsched.manifests.server import trimmed_pod
 from gangsched_framework.errors import path_text
-from gangsched_framework.objects import ClusterObject
+from gangsched_framework.objects import ClusterObject, Pod
 from gangsched_framework.quantity import MAX_INT64, UNIT, parse_quantity
 
 _AMOUNTS = frozenset(
@@ -26,6 +26,8 @@ _AMOUNTS = frozenset(
 )
 """Fields that map names to quantities."""
 _MOST_REPAIRS = 50
+_MOST_ON_A_NODE = 2**50
+"""A pebibyte. The sum over thousands of such requests still fits in 64 bits."""
 
 
 def read_odd(
@@ -66,6 +68,20 @@ def read_odd(
     return []
 
 
+def summable(context: Context, pod: Pod, manifest: Raw) -> Raw | None:
+    """The manifest of a bound pod with its amounts capped, or None if they are small enough to be summed.
+
+    Anyone can create a pod with a ``nodeName`` and any requests. An overflow on that node would stop the scheduler.
+    """
+    if not (context.from_server and pod.node_name and pod.usage.large):
+        return None
+    capped: Raw = _capped(manifest, limit=_MOST_ON_A_NODE)
+    if capped == manifest:
+        return None
+    context.warn_once("huge requests", "spec: amounts above 2**50 count as 2**50 on its node")
+    return capped
+
+
 def _warn(context: Context, error: InputError, outcome: str) -> None:
     field = path_text(error.path)
     context.warn_once(f"invalid {field} {outcome}", f"{field}: {error.message} ({outcome}, since a server accepted it)")
@@ -95,15 +111,15 @@ def _quantity(value: object) -> int | None:
         return None
 
 
-def _capped(value: Any, field: object = "", depth: int = 0) -> Any:
-    """A copy in which no amount exceeds what 64 bits hold."""
+def _capped(value: Any, field: object = "", depth: int = 0, limit: int = MAX_INT64) -> Any:
+    """A copy in which no amount exceeds ``limit``, which counts CPU in millicores."""
     if depth > _MOST_REPAIRS or not isinstance(value, dict | list):
         return value
     if isinstance(value, list):
-        return [_capped(item, "", depth + 1) for item in value]
-    copy = {name: _capped(item, name, depth + 1) for name, item in value.items()}
+        return [_capped(item, "", depth + 1, limit) for item in value]
+    copy = {name: _capped(item, name, depth + 1, limit) for name, item in value.items()}
     for name in copy if field in _AMOUNTS else ():
-        most = MAX_INT64 // 1000 if name == "cpu" else MAX_INT64
+        most = limit // 1000 if name == "cpu" else limit
         if (_quantity(copy[name]) or 0) > most * UNIT:
             copy[name] = str(most)
     return copy

@@ -202,3 +202,69 @@ def test_a_queue_is_heeded_or_warned_about(policy, rule):
     live = SteppedHost(*nodes(1), manifest(VOLCANO, "Queue", "team", **rule), *objects, config=config)
     assert bool(live.settle()) == any("Queue/team" in line for line in live.warnings)
     assert live.events
+
+
+@pytest.mark.parametrize("size", [1, 2])
+def test_a_preemptor_keeps_the_room_of_its_victims_while_its_bindings_fail(size):
+    live = SteppedHost(*nodes(size), *running(size), *preemptor(size), preempt=True)
+    live.settle(2)
+    live.fault = failing("pods/g-", 503)
+    live.put(pod("replacement", cpu=4))
+    assert live.settle(90) == {}
+    live.fault = None
+    assert len(live.settle()) == len(live.evicted) == size
+
+
+@pytest.mark.parametrize("lost", ["g-1", "g"])
+def test_a_gang_that_loses_a_pod_or_its_group_for_good_gives_up_its_nominations(lost):
+    live = SteppedHost(*nodes(2), *running(2), *preemptor(2), preempt=True)
+    live.run()
+    live.remove(lost)
+    live.run(2)  # its backoff ends, and it gets no further cycle
+    for name in live.evicted:
+        live.remove(name)
+    for each in job("next", 2, cpu=4):
+        live.put(each)
+    assert live.settle(12) == {}
+    assert live.settle() == {"next-0": "n1", "next-1": "n2"}
+    assert "nominatedNodeName" not in live.get("g-0")["status"]
+
+
+@pytest.mark.parametrize("size", [1, 2])
+def test_a_victim_that_never_ends_is_named_to_its_preemptor(size):
+    live = SteppedHost(*nodes(size), *running(size), *preemptor(size), preempt=True)
+    live.run()
+    for name, grace in zip(live.evicted, (30, 3600), strict=False):
+        live.put(live.get(name), metadata={"deletionTimestamp": live.timestamp(grace * 10**9)})
+    live.settle(120)
+    notes = [each.note for each in live.events if each.reason == "PreemptionStalled"]
+    assert notes == ["pod default/low-1 on the nominated node n1 is still terminating long after its grace period"]
+
+
+@pytest.mark.parametrize("gate", [False, True])
+@pytest.mark.parametrize("never", ["class", "pods", "neither"])
+def test_a_volcano_group_evicts_nobody_if_its_class_or_its_pods_say_never(never, gate):
+    policy = {"class": "PreemptLowerPriority", "pods": "PreemptLowerPriority", never: "Never"}
+    objects = job("g", 1, VOLCANO, cpu=4, preemptionPolicy=policy["pods"])
+    objects[0]["spec"]["priorityClassName"] = "high"
+    high = manifest("scheduling.k8s.io/v1", "PriorityClass", "high", value=9, preemptionPolicy=policy["class"])
+    config = Engine(feature_gates={"PodGroupPreemptionPolicy": gate}).config
+    live = SteppedHost(*nodes(1), *running(1), *objects, high, preempt=True, config=config)
+    assert len(live.settle()) == len(live.evicted) == (never == "neither")
+
+
+@pytest.mark.parametrize("size", [1, 2])
+def test_the_mirror_of_a_static_pod_is_no_victim(size):
+    low = running(size + 1)
+    low[0]["metadata"]["annotations"] = {"kubernetes.io/config.mirror": "hash"}
+    live = SteppedHost(*nodes(size + 1), *low, *preemptor(size), preempt=True)
+    assert (len(live.settle()), live.evicted) == (size, ["low-2", "low-3"][:size])
+
+
+@pytest.mark.parametrize("resource, amount", [("memory", "8E"), ("memory", "10E"), ("cpu", "9P")])
+def test_bound_pods_whose_requests_overflow_fill_their_node_and_stop_nothing(resource, amount):
+    def asking(name, amount, **more):
+        return pod(name, containers=[{"name": "c", "resources": {"requests": {resource: amount}}}], **more)
+
+    live = SteppedHost(*nodes(2), *(asking(name, amount, nodeName="n1") for name in "ab"), asking("mine", "1"))
+    assert live.settle(2) == {"mine": "n2"}

@@ -11,15 +11,20 @@ import pytest
 import yaml
 from click.testing import CliRunner
 
-from gangsched import GangschedError
+from gangsched import GangschedError, default_config
 from gangsched.cli.main import main
 from gangsched.live import kubeconfig
 from gangsched.live.client import ApiError
 from gangsched.live.inbox import Inbox
 from gangsched.live.informer import Informer
+from gangsched.live.pacing import RateLimit
+from gangsched.live.profile import live_config
 from gangsched.live.redact import redacted
 from gangsched.live.reflector import Reflector
 from gangsched.live.resources import SNAPSHOT, WATCHED
+from gangsched.live.serve import serve
+from gangsched.live.setup import Setup
+from gangsched.live.snapshot import snapshot
 from gangsched.live.transport import Transport
 from tests import claim_manifests
 from tests.claim_manifests import manifest, pv, storage_class
@@ -73,6 +78,7 @@ def test_no_cluster_is_used_unless_an_option_names_it(args):
         ("current-context: prod", "current-context: prodd", "did you mean"),
         ("token: hunter2", "token: 'hunter2", "is not valid YAML"),
         ("token: hunter2", "tokenFile: gone", "gone does not exist"),
+        ("token: hunter2", "tokenFile: hunter2.0123456789abcdef", "tokenFile: the file does not exist"),
         ("token: hunter2", "token: [hunter2]", "token"),
         ("token: hunter2", "auth-provider: {config: {id-token: hunter2}}", "exec plugin"),
         (CONFIG, "- hunter2", "is no kubeconfig"),
@@ -171,3 +177,35 @@ def test_the_main_loop_wakes_when_a_signal_handler_outlasts_its_timeout():
     finally:
         rescue.cancel()
         signal.signal(signal.SIGALRM, before)
+
+
+def test_arguments_in_the_command_of_a_login_plugin_are_not_printed(config):
+    plugin = "exec: {apiVersion: client.authentication.k8s.io/v1, command: no-such-login --token hunter2}"
+    config.write_text(CONFIG.replace("token: hunter2", plugin))
+    with pytest.raises(ApiError, match=r"plugin no-such-login \.\.\. was not found\.$"):
+        kubeconfig.connect(str(config)).get("/")
+
+
+def forbidding(*plurals):
+    def answer(request):
+        if "limit" not in request.params or request.path.endswith(plurals):
+            return 403
+        return {"items": [], "metadata": {"resourceVersion": "1"}}
+
+    return ScriptedClient(fallback=answer)
+
+
+@pytest.mark.parametrize("plural", ["priorityclasses", "podgroups"])
+def test_preemption_does_not_start_without_the_priorities_of_groups(plural):
+    stop = threading.Event()
+    setup = Setup(live_config(default_config(), None, True), print, lambda _: stop.set(), allow_preemption=True)
+    with pytest.raises(ApiError, match="403"):
+        serve(forbidding(plural), setup, None, RateLimit(1, 1), stop)
+
+
+def test_a_user_without_rights_in_the_namespace_hears_of_its_pods_and_not_of_nodes():
+    client = forbidding("nodes", "pods")
+    answer = client.fallback
+    client.fallback = lambda r: response(403, json.dumps({"message": r.path})) if answer(r) == 403 else answer(r)
+    with pytest.raises(ApiError, match="namespaces/theirs/pods"):
+        snapshot(client, ["default-scheduler"], print, "theirs")
