@@ -47,6 +47,17 @@ def note_order(context: Context, manifest: Raw) -> None:
         Facts(context.facts).note_hold(key_of_manifest(manifest), "" if parallel else ORDERED)
 
 
+def warn_of_edit(context: Context, manifest: Raw) -> None:
+    """A dumped workload with a new spec but the same resourceVersion was edited by a user, who expects an effect."""
+    key, version = key_of_manifest(manifest), ("metadata", "resourceVersion")
+    old = Facts(context.facts).manifest(key)
+    if old and manifest.get("kind") != "LimitRange" and dig(old, *version) == dig(manifest, *version):
+        if old.get("spec") != manifest.get("spec"):
+            context.tell(
+                f"{key}: the edit changes no pod; remove its uid, resourceVersion and managedFields to apply it"
+            )
+
+
 def _trimmed(manifest: Raw) -> Raw:
     """Without the managed fields, and without kubectl's copy of the manifest."""
     meta = {name: value for name in _METADATA if (value := dig(manifest, "metadata", name))}
