@@ -55,7 +55,7 @@ class QueuesSummary:
     @classmethod
     def of(cls, shares: ShareLog, end: int) -> QueuesSummary:
         """``end``: the length of the replay in nanoseconds."""
-        queues = tuple(_summary(history, end) for _, history in sorted(shares.histories.items()))
+        queues = tuple(_summary(history, end) for _, history in sorted(shares.histories(end).items()))
         return cls(
             queues,
             jain([queue.share for queue in queues if queue.share is not None]),

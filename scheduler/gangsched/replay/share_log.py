@@ -7,6 +7,7 @@ instants at once. Nothing changes between two instants, so the integrals are exa
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from copy import copy
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -111,10 +112,15 @@ class ShareLog:
 
     # --- results ------------------------------------------------------------------------------------------------------
 
-    @property
-    def histories(self) -> dict[str, QueueHistory]:
+    def histories(self, end: int) -> dict[str, QueueHistory]:
+        """The integrals up to ``end``, the last change. A replay runs on after it, until each waiting job was tried."""
         self._catch_up()
-        return self._histories
+        if end >= self.now:
+            return self._histories
+        earlier = copy(self)
+        earlier._histories = {name: copy(history) for name, history in self._histories.items()}
+        earlier._compute(end)  # a span of negative length takes that time out again
+        return earlier._histories
 
     def rows(self) -> Iterator[Row]:
         """The samples, the last instant included."""
@@ -186,7 +192,7 @@ class ShareLog:
         shares = _sum_in_order([history.share_contending for history in histories], share * contended)
         for history, parts, own, time in zip(histories, integrals, shares, contended.sum(axis=1).tolist(), strict=True):
             history.allocated, history.deserved = (
-                {name: amount for name, amount in zip(resources, part, strict=True) if amount} for part in parts
+                {name: amount for name, amount in zip(resources, part, strict=True) if amount > 0} for part in parts
             )
             history.contending, history.share_contending = history.contending + time, own
             if history.allocated or history.deserved or history.contending:

@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+from gangsched import replay_trace
 from gangsched.replay.queue_summary import jain
 from gangsched.replay.share_log import MOST_SAMPLES
 from tests.scheduler.cli.command import gangsched, gangsched_json
@@ -163,3 +164,13 @@ def test_long_replays_are_thinned(tmp_path: Path) -> None:
     times = sorted({float(line.split(",")[0]) for line in (out / "queues.csv").read_text().splitlines()[1:]})
     assert MOST_SAMPLES // 2 <= len(times) <= MOST_SAMPLES + 1
     assert times[-1] >= 3 * MOST_SAMPLES - 10
+
+
+@pytest.mark.parametrize("policy", ["kube", "volcano", "drf"])
+def test_the_last_retries_after_the_end_do_not_count(policy: str) -> None:
+    rows = [{"submit": 0, "duration": 12, "gpus": gpus, "queue": name} for name, gpus in (("a", 4), ("b", 16))]
+
+    summary = replay_trace(rows, "1x8gpu", policy=policy, queues=[], quiet=True).summary
+
+    assert summary["queues"]["b"]["contending_seconds"] == summary["end_seconds"]
+    assert sum(each["deserved"]["nvidia.com/gpu"] for each in summary["queues"].values()) == pytest.approx(8)
