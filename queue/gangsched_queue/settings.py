@@ -18,6 +18,8 @@ class QueueSettings:
     leftover_period: int = 30 * SECOND
     on_release: bool = False
     """A rejected entity waits for resources to be released, not for a timer. Errors still back off."""
+    lane_tree: bool = True
+    """With ``on_release``: False looks at every lane to find the next job."""
 
     def next_flush(self, parked_at: int, now: int) -> int:
         """When the flush takes an entity that has been unschedulable since ``parked_at``.

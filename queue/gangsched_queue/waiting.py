@@ -57,7 +57,7 @@ class WaitingEntities:
         self._settings = settings
         self._pre_enqueue = PreEnqueue(frameworks, forest)
         order = getattr(sort, "fair_order", None)
-        self.backlog = Backlog(forest, frameworks) if settings.on_release else None
+        self.backlog = Backlog(forest, frameworks, settings.lane_tree) if settings.on_release else None
         """The active queue under ``retry: on-release``."""
         if self.backlog is not None or order is None:
             self.active: ReadyEntities = ActiveQueue(sort.sort_key) if self.backlog is None else self.backlog

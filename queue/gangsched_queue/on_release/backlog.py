@@ -15,7 +15,7 @@ from gangsched_framework.objects import EntityKey
 from gangsched_framework.state.hierarchy import Forest
 from gangsched_queue.entities import Entity, rejectors
 from gangsched_queue.on_release.job_list import JobList
-from gangsched_queue.on_release.lane_tree import Family, LaneTree, Position
+from gangsched_queue.on_release.lane_tree import Family, LaneTree, PlainLanes, Position
 from gangsched_queue.on_release.lanes import Entry, Lane, Traits
 from gangsched_queue.wakeup.registrations import Frameworks
 
@@ -30,7 +30,7 @@ class Backlog:
     then leaves out their retries.
     """
 
-    def __init__(self, forest: Forest, frameworks: Frameworks) -> None:
+    def __init__(self, forest: Forest, frameworks: Frameworks, lane_tree: bool = True) -> None:
         sort = next(iter(frameworks.values()))  # one QueueSort serves all profiles
         self.no_space: Callable[[JobShape], bool] = lambda _: False
         self._forest = forest
@@ -41,7 +41,7 @@ class Backlog:
         self._entities: dict[EntityKey, Entity] = {}
         self._stale: dict[EntityKey, None] = {}
         """Jobs that came or changed. They get their lanes at the next read, once for all their pods."""
-        self._lanes = LaneTree(self._tenant_key)
+        self._lanes = (LaneTree if lane_tree else PlainLanes)(self._tenant_key)
         self._places: dict[EntityKey, tuple[Lane, Entry]] = {}
         self._profiles = len(frameworks)
         self._planned: EntityKey | None = None

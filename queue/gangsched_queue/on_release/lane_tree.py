@@ -157,7 +157,18 @@ class LaneTree:
             if not self._of_tenant[name]:
                 del self._of_tenant[name], self.tenant_keys[name]
 
-    def _check(self) -> None:
+    def _sorted_lanes(self) -> list[tuple[Position, Lane]]:
         lanes = [leaf.lane for leaf in self._leaves.values() if leaf.lane is not None]
-        expected = sorted(((self._tenant_key(lane.traits.tenant), lane.entries[0]), lane) for lane in lanes)
-        assert list(self.search(lambda _position, _family: True)) == expected
+        return sorted(((self._tenant_key(lane.traits.tenant), lane.entries[0]), lane) for lane in lanes)
+
+    def _check(self) -> None:
+        assert list(self.search(lambda _position, _family: True)) == self._sorted_lanes()
+
+
+class PlainLanes(LaneTree):
+    """The plain search, which the tree's must equal. It sorts all lanes by fresh keys and asks about each one."""
+
+    def search(self, wanted: Callable[[Position, Family], bool]) -> Iterator[tuple[Position, Lane]]:
+        for position, lane in self._sorted_lanes():
+            if wanted(position, self._leaves[lane.traits]):
+                yield position, lane

@@ -133,6 +133,7 @@ def _queue(handle: EngineHandle, settings: Settings) -> SchedulingQueue:
         unschedulable_timeout=settings.unschedulable_timeout,
         pop_from_backoff=handle.feature_gates["SchedulerPopFromBackoffQ"],
         on_release=settings.retry == "on-release",
+        lane_tree=settings.lane_tree and not settings.oracle,
     )
     queue = SchedulingQueue(handle.forest, handle.frameworks, handle.clock, handle.world.nominator, queue_settings)
     backlog = queue.waiting.backlog
@@ -189,4 +190,4 @@ def _retry_skipper(
     order = RetryOrder(next(iter(handle.frameworks.values())))  # one QueueSort serves all profiles
     # Under sampling, even a failed attempt may move the start of the next node search.
     all_nodes = all(framework.capabilities.all_nodes for framework in handle.frameworks.values())
-    return RetrySkipper(handle.world, queue, memo, order, outbox, count_slots=all_nodes)
+    return RetrySkipper(handle.world, queue, memo, order, outbox, count_slots=settings.slot_counts and all_nodes)

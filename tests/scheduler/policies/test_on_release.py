@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+from random import Random
+
 import pytest
 
 from gangsched import Engine, replay_trace
 from gangsched.engine.model.settings import Settings
 from gangsched_framework.testing import make_node, make_pod, make_pod_group, make_pods
+from gangsched_queue.on_release.lane_tree import PlainLanes
 from tests.properties.test_idle_retries import Story
 from tests.scheduler.replay.traces import write
 
@@ -104,3 +107,28 @@ def test_decisions_equal_the_oracles(tmp_path, policy, seeds):
         fast, plain = (replay_trace(trace, on_start=start, **options).summary for start in (None, use_the_oracle))
 
         assert fast["decisions_hash"] == plain["decisions_hash"], seed
+
+
+@pytest.mark.parametrize("policy", ["sjf", "easy", "drf", "hdrf", "proportion", "fairshare"])
+@pytest.mark.parametrize("seeds", [range(2), pytest.param(range(2, 12), marks=pytest.mark.slow)], ids=["few", "many"])
+def test_the_lane_tree_makes_the_attempts_of_the_plain_search(policy, seeds):
+    def attempts(rows, lane_tree):
+        reports = []
+
+        def start(engine):
+            engine._build(engine.config, Settings(retry="on-release", lane_tree=lane_tree), engine.registry)
+            assert isinstance(engine.core.queue.waiting.backlog._lanes, PlainLanes) != lane_tree
+            engine.on_report.append(lambda report: reports.append((report.time, report.entity)))
+
+        run = replay_trace(rows, ["2x8gpu,cpu=32", "2x4gpu,cpu=48"], policy=policy, on_start=start, quiet=True)
+        return reports, run.summary
+
+    for draw in map(Random, seeds):
+        split = draw.choice(["pods", "nodes"])
+        rows = [
+            {"submit": at, "duration": draw.randint(5, 60), "time_limit": draw.randint(5, 90), split: pods}
+            | {"gpus": pods * draw.randint(0, 3), "cpus": pods * draw.randint(8, 30), "queue": draw.choice("abcd")}
+            for at, pods in enumerate(draw.choices([1, 2, 3], k=40))
+        ]
+
+        assert attempts(rows, True) == attempts(rows, False)

@@ -46,7 +46,8 @@ class GroupScheduling:
 class Settings:
     """Settings of the scheduling core. Times are in nanoseconds.
 
-    ``plans``, ``boards`` and ``scan`` each switch one accelerator (docs/accelerators.md).
+    ``plans``, ``boards``, ``scan``, ``slot_counts`` and ``lane_tree`` each switch one accelerator
+    (docs/accelerators.md).
 
     Attributes:
         node_order: ``name``, or ``upstream`` for kube-scheduler's zone-interleaved order.
@@ -71,3 +72,5 @@ class Settings:
     plans: bool = True
     boards: bool = True
     scan: bool = True
+    slot_counts: bool = True
+    lane_tree: bool = True

@@ -7,10 +7,10 @@ from random import Random
 
 import pytest
 
-from gangsched import Engine
+from gangsched import Engine, Settings, replay_trace
 from gangsched.engine.accel.retries import skipper
 from gangsched.engine.accel.retries.memo import Memo
-from gangsched.engine.accel.retries.slot_counts import FreeResources
+from gangsched.engine.accel.retries.slot_counts import FreeResources, SlotCounts
 from gangsched.engine.model.conditions import pod_condition
 from gangsched.engine.placing import commit
 from gangsched.replay.decision_log import OutcomeLog
@@ -130,3 +130,17 @@ def test_an_event_does_not_visit_every_waiting_size(monkeypatch):
 
     assert len(reports) == 1
     assert len(asked) < 40
+
+
+def test_slot_counts_can_be_switched_off(always, monkeypatch):
+    rows = [{"submit": at, "duration": 50, "gpus": 8, "cpus": 1 + at} for at in range(6)]
+    calls = calls_of(monkeypatch, SlotCounts, "add")
+
+    def summary(slot_counts):
+        settings = Settings(idle=True, slot_counts=slot_counts)
+        return replay_trace(rows, "1x8gpu", on_start=lambda e: e._build(e.config, settings, e.registry)).summary
+
+    plain = summary(False)
+    assert not calls
+    assert summary(True) == plain
+    assert calls
