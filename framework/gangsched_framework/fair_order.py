@@ -136,9 +136,7 @@ class FairOrder:
         self._branching = next((plugin for plugin in self.plugins if isinstance(plugin, BranchingSortPlugin)), None)
 
     def _job_key_of(self, plugin: JobSortPlugin) -> Callable[[Job], Key]:
-        if self.watch is None or getattr(plugin, "stable_key", False):
-            return plugin.job_key
-        return self.watch.watched(plugin.job_key)
+        return plugin.job_key if self.watch is None else self.watch.watched(plugin.job_key, plugin)
 
     def tenant_of(self, entity: Job) -> str:
         """A root's tenant holds for its tree."""

@@ -71,8 +71,8 @@ class Framework:
         """The dynamic form of queueSort; None = the static one."""
         self.sort_key: Callable[[Sortable], tuple[int, ...]] = sort[0].sort_key if not tiers else _waits_longest
         """Static order of the active queue; without one, who waits longer comes first."""
-        if self.key_watch is not None and not getattr(sort[0], "stable_key", False):
-            self.sort_key = self.key_watch.watched(self.sort_key)
+        if self.key_watch is not None:
+            self.sort_key = self.key_watch.watched(self.sort_key, sort[0])
         self._pre_enqueue = self._at("preEnqueue")
         self.pre_filter_plugins = self._at("preFilter")
         self._extensions = tuple(p for p in self.pre_filter_plugins if isinstance(p, PreFilterExtensions))

@@ -437,8 +437,9 @@ class Engine:
 
     @property
     def surprises(self) -> list[str]:
-        """The surprising rules of Volcano that have decided a result so far, such as a constraint that did nothing."""
-        return [] if self.core.volcano is None else self.core.volcano.surprises()
+        """The surprising rules that have decided a result so far, such as a Volcano constraint that did nothing."""
+        watch = next(iter(self.core.frameworks.values())).key_watch  # one QueueSort serves all profiles
+        return (watch.warnings() if watch else []) + (self.core.volcano.surprises() if self.core.volcano else [])
 
     @property
     def evicted(self) -> dict[str, EntityKey]:

@@ -8,6 +8,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TypeVar
 
+from gangsched_framework.interface import Plugin
+
 _Subject = TypeVar("_Subject")
 _Key = TypeVar("_Key")
 
@@ -39,20 +41,32 @@ class KeyWatch:
     def __init__(self, clock: WatchedClock) -> None:
         self.timed = False
         self.on_expiry: list[Callable[[], None]] = []
+        self._frozen: dict[str, None] = {}
+        """The plugins whose keys read the clock, but are not asked again because they declare ``stable_key``."""
         self._clock = clock
 
-    def watched(self, key_of: Callable[[_Subject], _Key]) -> Callable[[_Subject], _Key]:
+    def watched(self, key_of: Callable[[_Subject], _Key], plugin: Plugin | None = None) -> Callable[[_Subject], _Key]:
+        """Give the ``plugin`` for a job's key, to which its ``stable_key`` applies."""
         clock = self._clock
 
         def ask(subject: _Subject) -> _Key:
             reads = clock.reads
             key = key_of(subject)
-            if clock.reads != reads and not self.timed:
-                self.timed = True
-                clock.on_change.append(self._expire)
+            if clock.reads != reads:
+                if plugin is not None and getattr(plugin, "stable_key", False):
+                    self._frozen[plugin.name] = None
+                elif not self.timed:
+                    self.timed = True
+                    clock.on_change.append(self._expire)
             return key
 
         return ask
+
+    def warnings(self) -> list[str]:
+        return [
+            f"plugin {name} reads the clock but declares stable_key, so waiting jobs do not age; remove stable_key"
+            for name in self._frozen
+        ]
 
     def _expire(self) -> None:
         for notify in self.on_expiry:

@@ -140,10 +140,11 @@ def replay_trace(
         if isinstance(source, TableTrace):
             for text in caveats(replay.figures.records, source, present, engine.config):
                 tell(_WARNING + text)
-            warnings = tuple(line.removeprefix(_WARNING) for line in told if line.startswith(_WARNING))
-            replay = Replay(evolve(replay.figures, warnings=warnings), replay._shares)
         for line in notes.lines():
             complaints.tell(line)
+        if isinstance(source, TableTrace):
+            warnings = tuple(line.removeprefix(_WARNING) for line in told if line.startswith(_WARNING))
+            replay = Replay(evolve(replay.figures, warnings=warnings), replay._shares)
         if folder is not None:
             _publish(folder, replay, engine, source, _recorded(options, engine, complaints.path))
     return replay

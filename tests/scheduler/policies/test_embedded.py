@@ -4,7 +4,7 @@ from random import Random
 
 import pytest
 
-from gangsched import Engine
+from gangsched import Engine, replay_trace
 from gangsched_framework.durations import DURATION, SECOND, TIME_LIMIT
 from gangsched_framework.objects import QUEUE_NAME, Queue
 from gangsched_framework.testing import make_node, make_pod, make_pod_group, make_pods
@@ -180,3 +180,28 @@ def test_a_release_does_not_ask_about_each_waiting_size(policy):
     engine.finish("small")
 
     assert (running(engine), len(asked)) == (["large"], 1)
+
+
+def warnings_of(policy, **members):
+    rows = [{"submit": at, "duration": 10, "gpus": 8} for at in range(3)]
+    plugin = type("Mine", (), {"__init__": Ageing.__init__, **members})
+    return replay_trace(rows, "1x8gpu", policy=policy, plugins=[plugin], quiet=True).summary.get("warnings", [])
+
+
+@pytest.mark.parametrize(("policy", "method"), [("fifo", "sort_key"), ("kube", "sort_key"), ("drf", "job_key")])
+def test_a_stable_key_that_reads_the_clock_gets_a_warning(policy, method):
+    timed, fixed = {method: lambda self, job: (self.handle.clock.time,)}, {method: lambda self, job: (len(job.pods),)}
+
+    [warning] = warnings_of(policy, stable_key=True, **timed)
+
+    assert warning.startswith("plugin Mine reads the clock but declares stable_key")
+    assert warnings_of(policy, **timed) == warnings_of(policy, stable_key=True, **fixed) == []
+
+
+def test_volcano_names_the_plugins_that_it_does_not_call():
+    [order] = warnings_of("volcano", sort_key=Ageing.sort_key)
+    [score] = warnings_of("volcano", score=lambda self, state, pod, node: 0)
+
+    assert order.startswith("plugin Mine is not called for pods that Volcano schedules")
+    assert score == order
+    assert warnings_of("volcano", sort_key=Ageing.sort_key, on_session_open=lambda self, session: None) == []

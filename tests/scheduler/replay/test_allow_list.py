@@ -137,3 +137,14 @@ def test_a_job_level_replay_can_be_pickled():
     replay = replay_trace(ROWS, "1x8gpu", policy="drf", until=15)
     copy = pickle.loads(pickle.dumps(replay))
     assert (copy.bindings, copy.shares, repr(copy)) == (replay.bindings, replay.shares, repr(replay))
+
+
+def test_a_sort_key_that_the_constructor_replaces_takes_the_engine():
+    class Chosen:
+        def __init__(self):
+            self.sort_key = lambda job: (len(job.pods),)
+
+        def sort_key(self, job):
+            return job.arrival
+
+    assert path(plugins=[Chosen]) == "engine"

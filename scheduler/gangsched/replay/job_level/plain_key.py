@@ -28,7 +28,8 @@ _MOST_DEPTH = 8
 def reads_only_plain_fields(cls: type[Any], plugin: object) -> bool:
     """``plugin`` was built from ``cls``. The key may use constants, ``math`` and plain helpers. In doubt, False."""
     hidden = any(hasattr(plugin, name) for name in ("__getattr__", "__getitem__", "__call__"))  # used without a name
-    return not hidden and _is_plain(inspect.getattr_static(cls, "sort_key", cls), plugin, 0)
+    replaced = "sort_key" in getattr(plugin, "__dict__", ())
+    return not (hidden or replaced) and _is_plain(inspect.getattr_static(cls, "sort_key", cls), plugin, 0)
 
 
 def _is_plain(value: object, plugin: object, depth: int) -> bool:
