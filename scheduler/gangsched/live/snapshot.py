@@ -72,13 +72,16 @@ def snapshot(client: Client, profiles: Collection[str], tell: Tell, namespace: s
             if items:
                 text = json.dumps({"apiVersion": "v1", "kind": "List", "items": items})
                 sources.append(Source(client.name, text, is_json=True))
+    result = Snapshot(tuple(sources), namespace, tuple(unread))
     for each in unread:
         if each.kind == "Pod" and not each.namespace:
+            if not namespace:  # a user who names a namespace may need no nodes
+                result.require_nodes()
             raise each.error
     if routed:
         tell(f"schedulerName {DEFAULT_NAME}: using the profile {first}")
     _warn(unread, tell)
-    return Snapshot(tuple(sources), namespace, tuple(unread))
+    return result
 
 
 def _list(client: Client, resource: Resource, namespace: str, unread: list[Unread]) -> dict[Key, Manifest]:
