@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import lru_cache
+
 from gangsched_framework.volcano.infos import (
     BOUND,
     COMPLETED,
@@ -41,11 +43,11 @@ def next_phase(job: JobInfo, *, unschedulable: bool) -> str:
 
 def fit_message(job: JobInfo, diagnosis: Diagnosis) -> str:
     """Volcano's JobInfo.FitError."""
-    statuses = _histogram([task.status for task in job.tasks], f"{job.min_available} minAvailable")
+    statuses = _histogram(tuple([task.status for task in job.tasks]), f"{job.min_available} minAvailable")
     text = f"pod group is {'ready' if job.is_ready else 'not ready'}, {statuses}"
     if pending := [task.pod.key for task in job.tasks if task.status == PENDING]:
         text += "; Pending: " + _histogram(
-            [SCHEDULABLE if k in diagnosis.discarded else UNSCHEDULABLE for k in pending]
+            tuple([SCHEDULABLE if k in diagnosis.discarded else UNSCHEDULABLE for k in pending])
         )
     if diagnosis.fit_errors:
         first = min(diagnosis.fit_errors)
@@ -53,5 +55,6 @@ def fit_message(job: JobInfo, diagnosis: Diagnosis) -> str:
     return text
 
 
-def _histogram(words: list[str], *more: str) -> str:
+@lru_cache(maxsize=256)
+def _histogram(words: tuple[str, ...], *more: str) -> str:
     return ", ".join(sorted([*more, *(f"{words.count(word)} {word}" for word in dict.fromkeys(words))]))

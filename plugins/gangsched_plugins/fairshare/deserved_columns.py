@@ -76,7 +76,8 @@ class DeservedTable:
         self._weights = np.array([claim.weight for claim in self.claims], np.int64)
         self._real = self._matrix([claim.real_capability for claim in self.claims], UNLIMITED)
         self._guarantee = self._matrix([claim.guarantee for claim in self.claims])
-        self._guaranteed = np.array([self._named(claim.guarantee) for claim in self.claims], np.bool_).reshape(shape)
+        named = [name in claim.guarantee.others for claim in self.claims for name in self.names]
+        self._guaranteed = np.array(named, np.bool_).reshape(shape)
         self._any_guarantee = any(claim.guarantee != NO_AMOUNTS for claim in self.claims)
         self._total = self._matrix([self.total])[0]
         self._fixed = np.array([name in (CPU, MEMORY) for name in self.names], np.bool_)
@@ -202,11 +203,13 @@ class DeservedTable:
 
     def _matrix(self, amounts: Sequence[Amounts], missing: float = 0) -> Matrix:
         """Rows of amounts; ``missing`` stands for scalars they do not name."""
-        rows = [
-            [each.get(name) if name in (CPU, MEMORY) else each.others.get(name, missing) for name in self.names]
-            for each in amounts
+        columns = [
+            [each.get(name) for each in amounts]
+            if name in (CPU, MEMORY)
+            else [each.others.get(name, missing) for each in amounts]
+            for name in self.names
         ]
-        return np.array(rows, np.float64).reshape(len(amounts), len(self.names))
+        return np.array(columns, np.float64).reshape(len(self.names), len(amounts)).T.copy()
 
     def _named(self, amounts: Amounts) -> Mask:
         return np.array([name in amounts.others for name in self.names])

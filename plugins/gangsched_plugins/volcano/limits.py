@@ -71,11 +71,14 @@ class QueueAttributes:
 def flat_entitlements(session: Session) -> dict[str, Entitlement]:
     """Of every queue, when queues have no parents. The guarantees of queues without jobs count too."""
     guarantees = {name: Amounts.written(info.queue.guarantee) or NO_AMOUNTS for name, info in session.queues.items()}
-    total, guaranteed = amounts_of(session.resources, session.total), total_of(guarantees.values())
+    total = amounts_of(session.resources, session.total)
+    guaranteed = total_of(each for each in guarantees.values() if each is not NO_AMOUNTS)
+    unreserved = real_capability(total, guaranteed, NO_AMOUNTS, None, upstream=True)
     found = {}
     for name, guarantee in guarantees.items():
-        capability = Amounts.written(session.queues[name].queue.capability)
-        real = real_capability(total, guaranteed, guarantee, capability, upstream=True)
+        real, capability = unreserved, Amounts.written(session.queues[name].queue.capability)
+        if guarantee is not NO_AMOUNTS or capability is not None:
+            real = real_capability(total, guaranteed, guarantee, capability, upstream=True)
         found[name] = Entitlement.of(session, name, guarantee, real, capability)
     return found
 

@@ -57,6 +57,10 @@ class Search:
 
     # --- jobs -------------------------------------------------------------------------------------------------------
 
+    def queues(self) -> Iterable[QueueInfo]:
+        """The queues for which ``jobs`` may return any, in the session's order."""
+        return self.session.queues.values()
+
     def jobs(self, queue: QueueInfo) -> Iterable[JobInfo]:
         """The queue's jobs that the running action may be able to serve, in any order.
 

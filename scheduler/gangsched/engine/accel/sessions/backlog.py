@@ -55,7 +55,7 @@ class Backlog:
         self._by_quota = "resourcequota" in config.plugins  # its votes depend on namespaces and limits
         self._amounts = amounts
         self._groups: dict[QueueInfo, dict[Hashable, _Group]] = {}
-        self._equal: dict[Hashable, dict[_Group, None]] = {}  # the groups of all queues, by key
+        self._equal: dict[Hashable, dict[_Group, QueueInfo]] = {}  # the groups of all queues, by key
         self._group_of: dict[JobInfo, _Group] = {}
         self._exact_needs: dict[JobInfo, Needs] = {}  # of the jobs in rounded groups
 
@@ -79,7 +79,7 @@ class Backlog:
         if group is None:
             least = _least(counted, needed)
             group = groups[key] = _Group(key, admitted, needed, counted, least, len(counted) < len(shapes), rounded)
-            self._equal.setdefault(key, {})[group] = None
+            self._equal.setdefault(key, {})[group] = job.queue
         group.jobs[job] = None
         group.order.add(job)
         self._group_of[job] = group
@@ -124,6 +124,14 @@ class Backlog:
         if self._counted_at != self._session.version:
             self._slots, self._counted_at = {}, self._session.version
 
+    def queues(self) -> Iterable[QueueInfo]:
+        """The queues with a changed job, or with a group that the running action may serve."""
+        queues = self._session.queues.values()
+        if self._session.action == "reclaim":
+            return queues
+        wanted = set(self._changed).union(*[self._equal[key].values() for key in self._may_serve])
+        return filter(wanted.__contains__, queues) if wanted else ()
+
     def jobs(self, queue: QueueInfo) -> Iterable[JobInfo]:
         """The queue's waiting jobs, without those that the running action cannot serve from start to end."""
         if self._session.action == "reclaim" and self._anybody_may_reclaim():
@@ -132,7 +140,7 @@ class Backlog:
         if not self._may_serve or self._session.action == "reclaim":
             return found
         for group in self._groups[queue].values():
-            if group.key not in self._may_serve or self._blocked(queue, group):
+            if group.key not in self._may_serve or self._blocked_in_queue(queue, group):
                 continue
             if not self._one_by_one:
                 found.update(group.jobs)
@@ -196,9 +204,10 @@ class Backlog:
         return self._may_reclaim
 
     def _blocked(self, queue: QueueInfo, group: _Group) -> bool:
+        return not self._may_fit(group) or self._blocked_in_queue(queue, group)
+
+    def _blocked_in_queue(self, queue: QueueInfo, group: _Group) -> bool:
         session, action = self._session, self._session.action
-        if not self._may_fit(group):
-            return True
         if action == "enqueue":
             job = next(iter(group.jobs))
             alike = not self._by_age and not (self._by_quota and session.resource_quotas)

@@ -67,6 +67,9 @@ class FastSearch(Search):
 
     # --- jobs -------------------------------------------------------------------------------------------------------
 
+    def queues(self) -> Iterable[QueueInfo]:
+        return self._backlog.queues() if self._skips and not self._hierarchical else super().queues()
+
     def jobs(self, queue: QueueInfo) -> Iterable[JobInfo]:
         # A hierarchical order is not transitive, so even a queue whose jobs all fail has a say in who comes next.
         return self._backlog.jobs(queue) if self._skips and not self._hierarchical else queue.waiting.values()

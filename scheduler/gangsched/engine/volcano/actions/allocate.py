@@ -30,7 +30,7 @@ def allocate(session: Session, search: Search) -> None:
         for job in session.changed:  # a job is always among these when it has become Pending
             if job.phase == PENDING:
                 job.phase = INQUEUE
-    waiting = by_queue(session, search, lambda job: _is_served(session, job))
+    waiting = by_queue(search, lambda job: _is_served(session, job))
     if not waiting:
         return
     queue_key = session.queue_key if len(waiting) > 1 else lambda _queue: ()

@@ -16,7 +16,7 @@ def backfill(session: Session, search: Search) -> None:
         for task in job.tasks if job.counts.pipelined else ():
             if task.best_effort and task.status == PIPELINED and is_schedulable(session, job):
                 unpipeline(session, task)
-    waiting = by_queue(session, search, lambda job: job.counts.best_effort > 0 and is_schedulable(session, job))
+    waiting = by_queue(search, lambda job: job.counts.best_effort > 0 and is_schedulable(session, job))
     tasks = [
         task
         for queue in in_order(session, waiting, session.queue_key)

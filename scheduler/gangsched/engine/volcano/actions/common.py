@@ -13,12 +13,10 @@ from gangsched_framework.volcano.infos import PENDING
 Item = TypeVar("Item", JobInfo, QueueInfo)
 
 
-def by_queue(session: Session, search: Search, wanted: Callable[[JobInfo], bool]) -> dict[QueueInfo, list[JobInfo]]:
+def by_queue(search: Search, wanted: Callable[[JobInfo], bool]) -> dict[QueueInfo, list[JobInfo]]:
     """The wanted jobs of each queue that has any."""
     return {
-        queue: jobs
-        for queue in session.queues.values()
-        if queue.waiting and (jobs := list(filter(wanted, search.jobs(queue))))
+        queue: jobs for queue in search.queues() if queue.waiting and (jobs := list(filter(wanted, search.jobs(queue))))
     }
 
 

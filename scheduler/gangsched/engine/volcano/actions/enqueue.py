@@ -10,7 +10,7 @@ from gangsched_framework.volcano.infos import INQUEUE, PENDING
 
 def enqueue(session: Session, search: Search) -> None:
     """Admission changes no share, so the queues are served one after the other."""
-    pending = by_queue(session, search, lambda job: job.phase == PENDING)
+    pending = by_queue(search, lambda job: job.phase == PENDING)
     for queue in in_order(session, pending, session.queue_key):
         for job in in_order(session, pending[queue], session.job_key):
             refusal = None if job.min_resources is None else session.rejection("job_enqueueable", job)

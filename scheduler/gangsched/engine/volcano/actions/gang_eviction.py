@@ -37,7 +37,7 @@ def gangreclaim(session: Session, search: Search) -> None:
 
 
 def _serve(session: Session, search: Search, *, reclaiming: bool) -> None:
-    starving = by_queue(session, search, lambda job: is_starving(session, job))
+    starving = by_queue(search, lambda job: is_starving(session, job))
     for queue in in_order(session, starving, session.queue_key):
         if reclaiming and is_overused(session, queue, starving[queue]):
             continue

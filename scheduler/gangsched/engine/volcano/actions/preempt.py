@@ -13,7 +13,7 @@ _TOPOLOGY = Refusal("NetworkTopology", "preempt evicts nobody for a job that has
 
 
 def preempt(session: Session, search: Search) -> None:
-    starving = by_queue(session, search, lambda job: is_starving(session, job) and not _passed_over(session, job))
+    starving = by_queue(search, lambda job: is_starving(session, job) and not _passed_over(session, job))
     for queue in in_order(session, starving, session.queue_key):
         for job in in_order(session, starving[queue], session.job_key):
             evict_for_job(session, search, job, _preempt)

@@ -11,7 +11,7 @@ from gangsched_framework.volcano.infos import RUNNING
 
 def reclaim(session: Session, search: Search) -> None:
     """All jobs of a queue are served before the next queue."""
-    starving = by_queue(session, search, lambda job: is_starving(session, job))
+    starving = by_queue(search, lambda job: is_starving(session, job))
     for queue in in_order(session, starving, session.queue_key):
         if not is_overused(session, queue, starving[queue]):
             for job in in_order(session, starving[queue], session.job_key):
