@@ -45,6 +45,7 @@ def _annotated(text: str) -> int:
         return FOREVER
 
 
+@lru_cache(maxsize=256)  # the pods of a gang repeat one text
 def parse_duration(text: str) -> int:
     """Nanoseconds of a duration as Kubernetes writes it: ``300s``, ``1h30m``, ``1.5s``, ``250ms``, ``0``.
 

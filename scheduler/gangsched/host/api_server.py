@@ -238,6 +238,11 @@ class ApiServer:
         for obj in sorted(objects, key=lambda obj: not isinstance(obj, Pod)):
             self._delete(obj)
 
+    def delete_object(self, obj: ClusterObject) -> None:
+        """``delete`` for one object that is already decoded."""
+        self._delete(obj)
+        self.admission.release()
+
     def _delete(self, obj: ClusterObject) -> None:
         if isinstance(obj, Pod):
             self.admission.held.pop(obj.key, None)

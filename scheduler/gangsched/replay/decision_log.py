@@ -13,6 +13,7 @@ from gangsched.engine.model.decisions import (
     Decision,
     Evict,
     Nominate,
+    RecordEvent,
     SetCondition,
     SetGroupCondition,
     SetGroupPhase,
@@ -42,6 +43,8 @@ class DecisionHash:
 
     def add(self, time: int, decision: Decision) -> None:
         """Chain a decision if it changes state."""
+        if isinstance(decision, RecordEvent):  # half of all decisions
+            return
         if isinstance(decision, Bind):
             self.chain(f"{time} bind {decision.pod} {decision.node}")
         elif isinstance(decision, Nominate):

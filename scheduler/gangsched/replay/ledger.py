@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 from functools import lru_cache
-from typing import TypeVar
 
 from attrs import define, evolve, field, frozen
 
@@ -16,8 +15,6 @@ from gangsched_framework.gpus import GPU_MILLI, WHOLE_GPU
 from gangsched_framework.job_columns import columns_of
 from gangsched_framework.objects import QUEUE_NAME, EntityKey, Group, Node, Pod, PodGroup
 from gangsched_framework.resources import CPU, MEMORY, PODS, Resources
-
-_Object = TypeVar("_Object", Pod, PodGroup)
 
 
 @define(eq=False)
@@ -89,9 +86,9 @@ class GangRecord:
         if self.row is None:
             return
         kept = _only_queue(self.group.annotations.get(QUEUE_NAME))
-        self.group, self.first_pod = _shrunk(self.group, kept), None
+        self.group, self.first_pod = _shrunk_group(self.group, kept), None
         for record in members:
-            record.pod = _shrunk(record.pod, kept)
+            record.pod = _shrunk_pod(record.pod, kept)
 
     def add(self, record: PodRecord) -> None:
         """A pod joins the gang."""
@@ -290,9 +287,10 @@ class Ledger:
                 gang.running -= 1
 
     def _occupy(self, record: PodRecord, sign: int) -> None:
-        wanted = requested(record.pod)
-        _count(self.used, wanted, sign)
-        _count(self.on_node.setdefault(record.node, {}), wanted, sign)
+        used, on_node = self.used, self.on_node.setdefault(record.node, {})
+        for name, amount in requested(record.pod).items():
+            used[name] = used.get(name, 0) + sign * amount
+            on_node[name] = on_node.get(name, 0) + sign * amount
 
     def _look_whether_placed(self, gang: GangRecord) -> None:
         if gang.placed is None and gang.running >= gang.group.required:
@@ -330,7 +328,14 @@ def requested(pod: Pod) -> dict[str, int]:
     return {**amounts(pod.incoming.requested), PODS: 1}
 
 
-def _shrunk(obj: _Object, annotations: Mapping[str, str]) -> _Object:
+def _shrunk_pod(pod: Pod, annotations: Mapping[str, str]) -> Pod:
+    small = pod.with_status(pod.status)  # a private copy, at a tenth of the cost of evolve
+    object.__setattr__(small, "uid", "")
+    object.__setattr__(small, "annotations", annotations)
+    return small
+
+
+def _shrunk_group(obj: PodGroup, annotations: Mapping[str, str]) -> PodGroup:
     small = evolve(obj, uid="", annotations=annotations)
     object.__setattr__(small, "key", obj.key)  # evolve built an equal key, but the ledger's index keeps the first alive
     return small

@@ -10,12 +10,13 @@ from attrs import frozen
 from gangsched.manifests import Decoder
 from gangsched.manifests.kinds import KINDS
 from gangsched_framework.objects import ClusterObject, SelectorOwner
+from gangsched_framework.values import value
 
 CLUSTER_WIDE = frozenset(kind.scope.kind for kind in KINDS if not kind.scope.namespaced)
 """Kinds without a namespace."""
 
 
-@frozen(order=True)
+@value(order=True)
 class Identity:
     """Kind, namespace (empty for cluster-wide kinds) and name: what an event is about."""
 
@@ -32,7 +33,7 @@ class Identity:
         return f"{self.kind}/{self.namespace}/{self.name}" if self.namespace else f"{self.kind}/{self.name}"
 
 
-@frozen
+@value
 class TraceEvent:
     """One event. ``time`` in engine nanoseconds, ``line`` where it stands. A deletion carries no object."""
 
