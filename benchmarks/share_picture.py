@@ -115,7 +115,7 @@ def main() -> None:
     for name, _, folder in named:
         if not (Path(folder) / "queues.csv").is_file():
             parser.error(
-                f"{name}: found no {Path(folder) / 'queues.csv'}, allowed NAME=RUN_FOLDER of a replay --queues FILE"
+                f"{name}: found no {Path(folder) / 'queues.csv'}; give NAME=RUN_FOLDER of a replay --queues FILE"
             )
     runs = [Run.read(name, Path(folder), args.resource) for name, _, folder in named]
     args.svg.write_text(picture(runs, f"{args.resource} held beyond what their queues deserve"), encoding="utf-8")

@@ -92,14 +92,14 @@ def whole(what: str, found: object, unit: str) -> int:
     if not isinstance(found, SupportsIndex) and isinstance(found, Real) and float(found).is_integer():
         found = int(float(found))
     if not isinstance(found, SupportsIndex) or index(found) < 0:
-        raise GangschedError(f"{what}: found {found!r}, allowed a whole number of {unit}, not negative")
+        raise GangschedError(f"{what}: found {found!r}, but expected a whole number of {unit}, not negative")
     return index(found)
 
 
 def one_of(what: str, found: object, words: tuple[str, ...]) -> None:
     """Raise GangschedError, beginning with ``what``, unless ``found`` is one of the words."""
     if found not in words:
-        raise GangschedError(f"{what}: found {found!r}, allowed {' or '.join(map(repr, words))}")
+        raise GangschedError(f"{what}: found {found!r}, but expected {' or '.join(map(repr, words))}")
 
 
 def on_one_line(text: str) -> str:

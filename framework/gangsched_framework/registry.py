@@ -79,7 +79,7 @@ class Registry:
         if name in self._classes:
             raise ConfigurationError(f'plugin "{name}" is registered twice')
         if not isinstance(cls, type):  # a factory has no methods, so it would serve no point and pass unnoticed
-            raise ConfigurationError(f'plugin "{name}": found a {type(cls).__name__}, allowed a class')
+            raise ConfigurationError(f'plugin "{name}": found a {type(cls).__name__}, but expected a class')
         called = getattr(cls, "name", None)
         if called is None:
             raise ConfigurationError(f'plugin "{name}": its class has no name; add name = "{name}" to it')

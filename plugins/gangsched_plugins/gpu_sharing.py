@@ -99,7 +99,9 @@ class GPUSharing:
                 return _NO_PART
             index = self.choose_gpu(pod, node, free)
             if index not in range(len(free)) or free[index] < part:
-                return error(f"choose_gpu returned {index!r}, allowed the index of a GPU with {part} free in {free}")
+                return error(
+                    f"choose_gpu returned {index!r}, but expected the index of a GPU with {part} free in {free}"
+                )
             new = self._next_device + len(chosen)
             chosen[_identity(pod)] = min((each for each in shared if shared[each] == free[index]), default=new)
             self._next_device = new + 1

@@ -453,7 +453,7 @@ class Engine:
         while a cycle of the core is open.
         """
         if not isinstance(pod, str | Pod):
-            raise GangschedError(f"explain: found a {type(pod).__name__}, allowed a pod or its name")
+            raise GangschedError(f"explain: found a {type(pod).__name__}, but expected a pod or its name")
         key = pod.key if isinstance(pod, Pod) else pod
         known = created_pod(self.core, self.api_server.admission.held, key)
         if self.core.volcano is not None and known.scheduler_name == VOLCANO:

@@ -72,7 +72,7 @@ def test_a_difference_tells_both_sides_and_its_step() -> None:
 
 
 def test_an_unknown_field_is_refused_by_name() -> None:
-    with pytest.raises(ConformError, match="--fields: found mgs, allowed "):
+    with pytest.raises(ConformError, match="--fields: found mgs, but expected "):
         Fields.parse("t,-mgs")
 
 

@@ -118,9 +118,9 @@ def test_arguments_a_plugin_refuses_are_reported_with_its_name() -> None:
 
 
 NO_PLUGINS = {
-    "a function": (lambda args, handle: Good(args, handle), "found a function, allowed a class"),
-    "an object": (Good({}, FakeHandle()), "found a Good, allowed a class"),
-    "a module": (registry_module, "found a module, allowed a class"),
+    "a function": (lambda args, handle: Good(args, handle), "found a function, but expected a class"),
+    "an object": (Good({}, FakeHandle()), "found a Good, but expected a class"),
+    "a module": (registry_module, "found a module, but expected a class"),
 }
 
 

@@ -76,79 +76,80 @@ RESOURCES = "cpu, memory, ephemeral-storage, gpu, hugepages-* or a name with a d
 MISTAKES: dict[str, tuple[Callable[[], object], str]] = {
     "a misspelt effect": (
         lambda: NODE.taint("k", effect="NoScedule"),  # type: ignore[arg-type]
-        f"taint: effect: found 'NoScedule', allowed {EFFECTS}; did you mean \"NoSchedule\"?",
+        f"taint: effect: found 'NoScedule', but expected {EFFECTS}; did you mean \"NoSchedule\"?",
     ),
     "an operator in the wrong case": (
         lambda: POD.node_affinity("disk", "ssd", operator="in"),  # type: ignore[arg-type]
-        "node_affinity: operator: found 'in', allowed 'In', 'NotIn', 'Exists', 'DoesNotExist', 'Gt', 'Lt'; "
+        "node_affinity: operator: found 'in', but expected 'In', 'NotIn', 'Exists', 'DoesNotExist', 'Gt', 'Lt'; "
         'did you mean "In"?',
     ),
     "a word of another field": (
         lambda: POD.tolerates("k", operator="In"),  # type: ignore[arg-type]
-        "tolerates: operator: found 'In', allowed 'Exists', 'Equal', 'Lt', 'Gt', ''",
+        "tolerates: operator: found 'In', but expected 'Exists', 'Equal', 'Lt', 'Gt', ''",
     ),
     "a misspelt consequence": (
         lambda: POD.spread("zone", when="ScheduleAnyways"),  # type: ignore[arg-type]
-        "spread: when: found 'ScheduleAnyways', allowed 'DoNotSchedule', 'ScheduleAnyway'; "
+        "spread: when: found 'ScheduleAnyways', but expected 'DoNotSchedule', 'ScheduleAnyway'; "
         'did you mean "ScheduleAnyway"?',
     ),
     "a misspelt policy": (
         lambda: GROUP.preemption_policy("never"),  # type: ignore[arg-type]
-        "preemption_policy: policy: found 'never', allowed 'PreemptLowerPriority', 'Never'; did you mean \"Never\"?",
+        "preemption_policy: policy: found 'never', but expected 'PreemptLowerPriority', 'Never'; "
+        'did you mean "Never"?',
     ),
     "a status that is no text": (
         lambda: POD.condition("Ready", True),  # type: ignore[arg-type]
-        "condition: status: found True, allowed 'True', 'False', 'Unknown'",
+        "condition: status: found True, but expected 'True', 'False', 'Unknown'",
     ),
     "a restart policy for a sidecar": (
         lambda: POD.init_container(sidecar="Always"),  # type: ignore[arg-type]
-        "init_container: sidecar: found 'Always', allowed True or False",
+        "init_container: sidecar: found 'Always', but expected True or False",
     ),
     "an unknown keyword": (
         lambda: POD.spread("zone", max_skw=2),  # type: ignore[call-arg]
-        "spread: max_skw: found an unknown keyword, allowed topology_key, labels, max_skew, when; "
+        "spread: max_skw: found an unknown keyword, but expected topology_key, labels, max_skew, when; "
         'did you mean "max_skew"?',
     ),
     "a misspelt resource": (
         lambda: POD.requests(memmory="1Gi"),
-        f"found resource 'memmory', allowed {RESOURCES}; did you mean \"memory\"?",
+        f"found resource 'memmory', but expected {RESOURCES}; did you mean \"memory\"?",
     ),
-    "pods as a request": (lambda: POD.requests(pods=1), f"found resource 'pods', allowed {RESOURCES}"),
+    "pods as a request": (lambda: POD.requests(pods=1), f"found resource 'pods', but expected {RESOURCES}"),
     "an amount that is none": (
         lambda: POD.requests(cpu="a lot"),
-        "cpu: found 'a lot', allowed a quantity such as 2, 500m or 1.5Gi (quantities must match",
+        "cpu: found 'a lot', but expected a quantity such as 2, 500m or 1.5Gi (quantities must match",
     ),
     "an amount of another type": (
         lambda: NODE.capacity(cpu=None),  # type: ignore[arg-type]
-        "capacity: cpu: found None, allowed a whole number, a number, text",
+        "capacity: cpu: found None, but expected a whole number, a number, text",
     ),
     "a name that is a number": (
         lambda: make_pod(3),  # type: ignore[arg-type]
-        "make_pod: name: found 3, allowed text",
+        "make_pod: name: found 3, but expected text",
     ),
     "a count that is text": (
         lambda: make_pods("3"),  # type: ignore[arg-type]
-        "make_pods: count: found '3', allowed a whole number",
+        "make_pods: count: found '3', but expected a whole number",
     ),
     "a minimum that is a truth": (
         lambda: GROUP.min_count(True),
-        "min_count: pods: found True, allowed a whole number",
+        "min_count: pods: found True, but expected a whole number",
     ),
     "a gate that is no text, behind one that is": (
         lambda: POD.gate("a", 3),  # type: ignore[arg-type]
-        "gate: names: found 3, allowed text",
+        "gate: names: found 3, but expected text",
     ),
     "labels in one text": (
         lambda: POD.affinity("zone", "app=web"),  # type: ignore[arg-type]
-        "affinity: labels: found 'app=web', allowed a mapping of texts to texts, a LabelSelector, None",
+        "affinity: labels: found 'app=web', but expected a mapping of texts to texts, a LabelSelector, None",
     ),
     "a label that is a number": (
         lambda: POD.affinity("zone", {"app": 1}),  # type: ignore[dict-item]
-        "affinity: labels: found {'app': 1}, allowed a mapping of texts to texts, a LabelSelector, None",
+        "affinity: labels: found {'app': 1}, but expected a mapping of texts to texts, a LabelSelector, None",
     ),
     "a builder for an object": (
         lambda: POD.in_group(GROUP),  # type: ignore[arg-type]
-        "in_group: group: found a PodGroupBuilder, allowed text, a PodGroup; did you forget .obj()?",
+        "in_group: group: found a PodGroupBuilder, but expected text, a PodGroup; did you forget .obj()?",
     ),
     "a status of no container": (
         lambda: POD.allocated(cpu=1),

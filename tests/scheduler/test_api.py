@@ -87,7 +87,7 @@ def test_a_waiting_pod_whose_manifest_asks_less_is_tried_again() -> None:
 
 MISUSES: dict[str, tuple[Callable[[Engine], object], str]] = {
     "a builder without .obj()": (lambda engine: engine.apply(make_node("n")), r"found a NodeBuilder, .*its \.obj\(\)"),  # type: ignore[arg-type]
-    "a list of numbers": (lambda engine: engine.apply([1.5]), "apply: found a float, allowed file names"),
+    "a list of numbers": (lambda engine: engine.apply([1.5]), "apply: found a float, but expected file names"),
     "a clock that goes back": (lambda engine: engine.advance(-1), "advance: found -1"),
     "an unknown pod": (lambda engine: engine.explain("p"), "pod default/p is not known"),
     "an answer to a binding nobody asked for": (lambda engine: engine.core.bound("default/p"), "p is not being bound"),
@@ -95,36 +95,48 @@ MISUSES: dict[str, tuple[Callable[[Engine], object], str]] = {
         lambda engine: engine.core.bind_failed("default/p", "no", uid="u"),
         "p is not being bound",
     ),
-    "an unknown order of nodes": (lambda _: Engine(node_order="random"), "node_order: found 'random', allowed 'name'"),  # type: ignore[arg-type]
+    "an unknown order of nodes": (
+        lambda _: Engine(node_order="random"),
+        "node_order: found 'random', but expected 'name'",
+    ),  # type: ignore[arg-type]
 }
 
 make: Any = Engine
 OF_WRONG_TYPES: dict[str, tuple[Callable[[Any], object], str]] = {
     "a clock that goes by fractions": (
         lambda engine: engine.advance(0.1),
-        "advance: found 0.1, allowed a whole number",
+        "advance: found 0.1, but expected a whole number",
     ),
-    "a clock that goes nowhere": (lambda engine: engine.advance(float("nan")), "advance: found nan, allowed a whole"),
-    "a clock that goes by text": (lambda engine: engine.advance("5"), "advance: found '5', allowed a whole number"),
+    "a clock that goes nowhere": (
+        lambda engine: engine.advance(float("nan")),
+        "advance: found nan, but expected a whole",
+    ),
+    "a clock that goes by text": (
+        lambda engine: engine.advance("5"),
+        "advance: found '5', but expected a whole number",
+    ),
     "a core's clock that goes back": (lambda engine: engine.core.advance(-3), "advance: found -3, .* of nanoseconds"),
-    "a core's clock that goes by fractions": (lambda engine: engine.core.advance(1.5), "advance: found 1.5, allowed"),
-    "cycles as text": (lambda engine: engine.run(max_cycles="x"), "max_cycles: found 'x', allowed a whole number"),
-    "fewer cycles than none": (lambda engine: engine.run(max_cycles=-1), "max_cycles: found -1, allowed a whole"),
-    "half a cycle": (lambda engine: engine.run_ready(max_cycles=1.5), "max_cycles: found 1.5, allowed"),
-    "a number as a pod": (lambda engine: engine.explain(3), "explain: found a int, allowed a pod or its name"),
-    "no pod to explain": (lambda engine: engine.explain(None), "explain: found a NoneType, allowed"),
-    "nothing to delete": (lambda engine: engine.delete(None), "delete: found a NoneType, allowed file names"),
+    "a core's clock that goes by fractions": (
+        lambda engine: engine.core.advance(1.5),
+        "advance: found 1.5, but expected",
+    ),
+    "cycles as text": (lambda engine: engine.run(max_cycles="x"), "max_cycles: found 'x', but expected a whole number"),
+    "fewer cycles than none": (lambda engine: engine.run(max_cycles=-1), "max_cycles: found -1, but expected a whole"),
+    "half a cycle": (lambda engine: engine.run_ready(max_cycles=1.5), "max_cycles: found 1.5, but expected"),
+    "a number as a pod": (lambda engine: engine.explain(3), "explain: found a int, but expected a pod or its name"),
+    "no pod to explain": (lambda engine: engine.explain(None), "explain: found a NoneType, but expected"),
+    "nothing to delete": (lambda engine: engine.delete(None), "delete: found a NoneType, but expected file names"),
     "a file to delete that is not there": (lambda engine: engine.delete("no.yaml"), "no.yaml: cannot be read"),
     "text as an object of the core": (
         lambda engine: engine.core.add("x"),
-        "found a str, allowed an object such as a Pod",
+        "found a str, but expected an object such as a Pod",
     ),
     "text to delete from the core": (
         lambda engine: engine.core.delete("x"),
-        "found a str, allowed an object such as a Pod",
+        "found a str, but expected an object such as a Pod",
     ),
-    "a number as configuration": (lambda _: make(3), "config: found a int, allowed a file name"),
-    "gates as text": (lambda _: make(feature_gates="A=true"), "feature gates: found a str, allowed a mapping"),
+    "a number as configuration": (lambda _: make(3), "config: found a int, but expected a file name"),
+    "gates as text": (lambda _: make(feature_gates="A=true"), "feature gates: found a str, but expected a mapping"),
     "choices as text": (lambda _: make(group_scheduling="x"), "groupScheduling"),
 }
 

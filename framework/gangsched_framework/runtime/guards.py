@@ -262,7 +262,7 @@ class Guard:
             if suspect:
                 arguments[-1][:] = map(plain_scalar, arguments[-1])
             if not contract.fits(found):
-                raise self._broken(f"{method} returned {_kind(found)}, allowed {contract.allowed}")
+                raise self._broken(f"{method} returned {_kind(found)}, but expected {contract.allowed}")
             if suspect and not (len(arguments[-1]) == count and all(map(_is_int, arguments[-1]))):
                 left = ", ".join(dict.fromkeys(_kind(each) for each in arguments[-1]))
                 held = f"{len(arguments[-1])} scores ({left})"
@@ -283,7 +283,7 @@ class Guard:
                     raise
             if type(found) is usual or contract.fits(found) or contract.fits(found := contract.convert(found)):
                 return found
-            raise self._broken(f"{method} returned {_kind(found)}, allowed {contract.allowed}")
+            raise self._broken(f"{method} returned {_kind(found)}, but expected {contract.allowed}")
 
         def for_nodes(plugin: object, state: object, pod: object, nodes: Iterable[object]) -> list[Any]:
             try:
@@ -299,7 +299,7 @@ class Guard:
                 if says is None or says != said:  # equal refusals in a row are checked once and share one Status
                     last, said = contract.convert(found), says
                     if not contract.fits(last):
-                        raise self._broken(f"{method} returned {_kind(last)}, allowed {contract.allowed}")
+                        raise self._broken(f"{method} returned {_kind(last)}, but expected {contract.allowed}")
                 answers[at] = last
             return answers
 

@@ -98,7 +98,7 @@ def _amounts(quantities: Mapping[str, Quantity], *more: str) -> dict[str, int]:
         if not known_to_pods(name) and not name.startswith(VOLUMES) and name not in more:
             known = (*REQUESTED, *more, "gpu")
             allowed = f"{', '.join(known)}, hugepages-* or a name with a domain such as example.com/gpu"
-            raise GangschedError(f"found resource {name!r}, allowed {allowed}{did_you_mean(name, known)}")
+            raise GangschedError(f"found resource {name!r}, but expected {allowed}{did_you_mean(name, known)}")
     return {names[name]: _amount(names[name], amount) for name, amount in quantities.items()}
 
 
@@ -107,7 +107,7 @@ def _amount(name: str, quantity: Quantity) -> int:
         return parse_amount(str(quantity), name)
     except ValueError as problem:
         allowed = f"a quantity such as 2, 500m or 1.5Gi ({problem})"
-        raise GangschedError(f"{name}: found {quantity!r}, allowed {allowed}") from None
+        raise GangschedError(f"{name}: found {quantity!r}, but expected {allowed}") from None
 
 
 @checked

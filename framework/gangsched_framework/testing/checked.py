@@ -115,7 +115,7 @@ class _Kind:
 
 
 def _mistake(function: Callable[..., Any], name: str, what: str, allowed: str, meant: str) -> GangschedError:
-    return GangschedError(f"{function.__name__}: {name}: found {what}, allowed {allowed}{meant}")
+    return GangschedError(f"{function.__name__}: {name}: found {what}, but expected {allowed}{meant}")
 
 
 def _shown(value: object) -> str:

@@ -117,7 +117,7 @@ def _check_size(case: AnyCase) -> None:
     if isinstance(case, Case):
         for what, count, most in (("nodes", case.sizes.nodes, MOST_NODES), ("pods", case.sizes.pods, MAX_PODS)):
             if not 1 <= count <= most:
-                raise GangschedError(f"{case.name}: found {count:,} {what}, allowed 1 to {most:,}")
+                raise GangschedError(f"{case.name}: found {count:,} {what}, but expected 1 to {most:,}")
 
 
 def _matching(pattern: str) -> list[AnyCase]:

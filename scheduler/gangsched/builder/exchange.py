@@ -11,11 +11,11 @@ from gangsched.builder.reading import LimitedDecoder, SizeLimit, index_of, read,
 from gangsched.builder.rows import ANNOTATIONS
 from gangsched.builder.scenario import TIMING, Entry, fold, last_stage
 from gangsched.builder.simulation import Simulation
-from gangsched.documents.errors import InputError
+from gangsched.documents.errors import invalid
 from gangsched.manifests.kinds import kind_of
 from gangsched.manifests.lists import flattened, is_list, list_item
 from gangsched.manifests.sources import Source
-from gangsched_framework.errors import GangschedError
+from gangsched_framework.errors import GangschedError, InputError
 
 _PREFIX = "gangsched-builder/"
 _OUTCOME: Path = (*ANNOTATIONS, f"{_PREFIX}outcome")
@@ -107,4 +107,4 @@ def _manifests(source: Source, notes: list[str]) -> Iterator[tuple[Manifest, int
             yield content, document, ()
         elif content is not None:
             message = "expected an object with apiVersion and kind, not a plain value or a watch event"
-            raise InputError(message, where=source.place(document, ()))
+            raise invalid(message, where=source.place(document, ()))

@@ -10,9 +10,9 @@ from typing import Any
 
 from gangsched.builder import limits
 from gangsched.builder.documents import Manifest
-from gangsched.documents.errors import InputError
 from gangsched.manifests import Decoder, read_files
 from gangsched.manifests.sources import STDIN
+from gangsched_framework.errors import InputError
 from gangsched_framework.objects import ClusterObject, CompositePodGroup, Node, Pod, PodGroup
 
 

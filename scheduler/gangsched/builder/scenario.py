@@ -21,9 +21,8 @@ from gangsched.builder.rows import (
     row_of,
     whole_number,
 )
-from gangsched.documents.errors import InputError
 from gangsched.manifests import Decoder
-from gangsched_framework.errors import GangschedError, path_text
+from gangsched_framework.errors import GangschedError, InputError, path_text
 from gangsched_framework.objects import ClusterObject
 
 TIMING = ("stage", "during", "until")

@@ -99,7 +99,7 @@ class _Encoder:
             return self.value(plain)
         raise GangschedError(
             f"save: found a {kind.__name__} in a plugin's arguments or state, or in an object; "
-            "allowed numbers, text, dict, list, tuple, set and API objects"
+            "it takes numbers, text, dict, list, tuple, set and API objects"
         )
 
     def _ref(self, value: Any) -> list[Any]:

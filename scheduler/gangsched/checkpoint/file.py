@@ -60,7 +60,7 @@ def _text(name: str) -> bytearray:
         if not text:
             raise GangschedError(f"{_DAMAGED}: the file is empty")
         if FORMAT.encode() not in text.replace(b"\0", b""):  # the zeros of UTF-16, which json reads too
-            raise GangschedError("not a checkpoint; allowed a file written by Engine.save")
+            raise GangschedError("not a checkpoint; expected a file written by Engine.save")
         while block := file.read(_BLOCK):
             text += block
             if len(text) > MAX_BYTES:
@@ -89,5 +89,5 @@ def _compact(value: object) -> bytes:
 
 def _file_name(call: str, path: object) -> str:
     if not isinstance(path, str | os.PathLike):
-        raise GangschedError(f"{call}: found a {type(path).__name__}, allowed a file name")
+        raise GangschedError(f"{call}: found a {type(path).__name__}, but expected a file name")
     return os.fsdecode(path)

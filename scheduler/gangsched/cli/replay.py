@@ -62,7 +62,7 @@ class PodKey(click.ParamType[str]):
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> str:
         names = str(value).removeprefix("pod/").split("/")
         if len(names) > 2 or not all(names):
-            self.fail(f"found {value!r}, allowed NAME or NAMESPACE/NAME of a pod", param, ctx)
+            self.fail(f"found {value!r}, but expected NAME or NAMESPACE/NAME of a pod", param, ctx)
         return "/".join(names if len(names) == 2 else ("default", *names))
 
 

@@ -91,13 +91,13 @@ class FeatureGates(Mapping[str, bool]):
         values = dict(start)
         if not isinstance(changes, Mapping | None):
             raise ConfigurationError(
-                f"feature gates: found a {type(changes).__name__}, allowed a mapping of names to bool"
+                f"feature gates: found a {type(changes).__name__}, but expected a mapping of names to bool"
             )
         for name, value in plain_document(changes or {}).items():
             if name not in values:
                 raise ConfigurationError(f"unrecognized feature gate: {name}{did_you_mean(name, values)}")
             if not isinstance(value, bool):
-                raise ConfigurationError(f"feature gate {name}: found {value!r}, allowed true or false")
+                raise ConfigurationError(f"feature gate {name}: found {value!r}, but expected true or false")
             if name in _LOCKED and value != _UPSTREAM[name]:
                 locked = str(_UPSTREAM[name]).lower()
                 text = f"cannot set feature gate {name} to {str(value).lower()}, feature is locked to {locked}"
@@ -123,7 +123,9 @@ class FeatureGates(Mapping[str, bool]):
             if not equals:
                 raise ConfigurationError(f"missing bool value for feature gate {name}; write {name}=true")
             if value not in _TRUE + _FALSE:
-                raise ConfigurationError(f'invalid value of {name}={value}: found "{value}", allowed true or false')
+                raise ConfigurationError(
+                    f'invalid value of {name}={value}: found "{value}", but expected true or false'
+                )
             changes[name] = value in _TRUE
         return cls(changes, start=start)
 

@@ -54,7 +54,7 @@ def parse_choices(text: str) -> dict[str, str | bool]:
     for part in filter(None, (part.strip() for part in text.split(","))):
         name, equals, value = (piece.strip() for piece in part.partition("="))
         if not equals:
-            raise ConfigurationError(on_one_line(f"{SECTION}: found {part!r}, allowed NAME=VALUE"))
+            raise ConfigurationError(on_one_line(f"{SECTION}: found {part!r}, but expected NAME=VALUE"))
         if name in values:
             raise ConfigurationError(on_one_line(f"{SECTION}.{name}: given twice"))
         values[name] = {"true": True, "false": False}.get(value, value)

@@ -103,7 +103,7 @@ def _configurations(source: object) -> list[tuple[Source, object]]:
     if isinstance(source, Mapping):
         place, documents = Source(_GIVEN), [plain_document(source)]
     elif not isinstance(source, str | os.PathLike):
-        raise ConfigurationError(f"config: found a {type(source).__name__}, allowed a file name or a mapping")
+        raise ConfigurationError(f"config: found a {type(source).__name__}, but expected a file name or a mapping")
     else:
         name = os.fspath(source)
         try:

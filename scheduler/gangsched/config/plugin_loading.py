@@ -56,7 +56,7 @@ def _checked(source: object) -> PluginSource:
         return f"{cls.__module__}:{cls.__name__}"
     where, _, name = str(source).rpartition(":")
     if not where or not name.isidentifier():
-        raise ConfigurationError(f"plugin: found {str(source)!r}, allowed file.py:Class or package.module:Class")
+        raise ConfigurationError(f"plugin: found {str(source)!r}, but expected file.py:Class or package.module:Class")
     return f"{os.path.abspath(os.path.expanduser(where))}:{name}" if where.endswith(".py") else str(source)
 
 

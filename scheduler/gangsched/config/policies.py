@@ -62,7 +62,7 @@ def with_policy(config: SchedulerConfig, policy: str | None, retry: str | None, 
     for option, value, allowed in (("policy", policy, tuple(POLICIES)), ("retry", retry, RETRIES)):
         if value is not None and value not in allowed:
             hint = did_you_mean(str(value), allowed)
-            raise ConfigurationError(f"{option}: found {value!r}, allowed {', '.join(allowed)}{hint}")
+            raise ConfigurationError(f"{option}: found {value!r}, but expected {', '.join(allowed)}{hint}")
     if policy is not None and POLICIES[policy].plugins:
         origins = {**config.origins, "retry": f"policy {policy}"}
         profiles = tuple(_with_preset(profile, policy, registry, origins) for profile in config.profiles)

@@ -98,14 +98,14 @@ def read(value: object, shape: Shape, path: ValuePath, problems: list[Problem]) 
             if isinstance(value, str) and value in words:
                 return value
     hint = did_you_mean(value, shape.words) if isinstance(shape, OneOf) and isinstance(value, str) else ""
-    text = f"{dotted(path) or 'document'}: found {_found(value)}, allowed {_allowed(shape)}"
+    text = f"{dotted(path) or 'document'}: found {_found(value)}, but expected {_allowed(shape)}"
     problems.append(Problem(path, text, hint))
     return None
 
 
 def _read_fields(value: object, fields: Mapping[str, Shape], path: ValuePath, problems: list[Problem]) -> Any:
     if not isinstance(value, Mapping):
-        text = f"{dotted(path) or 'document'}: found {_found(value)}, allowed a mapping"
+        text = f"{dotted(path) or 'document'}: found {_found(value)}, but expected a mapping"
         problems.append(Problem(path, text))
         return {}
     result = {}

@@ -90,7 +90,7 @@ class VolcanoReader:
     def _actions(self, written: object) -> tuple[str, ...]:
         path = ("actions",)
         if not isinstance(written, str) or not written.strip():
-            raise self._error(path, f'found {shown(written)}, allowed text such as "enqueue, allocate, backfill"')
+            raise self._error(path, f'found {shown(written)}, but expected text such as "enqueue, allocate, backfill"')
         names = [name.strip() for name in written.split(",")]
         for name in names:
             if name in _MISSING_ACTIONS:
@@ -155,7 +155,7 @@ class VolcanoReader:
             elif (value := _converted(key, written, kind)) is None:
                 wanted = "a duration such as 1h30m" if key.endswith("-time") else _TYPES[kind]
                 self._warn(
-                    where, f'argument "{key}" is ignored, as in Volcano: found {shown(written)}, allowed {wanted}'
+                    where, f'argument "{key}" is ignored, as in Volcano: found {shown(written)}, but expected {wanted}'
                 )
             else:
                 kept[key] = value
@@ -169,12 +169,12 @@ class VolcanoReader:
 
     def _typed(self, value: object, path: ValuePath, kind: type) -> Any:
         if value is not None and not isinstance(value, kind):
-            raise self._error(path, f"found {shown(value)}, allowed {_TYPES[kind]}")
+            raise self._error(path, f"found {shown(value)}, but expected {_TYPES[kind]}")
         return kind() if value is None else value
 
     def _require(self, name: str, path: ValuePath, what: str, known: Collection[str]) -> None:
         if name not in known:
-            hint = did_you_mean(name, known) or f"; allowed {', '.join(known)}"
+            hint = did_you_mean(name, known) or f"; expected one of {', '.join(known)}"
             raise self._error(path, f"unknown {what} {shown(name)}{hint}")
 
     def _error(self, path: ValuePath, text: str) -> ConfigFileError:

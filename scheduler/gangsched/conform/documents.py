@@ -209,7 +209,7 @@ def _check_step(step: Any, where: str) -> None:
     if not isinstance(step, dict) or not isinstance(step.get("op"), str) or step["op"] not in _STEP_FIELDS:
         allowed = ", ".join(_STEP_FIELDS)
         found = json.dumps(step.get("op")) if isinstance(step, dict) else _kind(step)
-        raise ConformError(f"{where}: op: found {found}, allowed {allowed}")
+        raise ConformError(f"{where}: op: found {found}, but expected {allowed}")
     _check_fields(step, _STEP_FIELDS[step["op"]], where)
     _check_fields(step, {key: kind for key, kind in _OPTIONAL_STEP_FIELDS.items() if key in step}, where)
     if step["op"] == "advance" and step["seconds"] < 0:

@@ -27,7 +27,7 @@ class Fields:
         names = [name.strip() for name in text.split(",") if name.strip()]
         unknown = sorted({name.removeprefix("-") for name in names} - KNOWN)
         if unknown:
-            raise ConformError(f"--fields: found {', '.join(unknown)}, allowed {', '.join(sorted(KNOWN))}")
+            raise ConformError(f"--fields: found {', '.join(unknown)}, but expected {', '.join(sorted(KNOWN))}")
         only = frozenset(name for name in names if not name.startswith("-"))
         return cls(only, frozenset(name[1:] for name in names if name.startswith("-")) | (NOT_BINDING - only))
 

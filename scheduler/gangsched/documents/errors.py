@@ -6,7 +6,7 @@ import difflib
 import math
 from collections.abc import Iterable
 
-from gangsched_framework import errors
+from gangsched_framework.errors import MISSING, InputError
 
 Step = str | int
 """One step of a field path: a field name or the index in a list."""
@@ -15,26 +15,18 @@ _LONGEST_FOUND = 80
 _LONGEST_LIST = 12
 
 
-class InputError(errors.InputError):
-    """Input that a user must correct; ``str()`` is one line.
-
-    ``FILE:LINE: kind/name: field.path: found …, allowed …; did you mean …?``; parts that are not known are left out.
-    Raised at the place of the fault and completed on the way up: :meth:`under` adds steps in front of the path, readers
-    set ``label`` (``kind/name``) and ``where`` (``FILE:LINE``).
-    """
-
-    def __init__(self, message: str, *path: Step, where: str = "", label: str = "") -> None:
-        super().__init__(where, None, message)
-        self.path: tuple[Step, ...] = path
-        self.where = where
-        self.label = label
+def invalid(message: str, *path: Step, where: str = "", label: str = "") -> InputError:
+    """The error for the field at ``path``. Callers further up add the rest of the path, the object and the line."""
+    error = InputError("", None, message)
+    error.path, error.where, error.label = path, where, label
+    return error
 
 
 def found(what: str, allowed: str, *path: Step, hint: str = "", where: str = "") -> InputError:
-    """``found …, allowed …; did you mean …?`` at ``path``, seen from the raising function's object."""
-    text = f"{errors.MISSING}; expected {allowed}" if what == "nothing" else f"found {what}, allowed {allowed}"
+    """``found …, but expected …; did you mean …?`` at ``path``, seen from the raising function's object."""
+    text = f"{MISSING}; expected {allowed}" if what == "nothing" else f"found {what}, but expected {allowed}"
     text += f"; did you mean {hint}?" if hint else ""
-    return InputError(text, *path, where=where)
+    return invalid(text, *path, where=where)
 
 
 def not_one_of(value: str, allowed: Iterable[str], *path: Step) -> InputError:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from gangsched.documents.errors import InputError
+from gangsched.documents.errors import invalid
 
 MAX_DEPTH = 100
 """Deepest patch; deeper than any object of the API."""
@@ -23,7 +23,7 @@ def _merged(document: Any, patch: Any, depth: int) -> Any:
     if not isinstance(patch, Mapping):
         return patch
     if depth > MAX_DEPTH:
-        raise InputError(f"found a patch nested more than {MAX_DEPTH} deep")
+        raise invalid(f"found a patch nested more than {MAX_DEPTH} deep")
     result: dict[str, Any] = dict(document) if isinstance(document, Mapping) else {}
     for key, value in patch.items():
         if value is None:

@@ -99,7 +99,9 @@ def _table(file: Path, *required: str) -> list[Row]:
         reader = csv.reader(stream, strict=True)
         header = next(reader, [])
         if absent := [name for name in required if name not in header]:
-            raise InputError(str(file), 1, f"found no column {absent[0]}, allowed the table as replay --out wrote it")
+            raise InputError(
+                str(file), 1, f"found no column {absent[0]}, but expected the table as replay --out wrote it"
+            )
         try:
             return [_row(header, cells) for cells in reader if any(cells)]
         except ValueError as problem:
@@ -108,14 +110,14 @@ def _table(file: Path, *required: str) -> list[Row]:
 
 def _row(header: list[str], cells: list[str]) -> Row:
     if len(cells) != len(header):
-        raise ValueError(f"found {len(cells)} cells, allowed {len(header)} as in the header")
+        raise ValueError(f"found {len(cells)} cells, but expected {len(header)} as in the header")
     return {column: _value(column, text) for column, text in zip(header, cells, strict=True)}
 
 
 def _value(column: str, text: str) -> str | float | None:
     if not text:
         if column in _NEVER_EMPTY:
-            raise ValueError(f"{column}: found an empty cell, allowed a value")
+            raise ValueError(f"{column}: found an empty cell, but expected a value")
         return None
     if column not in _NUMBERS:
         # write_csv puts an apostrophe before text that a spreadsheet would take for a formula.
@@ -125,7 +127,7 @@ def _value(column: str, text: str) -> str | float | None:
     except ValueError:
         number = math.nan
     if not math.isfinite(number):
-        raise ValueError(f"{column}: found {text!r}, allowed a number")
+        raise ValueError(f"{column}: found {text!r}, but expected a number")
     return int(number) if number.is_integer() else number
 
 

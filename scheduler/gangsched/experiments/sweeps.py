@@ -18,7 +18,7 @@ from typing import Any, Unpack
 from attrs import evolve
 
 from gangsched.documents.columns import columns
-from gangsched.documents.errors import InputError, found
+from gangsched.documents.errors import found, invalid
 from gangsched.documents.writing import write_whole
 from gangsched.experiments.comparison import process_count, replay_with_shares
 from gangsched.experiments.inputs import Packed, Packer, code_digest, installed_plugins, rereadable
@@ -127,9 +127,7 @@ def sweep(
     tell, clusters = options.note, [options.nodes] if nodes is None and options.nodes is not None else nodes
     named, processes = named_policies(policies, evolve(options, nodes=None)), process_count(processes)
     if clash := [name for each in named.values() for name in (*_VARIED, "out") if name in each.keywords()]:
-        raise InputError(
-            f"remove the option {clash[0]}; use the arguments traces, nodes, loads, seeds and cache", "sweep"
-        )
+        raise invalid(f"remove the option {clash[0]}; use the arguments traces, nodes, loads, seeds and cache", "sweep")
     grid = _grid(traces, list(named), clusters, loads, seeds)
     packer = Packer()
     with rereadable([evolve(named[run["policy"]], **{name: run[name] for name in _VARIED}) for run in grid]) as every:
@@ -225,7 +223,7 @@ class _Cache:
                 self._folder.mkdir(parents=True, exist_ok=True)
                 tempfile.TemporaryFile(dir=self._folder).close()
             except OSError as problem:
-                raise InputError(f"cannot write to {path}: {problem.strerror}", "--cache") from None
+                raise invalid(f"cannot write to {path}: {problem.strerror}", "--cache") from None
 
     def read(self, key: str) -> Row | None:
         if self._folder is None:

@@ -11,7 +11,7 @@ from typing import Any, get_args
 
 from attrs import Factory, define, evolve
 
-from gangsched.documents.errors import InputError
+from gangsched.documents.errors import invalid
 from gangsched.engine.model.group_gate import refuse_group
 from gangsched.host.admission import Admission
 from gangsched.host.default import Host
@@ -25,7 +25,7 @@ from gangsched.manifests.facts import Facts, has_server_uid
 from gangsched.manifests.observations import observe
 from gangsched.manifests.server import is_from_server
 from gangsched.manifests.workloads.job import has_later_completions
-from gangsched_framework.errors import GangschedError
+from gangsched_framework.errors import GangschedError, InputError
 from gangsched_framework.objects import POD_GROUP, ClusterObject, Group, Node, Pod, ResourceQuota
 from gangsched_framework.plain import plain_document
 from gangsched_framework.resources import NOTHING
@@ -208,7 +208,7 @@ class ApiServer:
     def _find(self, name: str, problem: str) -> Found:
         found = find(self._core, self.workloads, self.admission.held, name)
         if found is None:
-            raise InputError(problem + suggestion(self._core, self.workloads, name), where=name)
+            raise invalid(problem + suggestion(self._core, self.workloads, name), where=name)
         return found
 
     def _with_dependents(self, found: Found) -> list[ClusterObject]:
@@ -270,7 +270,7 @@ class ApiServer:
         if isinstance(source, Mapping):
             return self._decoder.decode(plain_document(source), now=self._core.now)
         allowed = "file names, manifests as dicts, and framework objects (of a builder: its .obj())"
-        raise GangschedError(f"{call}: found a {type(source).__name__}, allowed {allowed}")
+        raise GangschedError(f"{call}: found a {type(source).__name__}, but expected {allowed}")
 
 
 def _flat(sources: Iterable[Any]) -> list[Source]:

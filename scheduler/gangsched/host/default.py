@@ -57,7 +57,9 @@ class _Asked:
             return self._message
         if answer is None or isinstance(answer, str):
             return answer
-        self._message = f"bind_call returned {type(answer).__name__}, allowed None (it is bound) or str (why it failed)"
+        self._message = (
+            f"bind_call returned {type(answer).__name__}, but expected None (it is bound) or str (why it failed)"
+        )
         self._problem = GangschedError(self._message)
         return self._message
 

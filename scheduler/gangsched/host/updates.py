@@ -10,10 +10,11 @@ from typing import Any
 
 from attrs import astuple, evolve
 
-from gangsched.documents.errors import InputError, describe
+from gangsched.documents.errors import describe, invalid
 from gangsched_framework.claims.devices import ResourceClaim
 from gangsched_framework.claims.volumes import PersistentVolume, PersistentVolumeClaim
 from gangsched_framework.durations import SECOND
+from gangsched_framework.errors import InputError
 from gangsched_framework.objects import ClusterObject, CompositePodGroup, Group, Node, Pod, PodGroup, Queue
 from gangsched_framework.values import Unset
 
@@ -33,7 +34,7 @@ def updated_pod(current: Pod, new: Pod) -> Pod:
         if gate not in current.scheduling_gates:
             raise _at(
                 current,
-                InputError(
+                invalid(
                     f"an update cannot add a gate ({describe(gate)}); set it when the pod is created", "schedulingGates"
                 ),
             )
@@ -136,7 +137,7 @@ def _refuse_changes(current: Pod | Group, fixed: Mapping[str, tuple[object, obje
         if old != new:
             raise _at(
                 current,
-                InputError(
+                invalid(
                     f"cannot change from {describe(old)} to {describe(new)}; delete the object and add it again",
                     *path.split("."),
                 ),

@@ -9,12 +9,13 @@ from collections.abc import Iterable
 
 from attrs import Factory, astuple, define, evolve
 
-from gangsched.documents.errors import InputError
+from gangsched.documents.errors import invalid
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host.admission import Admission
 from gangsched.host.updates import merged
 from gangsched.manifests.expansion import Earlier, Expansion, Identity, identity_of
 from gangsched.manifests.workloads.deployment import HASH_LABEL
+from gangsched_framework.errors import InputError
 from gangsched_framework.objects import ClusterObject, Group, Pod, PodGroup
 from gangsched_framework.saved_state import State
 
@@ -166,7 +167,7 @@ class Workloads:
             changed = not _same_template(was, wanted)
             changed |= new.kind not in _IMMUTABLE and _metadata(was) != _metadata(wanted)
         if changed and new.kind in _IMMUTABLE:
-            raise InputError("its pod template cannot change; delete it and apply it again", label=new.key)
+            raise invalid("its pod template cannot change; delete it and apply it again", label=new.key)
         if changed and not _rolls_out(new):
             plan.warnings.append(f"{new.key}: only new pods get the new template; delete it first to replace all")
         return changed and _rolls_out(new)

@@ -6,7 +6,8 @@ import math
 from collections.abc import Mapping
 from functools import lru_cache
 
-from gangsched.documents.errors import InputError, describe, found
+from gangsched.documents.errors import describe, found
+from gangsched_framework.errors import InputError
 from gangsched_framework.quantity import parse_amount, round_up_to_milli
 
 _ALLOWED = "a quantity such as 2, 500m or 1.5Gi"

@@ -10,10 +10,10 @@ from typing import Literal
 from attrs import Factory, define, frozen
 
 from gangsched.documents.errors import (
-    InputError,
     closest,
     describe,
     found,
+    invalid,
     is_near_miss,
     not_one_of,
     printable,
@@ -292,7 +292,7 @@ class Context:
         group = api.rpartition("/")[0]
         known = self._group_apis.setdefault(key, group) if group else group
         if known != group:
-            raise InputError(f"PodGroup {key} exists in both {known} and {group}; rename one of them")
+            raise invalid(f"PodGroup {key} exists in both {known} and {group}; rename one of them")
 
     def forget_pod_group(self, key: str) -> None:
         self._group_apis.pop(key, None)
@@ -305,11 +305,11 @@ class Context:
         default, before = self.global_default, self.priority_classes.get(known.name)
         if self.strict:
             if before is not None and before.value != known.value:
-                raise InputError(
+                raise invalid(
                     f"cannot change from {before.value} to {known.value}; delete the class and add it again", "value"
                 )
             if known.global_default and default is not None and default.name != known.name:
-                raise InputError(
+                raise invalid(
                     f"{default.name} is already the default class; set this on only one class", "globalDefault"
                 )
         self.forget_priority_class(known.name)

@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from functools import partial
 from typing import Any
 
-from gangsched.documents.errors import InputError, describe, found, printable
+from gangsched.documents.errors import describe, found, printable
 from gangsched.manifests.context import BUILT_IN_CLASSES, Context, Defaults, RuntimeClass
 from gangsched.manifests.expansion import Earlier, Expansion, Expansions
 from gangsched.manifests.facts import Facts, dig, key_of_manifest
@@ -23,6 +23,7 @@ from gangsched.manifests.pods import PodReader
 from gangsched.manifests.server import is_from_server, trimmed_pod, wants_pods
 from gangsched.manifests.templates import Templates
 from gangsched.manifests.workloads.workload import Workload
+from gangsched_framework.errors import InputError
 from gangsched_framework.objects import ClusterObject, CompositePodGroup, Pod, PodGroup, PodSpec, SelectorOwner
 
 

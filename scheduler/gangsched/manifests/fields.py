@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any, TypeVar
 
-from gangsched.documents.errors import InputError, missing, not_one_of, printable
+from gangsched.documents.errors import invalid, missing, not_one_of, printable
+from gangsched_framework.errors import InputError
 
 T = TypeVar("T")
 Raw = Mapping[str, Any]
@@ -68,7 +69,7 @@ def unique(raw: Raw, name: str, key: Callable[[Any], Any], field: str = "") -> N
         if value in seen:
             what = " with ".join(f'"{printable(each)}"' for each in (value if isinstance(value, tuple) else (value,)))
             fix = "rename or remove" if field else "remove"
-            raise InputError(
+            raise invalid(
                 f"{what} is already in {name}[{seen[value]}]; {fix} one of the two",
                 name,
                 index,

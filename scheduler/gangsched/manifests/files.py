@@ -10,7 +10,7 @@ from typing import IO, Any, NamedTuple
 
 from attrs import frozen
 
-from gangsched.documents.errors import InputError, Step, describe, found, printable
+from gangsched.documents.errors import Step, describe, found, invalid, printable
 from gangsched.manifests.claims.together import with_claims_first
 from gangsched.manifests.decoder import Decoder, label_of
 from gangsched.manifests.doubts import Doubts
@@ -22,6 +22,7 @@ from gangsched.manifests.lists import flattened, is_list, list_item
 from gangsched.manifests.resource_quota import relate_quotas
 from gangsched.manifests.server import is_from_server
 from gangsched.manifests.sources import Source, open_sources, shown, unread_folders
+from gangsched_framework.errors import InputError
 from gangsched_framework.objects import ClusterObject, HyperNode, Pod
 
 Progress = Callable[[str, int, float], None]
@@ -87,7 +88,7 @@ def read_files(
         for source in chain(first, open_sources(paths, stdin)):
             reading.scan(source)
         if not reading.has_documents:
-            raise InputError(
+            raise invalid(
                 "found no object; give YAML or JSON with apiVersion and kind", where=", ".join(map(shown, paths))
             )
         objects = reading.objects(beside, known_nodes)

@@ -6,12 +6,13 @@ from typing import Any, Literal
 
 from attrs import evolve
 
-from gangsched.documents.errors import InputError, describe, found
+from gangsched.documents.errors import describe, found
 from gangsched.manifests.context import GROUPS, Context
 from gangsched.manifests.fields import Raw, each, one_of, part
 from gangsched.manifests.metadata import Metadata
 from gangsched.manifests.pod_status import read_condition
 from gangsched.manifests.validation.groups import validate_group
+from gangsched_framework.errors import InputError
 from gangsched_framework.objects import CompositePodGroup, PodGroup
 
 VOLCANO_API = "scheduling.volcano.sh"

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 
-from gangsched.documents.errors import InputError, describe, found, missing, printable
+from gangsched.documents.errors import describe, found, invalid, missing, printable
 from gangsched.manifests.context import Context
 from gangsched.manifests.fields import Raw, each, need, one_of, part
 from gangsched.manifests.metadata import Metadata
 from gangsched.manifests.selectors import label_selector
 from gangsched.manifests.validation.selectors import validate_label_selector
-from gangsched_framework.errors import did_you_mean, path_text
+from gangsched_framework.errors import InputError, did_you_mean, path_text
 from gangsched_framework.hypernodes import HyperNode, NetworkTopology, SubGroupPolicy, compile_pattern, link_parents
 
 _MATCHES = ("exactMatch", "regexMatch", "labelMatch")
@@ -101,7 +101,7 @@ def check_tree(read: Mapping[str, tuple[HyperNode, Callable[[], str], bool]]) ->
     for name, problem in problems.items():
         _, place, written = read[name]
         text = f"{problem}, so Volcano allocates no job that has a networkTopology; remove one of these members"
-        error = InputError(text, "spec", "members", where=place(), label=f"HyperNode/{name}")
+        error = invalid(text, "spec", "members", where=place(), label=f"HyperNode/{name}")
         if written:
             raise error
         yield str(error)

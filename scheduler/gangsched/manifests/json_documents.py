@@ -7,9 +7,10 @@ import re
 from collections.abc import Generator, Iterator, Sequence
 from typing import Any, NamedTuple
 
-from gangsched.documents.errors import InputError, Step, found, printable
+from gangsched.documents.errors import Step, found, invalid, printable
 from gangsched.documents.strict_yaml import Repeated, whole_or_float
 from gangsched.manifests.server import is_from_server
+from gangsched_framework.errors import InputError
 
 _SPACE = re.compile(r"[ \t\n\r]*")
 _SURROGATE = re.compile(r"\\u[dD][89a-fA-F]")
@@ -119,14 +120,14 @@ class JsonReader:
             value, end = self._decode(start)
         except json.JSONDecodeError as error:
             message = f"found broken JSON: {error.msg[:1].lower()}{error.msg[1:]}"
-            raise _at(name, text, error.pos, InputError(message)) from None
+            raise _at(name, text, error.pos, invalid(message)) from None
         except _Fault as fault:
             path, position = _place_of_fault(text, start, _FAST)
-            raise _at(name, text, position, InputError(str(fault), *steps, *path)) from None
+            raise _at(name, text, position, invalid(str(fault), *steps, *path)) from None
         except RecursionError:
-            raise _at(name, text, start, InputError(_TOO_DEEP)) from None
+            raise _at(name, text, start, invalid(_TOO_DEEP)) from None
         except ValueError as error:  # a number of more digits than Python converts
-            raise _at(name, text, start, InputError(f"found a number that is too long ({printable(error)})")) from None
+            raise _at(name, text, start, invalid(f"found a number that is too long ({printable(error)})")) from None
         if _SURROGATE.search(text, start, end):
             _refuse_half_characters(name, text, start, value)
         return value, end

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 
 from attrs import frozen
 
-from gangsched.documents.errors import InputError, closest, describe, found, printable
+from gangsched.documents.errors import closest, describe, found, invalid, printable
 from gangsched.manifests.claims import devices, volumes
 from gangsched.manifests.cluster import (
     read_disruption_budget,
@@ -177,7 +177,7 @@ def kind_of(context: Context, manifest: Raw) -> Kind | None:
     if known is not None:
         return known
     if manifest.get("format") == "gangsched-checkpoint":
-        raise InputError("this is a checkpoint, not a manifest; open it in Python with Engine.load")
+        raise invalid("this is a checkpoint, not a manifest; open it in Python with Engine.load")
     for field in ("kind", "apiVersion"):
         value = manifest.get(field)
         if not isinstance(value, str) or not value:

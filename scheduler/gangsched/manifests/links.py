@@ -8,7 +8,6 @@ from contextlib import suppress
 
 from attrs import define, evolve, field
 
-from gangsched.documents.errors import InputError
 from gangsched.manifests.cluster import budget_subject
 from gangsched.manifests.context import Context
 from gangsched.manifests.facts import Facts, dig, key_of_manifest, keys_of
@@ -17,6 +16,7 @@ from gangsched.manifests.groups import COSCHEDULING_API
 from gangsched.manifests.kinds import WORKLOAD_KINDS
 from gangsched.manifests.server import is_from_server, wants_pods
 from gangsched.manifests.uncreated import is_suspended, reports_pods, uncreated
+from gangsched_framework.errors import InputError
 from gangsched_framework.objects import (
     ClusterObject,
     CompositePodGroup,

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from gangsched.documents.errors import InputError, Step, describe, found, missing, printable
+from gangsched.documents.errors import Step, describe, found, invalid, missing, printable
 from gangsched.manifests.context import Context
 from gangsched.manifests.fields import Raw
+from gangsched_framework.errors import InputError
 
 _LIST_FIELDS = ("apiVersion", "kind", "metadata", "items")
 MAX_NESTING = 10
@@ -22,7 +23,7 @@ def list_items(manifest: Raw) -> list[Raw]:
     """The items of a list; those of a typed one (``PodList``) need not repeat apiVersion and kind."""
     for field in manifest:
         if field not in _LIST_FIELDS:
-            raise InputError(f"found an unknown field, allowed {', '.join(_LIST_FIELDS)}", printable(field))
+            raise invalid(f"found an unknown field, but expected {', '.join(_LIST_FIELDS)}", printable(field))
     if manifest["kind"] == "List" and manifest.get("apiVersion") != "v1":
         given = manifest.get("apiVersion")
         raise found("nothing" if given is None else describe(given), "v1", "apiVersion")
@@ -56,7 +57,7 @@ def flattened(
         yield steps, manifest
         return
     if steps.count("items") >= MAX_NESTING:
-        raise InputError(f"Lists are nested more than {MAX_NESTING} deep; put the objects in one List", *steps)
+        raise invalid(f"Lists are nested more than {MAX_NESTING} deep; put the objects in one List", *steps)
     if context is not None:
         warn_of_partial_page(context, manifest)
     try:

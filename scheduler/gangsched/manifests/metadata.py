@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from attrs import frozen
 
-from gangsched.documents.errors import InputError, describe, found, missing
+from gangsched.documents.errors import describe, found, invalid, missing
 from gangsched.manifests.context import Context
 from gangsched.manifests.fields import Raw, each, need, texts
 from gangsched.manifests.names import (
@@ -19,6 +19,7 @@ from gangsched.manifests.names import (
     validate_labels,
 )
 from gangsched.manifests.times import SECOND
+from gangsched_framework.errors import InputError
 
 DEFAULT_NAMESPACE = "default"
 _SELECTOR_OWNERS = {"ReplicationController": "v1", "ReplicaSet": "apps/v1", "StatefulSet": "apps/v1"}
@@ -110,7 +111,7 @@ def _validate(scope: Scope, raw: Raw, namespace: str, name: str) -> None:
     if raw.get("ownerReferences"):
         each(raw, "ownerReferences", _validate_owner)
         if sum(bool(owner.get("controller")) for owner in raw["ownerReferences"]) > 1:
-            raise InputError("two owners have controller: true; keep it on one of them", "ownerReferences")
+            raise invalid("two owners have controller: true; keep it on one of them", "ownerReferences")
     if raw.get("finalizers"):
         each(raw, "finalizers", require_qualified)
 

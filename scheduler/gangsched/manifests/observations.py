@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-from gangsched.documents.errors import InputError
 from gangsched.manifests.context import Context
 from gangsched.manifests.facts import ORDERED, Facts, dig, items_at, key_of, key_of_manifest, text_at
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.server import is_from_server
+from gangsched_framework.errors import InputError
 
 KUEUE_API = "kueue.x-k8s.io/"
 _EVENT_REASONS = ("FailedScheduling", "FailedCreate", "FailedCreatePod", "Unschedulable", "PodGroupPending")

@@ -9,12 +9,12 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from gangsched.documents.errors import InputError, Step
+from gangsched.documents.errors import Step
 from gangsched.manifests.context import Context
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.kinds import Kind
 from gangsched.manifests.server import trimmed_pod
-from gangsched_framework.errors import path_text
+from gangsched_framework.errors import InputError, path_text
 from gangsched_framework.objects import ClusterObject, Pod
 from gangsched_framework.quantity import MAX_INT64, UNIT, parse_quantity
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import Any
 
-from gangsched.documents.errors import InputError
 from gangsched.manifests.amounts import amounts_of
 from gangsched.manifests.context import Context
 from gangsched.manifests.fields import Raw, each, one_of, part
+from gangsched_framework.errors import InputError
 from gangsched_framework.objects import Condition, PodStatus
 from gangsched_framework.resources import StatusAmounts
 from gangsched_framework.words import CONDITION_STATUSES, PHASES

@@ -11,7 +11,7 @@ from typing import Any
 
 from attrs import define, field
 
-from gangsched.documents.errors import InputError, describe, found, missing
+from gangsched.documents.errors import describe, found, invalid, missing
 from gangsched.manifests.claims.of_pods import with_generated_claims
 from gangsched.manifests.context import GROUPS, Context
 from gangsched.manifests.facts import Facts
@@ -23,6 +23,7 @@ from gangsched.manifests.pod_status import read_status
 from gangsched.manifests.shapes import shape
 from gangsched.manifests.templates import Template, Templates
 from gangsched.manifests.unsupported import consequence
+from gangsched_framework.errors import InputError
 from gangsched_framework.objects import PREEMPT_LOWER_PRIORITY, Pod, PodSpec, PodStatus
 from gangsched_framework.pod_requests import pod_level_requests
 
@@ -62,7 +63,7 @@ class PodReader:
             spec = self.templates.spec_for(template, meta.labels)
             priority, preemption_policy = self._priority(template)
             if node_name and template.scheduling_gates and self.context.strict:
-                raise InputError("cannot be set on a pod with schedulingGates; remove it or the gates", "nodeName")
+                raise invalid("cannot be set on a pod with schedulingGates; remove it or the gates", "nodeName")
         except InputError as error:
             raise error.under("spec") from None
         if "LimitRange" in self.context.facts and not self.context.from_server:

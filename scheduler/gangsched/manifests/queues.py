@@ -8,7 +8,7 @@ from itertools import combinations
 
 from attrs import evolve
 
-from gangsched.documents.errors import InputError, describe, found
+from gangsched.documents.errors import describe, found, invalid
 from gangsched.manifests.amounts import amounts_of
 from gangsched.manifests.context import Context
 from gangsched.manifests.fields import Raw, one_of, part
@@ -16,6 +16,7 @@ from gangsched.manifests.groups import VOLCANO_API, gang_policy, read_pod_group
 from gangsched.manifests.hypernodes import read_network_topology, read_sub_groups
 from gangsched.manifests.metadata import Metadata
 from gangsched.manifests.selectors import PREFERRED, REQUIRED
+from gangsched_framework.errors import InputError
 from gangsched_framework.objects import DEFAULT_QUEUE, QUEUE_NAME, PodGroup, Queue
 from gangsched_framework.policies import NodeGroupAffinity
 
@@ -96,7 +97,7 @@ def _validate(spec: Raw) -> None:
     for (path, lower), (other, upper) in combinations(amounts.items(), 2):
         for resource, amount in lower.items():
             if amount > upper.get(resource, amount):
-                raise InputError(f"exceeds the {resource} of {other[0]}; lower it or raise {other[0]}", *path, resource)
+                raise invalid(f"exceeds the {resource} of {other[0]}; lower it or raise {other[0]}", *path, resource)
 
 
 def _with_hierarchy(annotations: Mapping[str, str]) -> Mapping[str, str]:

@@ -12,9 +12,10 @@ from functools import cache
 from importlib.resources import files
 from typing import Any
 
-from gangsched.documents.errors import InputError, describe, found, printable
+from gangsched.documents.errors import describe, found, printable
 from gangsched.manifests.amounts import amount_of
 from gangsched.manifests.times import epoch_nanoseconds
+from gangsched_framework.errors import InputError
 
 Unknown = Callable[[object, "Shape"], None]
 """Is given a field that a shape does not have; raises InputError or lets it pass."""

@@ -17,10 +17,11 @@ from typing import IO, BinaryIO
 from attrs import frozen
 
 from gangsched.documents import strict_yaml, yaml_lines
-from gangsched.documents.errors import InputError, Step, found
+from gangsched.documents.errors import Step, found, invalid
 from gangsched.manifests.json_documents import JsonReader, Piece, json_line
 from gangsched.manifests.shapes import boolean_fields
 from gangsched_framework import errors
+from gangsched_framework.errors import InputError
 
 STDIN = "-"
 MAX_BYTES = 2**30
@@ -48,11 +49,7 @@ class Source:
         if self.is_json:
             yield from JsonReader(self.text, self.name, repeated).pieces()
             return
-        try:
-            documents = strict_yaml.parse(self.text, self.name, repeated, boolean_fields())
-        except errors.InputError as error:
-            place = self.name if error.line is None else f"{self.name}:{error.line}"
-            raise InputError(error.message, where=place) from None
+        documents = strict_yaml.parse(self.text, self.name, repeated, boolean_fields())
         for index, content in enumerate(documents):
             yield Piece(index, content, len(self.text))
 
@@ -68,7 +65,7 @@ def open_sources(paths: Sequence[str], stdin: IO[bytes] | IO[str] | None = None)
     A name or content of gzip is unpacked. Raises InputError for what cannot be read, and for ``-`` given twice.
     """
     if paths.count(STDIN) > 1:
-        raise InputError(f"standard input can be read only once; remove the second {STDIN}", where=shown(STDIN))
+        raise invalid(f"standard input can be read only once; remove the second {STDIN}", where=shown(STDIN))
     for path in paths:
         if path == STDIN:
             yield source_of(shown(STDIN), _read(stdin or standard_input(), shown(STDIN)))
@@ -82,7 +79,7 @@ def open_sources(paths: Sequence[str], stdin: IO[bytes] | IO[str] | None = None)
 def standard_input() -> BinaryIO:
     """The bytes of standard input. Raises InputError when it was closed before we began (``<&-``)."""
     if sys.stdin is None:
-        raise InputError("cannot be read: it is closed", where=shown(STDIN))
+        raise invalid("cannot be read: it is closed", where=shown(STDIN))
     return sys.stdin.buffer
 
 
@@ -122,7 +119,7 @@ def manifests_in(path: str) -> list[str]:
     """
     files = _files_in(path)
     if not files:
-        raise InputError("found no manifest, allowed *.yaml, *.yml, *.json, each also with .gz", where=shown(path))
+        raise invalid("found no manifest, but expected *.yaml, *.yml, *.json, each also with .gz", where=shown(path))
     if _has(files, "nodes"):
         for inner in _files_below(path):
             if _has(inner, "pods") and not _has(inner, "nodes"):
@@ -173,7 +170,7 @@ def _read(stream: IO[bytes] | IO[str], name: str) -> bytes | str:
     try:
         raw = stream.read(MAX_BYTES + 1)
     except UnicodeDecodeError:
-        raise InputError("found bytes that are not UTF-8; save the file as UTF-8", where=name) from None
+        raise invalid("found bytes that are not UTF-8; save the file as UTF-8", where=name) from None
     if len(raw) > MAX_BYTES:
         raise _too_large(name)
     return raw
@@ -200,7 +197,7 @@ def _inflated(name: str, raw: bytes) -> Iterator[bytes]:
     except EOFError:
         raise _cut(name) from None
     except (OSError, zlib.error) as error:
-        raise InputError(f"found broken gzip ({error})", where=name) from None
+        raise invalid(f"found broken gzip ({error})", where=name) from None
 
 
 def _without_logs(raw: bytes) -> bytes:
@@ -218,7 +215,7 @@ def _without_logs(raw: bytes) -> bytes:
 
 
 def _cut(name: str) -> InputError:
-    return InputError("the gzip file is truncated; copy it again", where=name)
+    return invalid("the gzip file is truncated; copy it again", where=name)
 
 
 def _decoded(name: str, raw: bytes) -> str:
@@ -233,7 +230,7 @@ def _decoded(name: str, raw: bytes) -> str:
 
 
 def _unreadable(path: str, error: Exception) -> InputError:
-    return InputError(errors.unreadable(error), where=shown(path))
+    return invalid(errors.unreadable(error), where=shown(path))
 
 
 def _too_large(name: str) -> InputError:

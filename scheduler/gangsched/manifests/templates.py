@@ -8,7 +8,7 @@ from typing import Any
 
 from attrs import define, evolve, field, frozen
 
-from gangsched.documents.errors import InputError
+from gangsched.documents.errors import invalid
 from gangsched.manifests.amounts import amounts_of
 from gangsched.manifests.claims.of_pods import claim_fields
 from gangsched.manifests.containers import containers, with_pod_level
@@ -193,8 +193,8 @@ def _with_runtime_class(context: Context, spec: PodSpec, raw: Raw) -> PodSpec:
     selector = dict(spec.node_selector or {})
     for key, value in known.node_selector.items():
         if selector.setdefault(key, value) != value:
-            raise InputError(
-                f"found {selector[key]}, allowed {value}, as RuntimeClass {name} says", "nodeSelector", key
+            raise invalid(
+                f"found {selector[key]}, but expected {value}, as RuntimeClass {name} says", "nodeSelector", key
             )
     return evolve(
         spec,

@@ -17,7 +17,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any, TextIO
 
-from gangsched.documents.errors import InputError, found
+from gangsched.documents.errors import found, invalid
 from gangsched_framework.errors import on_one_line
 
 DECISIONS = "decisions.jsonl"
@@ -85,7 +85,7 @@ class RunFolder:
         try:
             yield
         except OSError as problem:
-            raise InputError(f"cannot write to {self._name}: {problem.strerror or problem}", "--out") from None
+            raise invalid(f"cannot write to {self._name}: {problem.strerror or problem}", "--out") from None
 
 
 def write_csv(stream: TextIO, header: Sequence[str], rows: Iterable[Mapping[str, Any]]) -> None:

@@ -14,13 +14,13 @@ from attrs import evolve, fields, fields_dict, frozen
 from gangsched.api import Engine
 from gangsched.config import SchedulerConfig
 from gangsched.config.plugin_loading import PluginSource
-from gangsched.documents.errors import InputError, closest, found, not_one_of, printable
+from gangsched.documents.errors import closest, found, invalid, not_one_of, printable
 from gangsched.manifests.context import OperatorGangs
 from gangsched.replay.evictions import Fate
 from gangsched.replay.player import Player
 from gangsched.traces.tables.variation import Resample
 from gangsched.traces.times import parse_seconds, parse_span
-from gangsched_framework.errors import on_one_line
+from gangsched_framework.errors import InputError, on_one_line
 from gangsched_framework.objects import Queue
 
 File = str | os.PathLike[str]
@@ -118,7 +118,7 @@ class ReplayOptions:
             if (time := getattr(self, name)) is not None:
                 nanoseconds(time, name)
         if self.evicted not in (None, "resume") and nanoseconds(self.restart_cost, "restart_cost"):
-            raise InputError(f"applies only to pods that resume; leave out --evicted {self.evicted}", "--restart-cost")
+            raise invalid(f"applies only to pods that resume; leave out --evicted {self.evicted}", "--restart-cost")
         if isinstance(self.plugins, Iterator):  # a second replay would get none
             object.__setattr__(self, "plugins", tuple(self.plugins))
 
@@ -185,7 +185,7 @@ def merge_options(
 ) -> ReplayOptions:
     """The options of a call of ``function``. Its ``keywords``, and ``inputs`` other than None, override ``options``."""
     if not isinstance(options, ReplayOptions | None):
-        raise InputError(f"must be a ReplayOptions, not a {type(options).__name__}", "options")
+        raise invalid(f"must be a ReplayOptions, not a {type(options).__name__}", "options")
     _require_known(keywords, inspect.signature(function).parameters)
     given = {name: value for name, value in inputs.items() if value is not None}
     return evolve(options or ReplayOptions(), **keywords, **given)
@@ -197,7 +197,7 @@ def _require_known(names: Iterable[str], suggestions: Iterable[str] = ()) -> Non
         if name not in known:
             meant = closest(name, list(suggestions) or known)
             hint = f"did you mean {meant}?" if meant else "help(gangsched.ReplayOptions) lists the options"
-            raise UnknownOption(f"there is no option {printable(name)}; {hint}")
+            raise UnknownOption("", None, f"there is no option {printable(name)}; {hint}")
 
 
 def nanoseconds(time: Time, name: str) -> int:

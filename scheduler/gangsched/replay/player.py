@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from attrs import define, field, frozen
 
 from gangsched.api import Engine
-from gangsched.documents.errors import InputError
+from gangsched.documents.errors import invalid
 from gangsched.engine.inspection import Inspector
 from gangsched.engine.model.decisions import Bind, Evict
 from gangsched.engine.model.report import CycleReport, GroupVerdict, PodVerdict, SkippedRetries
@@ -231,7 +231,7 @@ class Player:
 
     def _add(self, identity: Identity, obj: ClusterObject) -> None:
         if identity in self._known:
-            raise at(identity, InputError("already exists; update it, or delete it before adding it again"))
+            raise at(identity, invalid("already exists; update it, or delete it before adding it again"))
         if isinstance(obj, Pod):
             duration = duration_of(identity, obj)
             if not obj.terminal:
@@ -258,7 +258,7 @@ class Player:
         known = self._known.get(identity)
         if known is None:
             verb = "deletion" if new is None else "update"
-            raise at(identity, InputError(f"does not exist; check its name, or add it before this {verb}"))
+            raise at(identity, invalid(f"does not exist; check its name, or add it before this {verb}"))
         if new is None:
             self._delete(known)
             del self._known[identity]

@@ -14,8 +14,8 @@ from attrs import evolve
 from gangsched.api import Engine, plugin_registry
 from gangsched.config import FeatureGates, SchedulerConfig, describe, load_config
 from gangsched.config.plugin_loading import plugin_sources
+from gangsched.documents.errors import invalid
 from gangsched.engine.inspection import Inspector
-from gangsched.manifests import InputError
 from gangsched.manifests.sources import manifests_in
 from gangsched.replay import result_tables as tables
 from gangsched.replay.caveats import caveats
@@ -236,7 +236,7 @@ def _vary(source: EventSource, variation: Variation) -> None:
     if isinstance(source, TableTrace):
         source.variation = variation
     elif variation.load != 1 or variation.seed is not None:
-        raise InputError(
+        raise invalid(
             "applies to job tables only; leave it out for a native trace", "load" if variation.seed is None else "seed"
         )
 
@@ -251,7 +251,7 @@ def _engine(options: ReplayOptions, header: TraceHeader, complaints: Complaints)
         if config is None and header.config is not None:
             config = load_config(header.config, gates, plugin_registry(plugins))
     except ConfigurationError as problem:
-        raise complaints.at(1, InputError(str(problem))) from None
+        raise complaints.at(1, invalid(str(problem))) from None
     warn = None if options.on_note is None else lambda text: options.note(f"warning: {text}")
     return Engine(
         config, feature_gates=gates, on_warning=warn, **{name: getattr(options, name) for name in _ENGINE_OPTIONS}

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from gangsched.documents.errors import InputError, describe, found
+from gangsched.documents.errors import describe, found
 from gangsched.manifests.own_annotations import DELETE_WHEN_FINISHED, DURATION, PREFIX
 from gangsched.traces.events import Identity
 from gangsched.traces.times import parse_duration
 from gangsched_framework.durations import TIME_LIMIT
+from gangsched_framework.errors import InputError
 from gangsched_framework.objects import Group, Pod
 
 JOB_NAME = f"{PREFIX}job-name"

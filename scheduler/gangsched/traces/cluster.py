@@ -9,7 +9,7 @@ from typing import Any
 
 from attrs import evolve
 
-from gangsched.documents.errors import InputError, found
+from gangsched.documents.errors import found, invalid
 from gangsched.manifests import Decoder
 from gangsched.traces.events import EventSource
 from gangsched.traces.nodes import MOST_NODES, Present, named_nodes, nodes_from_rows, read_queues
@@ -49,9 +49,9 @@ def _joined(parts: Sequence[tuple[str, list[Node]]]) -> list[Node]:
     made = [node for name, nodes in parts if not os.path.exists(name) for node in nodes]
     taken, total = Counter(node.name for node in listed), len(listed) + len(made)
     if len(taken) < len(listed):
-        raise InputError(f"the node {taken.most_common(1)[0][0]} is listed twice; give each node once", "--nodes")
+        raise invalid(f"the node {taken.most_common(1)[0][0]} is listed twice; give each node once", "--nodes")
     if total > MOST_NODES:
-        raise InputError(f"together these are {total:,} nodes; the limit is {MOST_NODES:,}", "--nodes")
+        raise invalid(f"together these are {total:,} nodes; the limit is {MOST_NODES:,}", "--nodes")
     names = (f"node-{number:0{len(str(total))}d}" for number in range(1, total + 1))
     return listed + [
         evolve(node, name=name, uid=f"Node|{name}#1", labels={**node.labels, "kubernetes.io/hostname": name})

@@ -6,9 +6,8 @@ from collections.abc import Callable
 
 from attrs import define
 
-from gangsched.documents.errors import InputError
 from gangsched.manifests.sources import shown
-from gangsched_framework.errors import GangschedError, PluginError
+from gangsched_framework.errors import GangschedError, InputError, PluginError
 
 _MOST_WARNINGS = 20
 

@@ -10,7 +10,7 @@ from itertools import chain, islice
 
 from attrs import evolve
 
-from gangsched.documents.errors import InputError, describe, found, not_one_of
+from gangsched.documents.errors import describe, found, invalid, not_one_of
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.events import EventSource
 from gangsched.traces.native import NativeTrace
@@ -22,6 +22,7 @@ from gangsched.traces.tables.layouts import LAYOUTS, Layout, detect_layout
 from gangsched.traces.tables.node_list import is_node_list
 from gangsched.traces.tables.rows import HEADER_WITHIN, Line, Row, Table, from_lines, from_objects
 from gangsched.traces.tables.trace import TableTrace
+from gangsched_framework.errors import InputError
 
 Format = str
 FORMATS: tuple[Format, ...] = ("native", *LAYOUTS)
@@ -59,7 +60,7 @@ def open_trace(
         return TableTrace(table, layout, complaints, text.sha256, columns=given, pod_per_gpu=pod_per_gpu)
     if known == "native" or (known is None and text.beginning.startswith("{")):
         if pod_per_gpu or given:
-            raise InputError(
+            raise invalid(
                 "applies to job tables only; leave it out for a native trace",
                 "--pod-per-gpu" if pod_per_gpu else "--columns",
             )

@@ -6,13 +6,13 @@ import json
 from collections.abc import Iterator, Mapping
 from typing import Any, NoReturn
 
-from gangsched.documents.errors import InputError, describe, found, missing, printable, unknown_field
+from gangsched.documents.errors import describe, found, invalid, missing, printable, unknown_field
 from gangsched.manifests import Decoder, Defaults
 from gangsched.traces.events import CLUSTER_WIDE, Identity, TraceEvent, TraceHeader
 from gangsched.traces.native_objects import NativeObjects
 from gangsched.traces.reading import TraceText
 from gangsched.traces.times import parse_seconds
-from gangsched_framework.errors import GangschedError
+from gangsched_framework.errors import GangschedError, InputError
 
 VERSION = 1
 _HEADER_FIELDS = ("gangsched_trace", "name", "start", "config", "feature_gates", "recorded")
@@ -68,7 +68,7 @@ class NativeTrace:
             try:
                 time, verb, body = _event(parse_line(text))
                 if time < last:
-                    raise InputError("found a time before that of the line above; sort the events by t", "t")
+                    raise invalid("found a time before that of the line above; sort the events by t", "t")
                 events = list(self._events_of(time, line, verb, body))
             except GangschedError as problem:
                 self._complaints.add(line, problem)
@@ -109,7 +109,9 @@ def parse_line(text: str) -> Any:
     try:
         value = json.loads(text, parse_float=WrittenFloat, parse_constant=_refuse, object_pairs_hook=without_twins)
     except json.JSONDecodeError as problem:
-        raise InputError(f"found no JSON at column {problem.colno} ({problem.msg}), allowed one JSON object") from None
+        raise invalid(
+            f"found no JSON at column {problem.colno} ({problem.msg}), but expected one JSON object"
+        ) from None
     except RecursionError:
         raise _too_deep() from None
     except ValueError:  # an integer of thousands of digits
@@ -133,7 +135,7 @@ def without_twins(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
         seen: dict[str, None] = {}
         for key, _ in pairs:
             if key in seen:
-                raise InputError(f'found the key "{printable(key)}" twice; remove one')
+                raise invalid(f'found the key "{printable(key)}" twice; remove one')
             seen[key] = None
     return result
 

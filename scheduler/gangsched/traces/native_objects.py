@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from attrs import evolve
 
-from gangsched.documents.errors import InputError, found, not_one_of
+from gangsched.documents.errors import found, invalid, not_one_of
 from gangsched.manifests import Decoder
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.kinds import KIND_NAMES
@@ -22,6 +22,7 @@ from gangsched.traces.complaints import Complaints
 from gangsched.traces.events import CLUSTER_WIDE, Identity, TraceEvent
 from gangsched.traces.first_release import as_read, was_created, was_skipped
 from gangsched_framework.durations import TIME_LIMIT
+from gangsched_framework.errors import InputError
 from gangsched_framework.objects import ClusterObject, Pod
 
 
@@ -67,7 +68,7 @@ class NativeObjects:
     def _warn_of_kept_pods(self, line: int, workload: Identity, wanted: Sequence[Identity]) -> None:
         """A trace lists the events of pods itself, and stored traces rely on that, so no controller acts on them."""
         if (set(self._pods_of.pop(workload, ())) - set(wanted)) & self._newest.keys():
-            problem = at(workload, InputError("no controller runs in a trace"))
+            problem = at(workload, invalid("no controller runs in a trace"))
             self._complaints.warn(line, problem, "its earlier pods stay until they end or the trace deletes them")
 
     def _events(self, event: TraceEvent) -> Iterator[TraceEvent]:
@@ -77,10 +78,10 @@ class NativeObjects:
         if event.optional and current is None:
             self._optional.add(identity)
         elif event.optional and event.verb == "update" and identity not in self._optional:
-            self._complaints.warn(event.line, at(identity, InputError("is the trace's own")), "it is not updated")
+            self._complaints.warn(event.line, at(identity, invalid("is the trace's own")), "it is not updated")
             return
         elif not event.optional and event.verb == "add" and identity in self._optional:
-            self._complaints.warn(event.line, at(identity, InputError("exists already")), "this one replaces it")
+            self._complaints.warn(event.line, at(identity, invalid("exists already")), "this one replaces it")
             self._optional.remove(identity)
             self._expanded[identity] = {}  # the trace may delete both
             yield evolve(event, verb="delete", obj=None, optional=True)

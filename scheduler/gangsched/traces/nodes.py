@@ -9,7 +9,7 @@ from typing import TypeVar
 
 from attrs import evolve
 
-from gangsched.documents.errors import InputError, closest, describe, found
+from gangsched.documents.errors import closest, describe, found, invalid
 from gangsched.manifests import Decoder, read_files
 from gangsched.manifests.amounts import amount_of
 from gangsched.manifests.names import require_qualified
@@ -20,6 +20,7 @@ from gangsched.traces.tables.node_list import ListedNode, is_table, open_node_li
 from gangsched.traces.tables.pools import GPU_MODEL as GPU_MODEL
 from gangsched.traces.tables.pools import partition_label, partition_names
 from gangsched.traces.tables.rows import from_objects
+from gangsched_framework.errors import InputError
 from gangsched_framework.gpus import GPU as GPU
 from gangsched_framework.gpus import GPU_MILLI, WHOLE_GPU
 from gangsched_framework.objects import HyperNode, Node, Queue, ResourceQuota
@@ -57,7 +58,7 @@ def nodes_of(text: str, *, limit_pods: bool = True) -> list[Node] | None:
     models, partitions = ([item.removeprefix(key) for item in items if item.startswith(key)] for key in _LABELS)
     try:
         if len(models) > 1:
-            raise InputError("a node has one model; give --nodes once for each")
+            raise invalid("a node has one model; give --nodes once for each")
         allocatable = shape_of(",".join(item for item in items if not item.startswith(_LABELS)), limit_pods)
     except InputError as problem:
         raise problem.under("--nodes") from None
@@ -110,7 +111,7 @@ def _read_only(kind: type[Present], path: str, decoder: Decoder, option: str) ->
     others = [obj for obj in loaded.objects if not isinstance(obj, (kind, HyperNode, ResourceQuota))]
     if others:
         what = f"{kind.__name__.lower()}s"
-        raise InputError(f"found {Identity.of(others[0])}, allowed {what} only", option, where=path)
+        raise invalid(f"found {Identity.of(others[0])}, but expected {what} only", option, where=path)
     return [obj for obj in loaded.objects if isinstance(obj, kind)]
 
 
@@ -131,7 +132,7 @@ def shape_of(text: str, limit_pods: bool = True) -> Resources:
         elif not equals:
             raise found(describe(item), "NAME=QUANTITY or a number of GPUs such as 8gpu")
         if name in named:
-            raise InputError(f"found {name} twice; give each resource once")
+            raise invalid(f"found {name} twice; give each resource once")
         named[name] = _amount(name, quantity)
     return _allocatable(named, limit_pods)
 

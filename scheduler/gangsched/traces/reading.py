@@ -11,10 +11,10 @@ from itertools import chain
 from pathlib import Path
 from typing import TYPE_CHECKING, BinaryIO, TextIO, cast
 
-from gangsched.documents.errors import InputError, found
+from gangsched.documents.errors import found, invalid
 from gangsched.manifests.sources import STDIN, standard_input
 from gangsched.traces.complaints import Complaints
-from gangsched_framework.errors import unreadable
+from gangsched_framework.errors import InputError, unreadable
 
 if TYPE_CHECKING:
     from _typeshed import WriteableBuffer
@@ -55,7 +55,7 @@ class TraceText:
         try:
             self._bytes = _Digested(_open(complaints.path))
         except (OSError, ValueError) as problem:  # ValueError: a path with a null character
-            raise InputError(unreadable(problem), where=complaints.name) from None
+            raise invalid(unreadable(problem), where=complaints.name) from None
         self._lines = self._read()
         first = next(self._lines, None)
         if first is None:
@@ -90,7 +90,7 @@ class TraceText:
         for number, text in chain([self._first], self._lines):
             size += len(text)
             if too_large or size > LARGEST_TABLE:
-                raise InputError(
+                raise invalid(
                     f"a table may have at most {LARGEST_TABLE // 2**20} MiB; split it or drop columns",
                     where=self.complaints.name,
                 )
@@ -110,7 +110,7 @@ class TraceText:
             for number, text in enumerate(_raw_lines(self._stream), start=1):
                 if len(text) > LONGEST_LINE:
                     complaints.add(
-                        number, InputError(f"found a line of more than {LONGEST_LINE} bytes; write one record per line")
+                        number, invalid(f"found a line of more than {LONGEST_LINE} bytes; write one record per line")
                     )
                 elif not text.isspace():
                     complaints, blank = self.complaints, 0
@@ -119,8 +119,8 @@ class TraceText:
                     raise complaints.at(number, found("too many blank lines", f"{MOST_BLANK // 2**20} MiB in a row"))
         except (OSError, EOFError, zlib.error, UnicodeError) as problem:
             if number == 0 and isinstance(problem, OSError) and problem.errno is not None:
-                raise InputError(unreadable(problem), where=complaints.name) from None
-            complaints.add(number + 1, InputError(f"cannot be read on: {problem}"))
+                raise invalid(unreadable(problem), where=complaints.name) from None
+            complaints.add(number + 1, invalid(f"cannot be read on: {problem}"))
 
 
 class _Digested(io.RawIOBase):

@@ -7,12 +7,12 @@ from contextlib import suppress
 
 from attrs import evolve
 
-from gangsched.documents.errors import InputError
 from gangsched.manifests.facts import dig
 from gangsched.manifests.uncreated import expand_apart
 from gangsched.why.cluster import Cluster
 from gangsched.why.jobs import belongs_to_node
 from gangsched.why.nodes import broken_rules
+from gangsched_framework.errors import InputError
 from gangsched_framework.objects import Node, Pod, PodStatus
 
 

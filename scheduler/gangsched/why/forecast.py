@@ -7,7 +7,6 @@ from heapq import heappop, heappush
 
 from attrs import evolve
 
-from gangsched.documents.errors import InputError
 from gangsched.engine.inspection import Inspector
 from gangsched.engine.model.decisions import Bind, Evict
 from gangsched.engine.model.report import CycleReport
@@ -16,6 +15,7 @@ from gangsched.why.cluster import Cluster
 from gangsched.why.jobs import Goal, belongs_to_node
 from gangsched.why.model import Forecast
 from gangsched_framework.durations import FOREVER, SECOND, duration_of, estimate_of
+from gangsched_framework.errors import InputError
 from gangsched_framework.objects import EntityKey, Pod, PodStatus
 
 MAX_CYCLES = 20_000

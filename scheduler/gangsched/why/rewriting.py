@@ -13,7 +13,6 @@ from typing import Any
 
 from attrs import evolve, fields
 
-from gangsched.documents.errors import InputError
 from gangsched.manifests.facts import workload_key
 from gangsched.manifests.server import is_from_server
 from gangsched.manifests.uncreated import expand_apart
@@ -21,6 +20,7 @@ from gangsched.why.cluster import Cluster
 from gangsched.why.edits import Manifest, add_replicas, edit_group, edit_templates, json_patch
 from gangsched.why.jobs import role_of
 from gangsched.why.model import Change, WorkloadEdit
+from gangsched_framework.errors import InputError
 from gangsched_framework.objects import ClusterObject, Pod, PodGroup, PodSpec, PriorityClass
 
 _IDENTITY = ("name", "uid", "labels", "owner", "group_name", "status")

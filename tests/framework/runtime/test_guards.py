@@ -55,9 +55,9 @@ def returning(answer: object) -> Callable[..., object]:
     return lambda *_: answer
 
 
-STATUS = "allowed Status or None"
-PAIR = "allowed (frozenset of node names or None, Status or None)"
-ROOM = "allowed (PostFilterResult or None, Status or None)"
+STATUS = "but expected Status or None"
+PAIR = "but expected (frozenset of node names or None, Status or None)"
+ROOM = "but expected (PostFilterResult or None, Status or None)"
 WRONG: dict[str, tuple[str, object, str]] = {
     "filter says yes": ("filter", True, f"filter returned bool, {STATUS}"),
     "filter says no": ("filter", "no", f"filter returned str, {STATUS}"),
@@ -85,26 +85,26 @@ WRONG: dict[str, tuple[str, object, str]] = {
         (PostFilterResult(victims=("p",)), None),  # type: ignore[arg-type]
         f"post_filter returned (PostFilterResult, None), {ROOM}",
     ),
-    "a score is missing": ("score", None, "score returned None, allowed int or Status"),
-    "a score is text": ("score", "5", "score returned str, allowed int or Status"),
-    "a score is a tuple": ("score", (5, None), "score returned (int, None), allowed int or Status"),
-    "a score is no integer": ("score", 0.5, "score returned float, allowed int or Status"),
-    "a score is a truth": ("score", True, "score returned bool, allowed int or Status"),
+    "a score is missing": ("score", None, "score returned None, but expected int or Status"),
+    "a score is text": ("score", "5", "score returned str, but expected int or Status"),
+    "a score is a tuple": ("score", (5, None), "score returned (int, None), but expected int or Status"),
+    "a score is no integer": ("score", 0.5, "score returned float, but expected int or Status"),
+    "a score is a truth": ("score", True, "score returned bool, but expected int or Status"),
     "permit says yes": ("permit", True, f"permit returned bool, {STATUS}"),
     "placements without a status": (
         "generate_placements",
         (),
-        "generate_placements returned (), allowed (tuple of Placement, Status or None)",
+        "generate_placements returned (), but expected (tuple of Placement, Status or None)",
     ),
     "placement_feasible says yes": ("placement_feasible", True, f"placement_feasible returned bool, {STATUS}"),
-    "a key that is text": ("sort_key", "a", "sort_key returned str, allowed a number or a tuple of numbers"),
-    "a reason that is None": ("overused", None, "overused returned None, allowed str"),
+    "a key that is text": ("sort_key", "a", "sort_key returned str, but expected a number or a tuple of numbers"),
+    "a reason that is None": ("overused", None, "overused returned None, but expected str"),
     "events without hints": (
         "events_to_register",
         [NODE_ADD],
-        "events_to_register returned (ClusterEvent), allowed ClusterEventWithHint for each event",
+        "events_to_register returned (ClusterEvent), but expected ClusterEventWithHint for each event",
     ),
-    "columns that are a list": ("columns", [], "columns returned list, allowed Columns or None"),
+    "columns that are a list": ("columns", [], "columns returned list, but expected Columns or None"),
 }
 
 
@@ -217,7 +217,7 @@ def test_a_hint_is_guarded_like_a_method() -> None:
 
     right, wrong, plain = built(events_to_register=generates).events_to_register()
     assert (right.hint(None, None, None), right.within_tree, plain.hint) == (Hint.QUEUE, True, None)
-    with pytest.raises(PluginError, match="plugin Bad: hint returned None, allowed Hint"):
+    with pytest.raises(PluginError, match="plugin Bad: hint returned None, but expected Hint"):
         wrong.hint(None, None, None)
 
 

@@ -72,8 +72,8 @@ def test_no_reader_lets_a_broken_text_through(case: Case, tmp_path: Path) -> Non
 # --- the same objects and configurations, wherever they may stand ---------------------------------------------------
 
 SHAPE = (
-    *("an unknown field", "allowed text", "allowed a list", "allowed an object"),
-    *("allowed a whole number of 32 bits", "allowed a quantity"),
+    *("an unknown field", "but expected text", "but expected a list", "but expected an object"),
+    *("but expected a whole number of 32 bits", "but expected a quantity"),
 )
 """What is refused in recordings, too; they hold objects that a real API server would not take."""
 

@@ -110,7 +110,7 @@ def test_a_trace_brings_its_choices_and_an_option_goes_before_them(tmp_path: Pat
 
 
 BAD = {
-    "nothing after the name": ("evaluation", "groupScheduling: found 'evaluation', allowed NAME=VALUE"),
+    "nothing after the name": ("evaluation", "groupScheduling: found 'evaluation', but expected NAME=VALUE"),
     "an unknown name": (
         "childorder=name",
         'unknown field "groupScheduling.childorder"; did you mean "childOrder"?',
@@ -123,19 +123,19 @@ BAD = {
     "no name": ("=x", 'unknown field "groupScheduling."'),
     "an unknown value": (
         "evaluation=double",
-        'groupScheduling.evaluation: found the text "double", allowed greedy or doubleRun',
+        'groupScheduling.evaluation: found the text "double", but expected greedy or doubleRun',
     ),
     "no value": (
         "childOrder=",
-        'groupScheduling.childOrder: found the text "", allowed name, creation, smallest or hardest',
+        'groupScheduling.childOrder: found the text "", but expected name, creation, smallest or hardest',
     ),
     "a word for true or false": (
         "preCheck=off",
-        'groupScheduling.preCheck: found the text "off", allowed true or false',
+        'groupScheduling.preCheck: found the text "off", but expected true or false',
     ),
     "true for a word": (
         "evaluation=true",
-        "groupScheduling.evaluation: found true, allowed greedy or doubleRun",
+        "groupScheduling.evaluation: found true, but expected greedy or doubleRun",
     ),
     "a line break": ("a\nb=1", 'unknown field "groupScheduling.a\\nb"'),
 }
@@ -157,5 +157,7 @@ def test_a_bad_choice_is_one_line_and_exit_code_2(text: str, message: str, manif
 
 
 def test_a_bad_choice_in_python() -> None:
-    with pytest.raises(GangschedError, match=r"groupScheduling\.preCheck: found the number 1, allowed true or false"):
+    with pytest.raises(
+        GangschedError, match=r"groupScheduling\.preCheck: found the number 1, but expected true or false"
+    ):
         Engine(group_scheduling={"preCheck": 1})  # type: ignore[dict-item]

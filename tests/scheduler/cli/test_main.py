@@ -68,10 +68,13 @@ ERRORS = {
     "a missing trace": (("replay", "missing.jsonl"), f"missing.jsonl: {MISSING}"),
     "a missing recording": (("conform", "missing.jsonl"), f"missing.jsonl: {MISSING}"),
     "a missing configuration": (("config", "view", "-c", "missing.yaml"), f"missing.yaml: {MISSING}"),
-    "an empty trace on standard input": (("replay", "-"), "<stdin>:1: found an empty file, allowed a trace with its"),
+    "an empty trace on standard input": (
+        ("replay", "-"),
+        "<stdin>:1: found an empty file, but expected a trace with its",
+    ),
     "queues on standard input": (
         ("replay", "examples/three-stage-evolution.jsonl", "--queues", "-"),
-        "--queues: found standard input, allowed a file or folder",
+        "--queues: found standard input, but expected a file or folder",
     ),
     "standard input given twice": (
         ("run", "-f", "-", "-f", "-"),
@@ -82,7 +85,10 @@ ERRORS = {
         'did you mean "CompositePodGroup"?',
     ),
     "a gate without a value": (("run", "-f", "x", "--feature-gates", "CompositePodGroup"), "CompositePodGroup=true"),
-    "a bad moment": (("replay", "x", "--until", "soon"), "found 'soon', allowed seconds or a duration such as 1d12h"),
+    "a bad moment": (
+        ("replay", "x", "--until", "soon"),
+        "found 'soon', but expected seconds or a duration such as 1d12h",
+    ),
     "an unknown format": (("replay", "x", "--format", "xml"), "'xml' is not one of"),
 }
 

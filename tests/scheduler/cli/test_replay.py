@@ -75,7 +75,7 @@ def test_nodes_may_be_given(tmp_path: Path) -> None:
     assert gangsched_json("replay", path, "--nodes", str(file))["bindings"] == {"default/a": "mine"}
     missing = gangsched("replay", path, "--nodes", "nowhere.yaml")
     assert missing.exit_code == 2
-    assert missing.stderr.startswith('--nodes: found text "nowhere.yaml", allowed a file or folder that exists')
+    assert missing.stderr.startswith('--nodes: found text "nowhere.yaml", but expected a file or folder that exists')
 
 
 def test_the_configuration_of_the_command_wins_over_the_header(tmp_path: Path) -> None:
@@ -189,10 +189,10 @@ def test_the_digest_is_that_of_the_whole_input_though_the_replay_ends_before_it(
 @pytest.mark.parametrize(
     "text, want",
     [
-        ('{"gangsched_trace": 1}\n{"t": 0}\n', "<stdin>:2: found no verb, allowed exactly one of"),
+        ('{"gangsched_trace": 1}\n{"t": 0}\n', "<stdin>:2: found no verb, but expected exactly one of"),
         ("submit_s,duration_s,num_gpus,vc\n1,2,3\n", "<stdin>:2: found 3 columns"),
         ("{}\n", "<stdin>:1: `gangsched_trace` is missing"),
-        ("a,b\n", '<stdin>:1: found the first line text "a,b", allowed a native trace'),
+        ("a,b\n", '<stdin>:1: found the first line text "a,b", but expected a native trace'),
     ],
 )
 def test_a_bad_line_of_standard_input_is_named(text: str, want: str) -> None:
@@ -254,7 +254,7 @@ def test_a_pod_that_was_never_tried_is_told(tmp_path: Path) -> None:
 def test_what_is_to_be_explained_is_a_pod(tmp_path: Path, name: str) -> None:
     result = gangsched("replay", small(tmp_path), "--explain", name)
     assert result.exit_code == 2
-    assert f"found {name!r}, allowed NAME or NAMESPACE/NAME of a pod" in result.stderr
+    assert f"found {name!r}, but expected NAME or NAMESPACE/NAME of a pod" in result.stderr
 
 
 # --- the run folder -------------------------------------------------------------------------------------------------

@@ -150,9 +150,15 @@ def test_a_node_that_is_made_and_written_is_told(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     "nodes, want",
     [
-        ("4x8gp", '--nodes: found text "8gp", allowed NAME=QUANTITY or a number of GPUs such as 8gpu'),
-        ("four", '--nodes: found text "four", allowed a file or folder that exists, or COUNTxSHAPE such as 80x8gpu'),
-        ("examples/walkthrough", "examples/walkthrough: --nodes: found CompositePodGroup/default/root, allowed nodes"),
+        ("4x8gp", '--nodes: found text "8gp", but expected NAME=QUANTITY or a number of GPUs such as 8gpu'),
+        (
+            "four",
+            '--nodes: found text "four", but expected a file or folder that exists, or COUNTxSHAPE such as 80x8gpu',
+        ),
+        (
+            "examples/walkthrough",
+            "examples/walkthrough: --nodes: found CompositePodGroup/default/root, but expected nodes",
+        ),
     ],
 )
 def test_bad_nodes_are_one_line(tmp_path: Path, nodes: str, want: str) -> None:

@@ -45,8 +45,8 @@ FILES: dict[str, tuple[str | bytes, str]] = {
         "apiVersion: v1\nkind: Pod",
         ':2: no kind "Pod" is registered for version "v1"; allowed: kind Kube',
     ),
-    "a list": ("- a", ":1: document: found a list, allowed a mapping"),
-    "text": ("hello", ':1: document: found the text "hello", allowed a mapping'),
+    "a list": ("- a", ":1: document: found a list, but expected a mapping"),
+    "text": ("hello", ':1: document: found the text "hello", but expected a mapping'),
     "two documents": (TOP + "---\n" + TOP, ":4: found 2 YAML documents; give each configuration its own file"),
     "an unknown field": (TOP + "profile: []", ':3: unknown field "profile"; did you mean "profiles"?'),
     "an unknown field in the wrong case": (
@@ -76,7 +76,7 @@ FILES: dict[str, tuple[str | bytes, str]] = {
     ),
     "a misspelt node order": (
         TOP + "nodeOrder: upstrem",
-        ':3: nodeOrder: found the text "upstrem", allowed name or upstream; did you mean "upstream"?',
+        ':3: nodeOrder: found the text "upstrem", but expected name or upstream; did you mean "upstream"?',
     ),
     "two unknown fields": (TOP + "a: 1\nb: 2", ':3: unknown field "a", unknown field "b"'),
     "an unknown choice about groups": (
@@ -85,37 +85,40 @@ FILES: dict[str, tuple[str | bytes, str]] = {
     ),
     "a choice that is not there": (
         TOP + "groupScheduling:\n  childOrder: Smallest",
-        ':4: groupScheduling.childOrder: found the text "Smallest", allowed name, creation, smallest or hardest; '
+        ':4: groupScheduling.childOrder: found the text "Smallest", but expected name, creation, smallest or hardest; '
         'did you mean "smallest"?',
     ),
     "text for true or false": (
         TOP + "groupScheduling:\n  preCheck: maybe",
-        ':4: groupScheduling.preCheck: found the text "maybe", allowed true or false',
+        ':4: groupScheduling.preCheck: found the text "maybe", but expected true or false',
     ),
     "a list for a choice": (
         TOP + "groupScheduling:\n  evaluation: [greedy]",
-        ":4: groupScheduling.evaluation: found a list, allowed greedy or doubleRun",
+        ":4: groupScheduling.evaluation: found a list, but expected greedy or doubleRun",
     ),
     "text for the choices": (
         TOP + "groupScheduling: doubleRun",
-        ':3: groupScheduling: found the text "doubleRun", allowed a mapping',
+        ':3: groupScheduling: found the text "doubleRun", but expected a mapping',
     ),
     "text for a number": (
         TOP + "parallelism: four",
-        ':3: parallelism: found the text "four", allowed a whole number of 32',
+        ':3: parallelism: found the text "four", but expected a whole number of 32',
     ),
     "a quoted number": (
         TOP + "parallelism: '4'",
-        ':3: parallelism: found the text "4", allowed a whole number of 32 bits',
+        ':3: parallelism: found the text "4", but expected a whole number of 32 bits',
     ),
     "a fraction": (
         TOP + "podMaxBackoffSeconds: 1.5",
-        ":3: podMaxBackoffSeconds: found the number 1.5, allowed a whole",
+        ":3: podMaxBackoffSeconds: found the number 1.5, but expected a whole",
     ),
-    "true for a number": (TOP + "parallelism: yes", ":3: parallelism: found true, allowed a whole number of 32 bits"),
+    "true for a number": (
+        TOP + "parallelism: yes",
+        ":3: parallelism: found true, but expected a whole number of 32 bits",
+    ),
     "a number beyond its bits": (
         TOP + "parallelism: 2147483648",
-        ":3: parallelism: found the number 2147483648, allowed",
+        ":3: parallelism: found the number 2147483648, but expected",
     ),
     "a number that is none": (TOP + "parallelism: .nan", ":3: parallelism: .nan is not a finite number"),
     "an infinite number": (
@@ -123,20 +126,20 @@ FILES: dict[str, tuple[str | bytes, str]] = {
         ":3: clientConnection.qps: 1e999 is not a finite number",
     ),
     "a huge number": (TOP + f"parallelism: {'9' * 50}", ":3: parallelism: found the number 99999999"),
-    "a mapping for a list": (TOP + "profiles: {}", ":3: profiles: found a mapping, allowed a list"),
-    "nothing in a list": (TOP + "profiles:\n-", ":4: profiles[0]: found nothing, allowed a mapping"),
+    "a mapping for a list": (TOP + "profiles: {}", ":3: profiles: found a mapping, but expected a list"),
+    "nothing in a list": (TOP + "profiles:\n-", ":4: profiles[0]: found nothing, but expected a mapping"),
     "text for a plugin set": (
         TOP + "profiles:\n- plugins: {filter: {enabled: [NodeName]}}",
-        ':4: profiles[0].plugins.filter.enabled[0]: found the text "NodeName", allowed a mapping',
+        ':4: profiles[0].plugins.filter.enabled[0]: found the text "NodeName", but expected a mapping',
     ),
     "a number for a name": (TOP + "profiles:\n- schedulerName: 1", ":4: profiles[0].schedulerName: found the number 1"),
     "text for a flag": (
         TOP + "leaderElection: {leaderElect: maybe}",
-        ':3: leaderElection.leaderElect: found the text "maybe", allowed true or false',
+        ':3: leaderElection.leaderElect: found the text "maybe", but expected true or false',
     ),
     "a list for arguments": (
         TOP + "profiles:\n- pluginConfig:\n  - {name: TaintToleration, args: []}",
-        ":5: profiles[0].pluginConfig[0].args: found a list, allowed a mapping",
+        ":5: profiles[0].pluginConfig[0].args: found a list, but expected a mapping",
     ),
     "extenders": (TOP + "extenders:\n- urlPrefix: http://x", ":4: extenders: HTTP extenders are not supported"),
     "an empty scheduler name": (

@@ -55,7 +55,7 @@ REFUSED = {
     "an unknown name": ("GenericWorkloads=true", 'feature gate: GenericWorkloads; did you mean "GenericWorkload"?'),
     "a name in the wrong case": ("genericworkload=true", 'genericworkload; did you mean "GenericWorkload"?'),
     "no value": ("GenericWorkload", "missing bool value for feature gate GenericWorkload; write GenericWorkload=true"),
-    "a value that is no bool": ("GenericWorkload=yes", 'GenericWorkload=yes: found "yes", allowed true or false'),
+    "a value that is no bool": ("GenericWorkload=yes", 'GenericWorkload=yes: found "yes", but expected true or false'),
     "a locked gate": (
         "NodeDeclaredFeatures=false",
         "cannot set feature gate NodeDeclaredFeatures to false, feature is locked to true",
@@ -88,5 +88,7 @@ def test_refused(text: str, want: str) -> None:
 
 
 def test_a_mapping_with_text_for_a_bool_is_refused() -> None:
-    with pytest.raises(ConfigurationError, match="feature gate GenericWorkload: found 'true', allowed true or false"):
+    with pytest.raises(
+        ConfigurationError, match="feature gate GenericWorkload: found 'true', but expected true or false"
+    ):
         FeatureGates({"GenericWorkload": "true"})  # type: ignore[dict-item]

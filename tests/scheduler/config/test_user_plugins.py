@@ -102,7 +102,7 @@ def test_a_bind_plugin_is_asked_before_the_default_binder():
         ([print], "is not a plugin"),
         ([plugin("filter", name="NodeName")], '"NodeName" is taken'),
         ([plugin("sort_key"), plugin("sort_key", name="Other")], "Mine, Other cannot be combined"),
-        (["refusing.py"], "allowed file.py:Class"),
+        (["refusing.py"], "but expected file.py:Class"),
         (["refusing.py:Refuse"], 'did you mean "Refuses"'),
         (["gone.py:X"], "gone.py: cannot be read"),
         (["raises.py:X"], "raises.py:2: .*ZeroDivisionError"),

@@ -60,9 +60,9 @@ def test_every_wrapping_gives_the_same_tiers(saved, text):
         ("tiers", "tier", 2, 'did you mean "tiers"'),
         ("gang", "Gang", 4, 'did you mean "gang"'),
         ("enablePre", "enabledPre", 5, 'did you mean "enablePreemptable"'),
-        ("false", "3", 5, "allowed true or false"),
+        ("false", "3", 5, "but expected true or false"),
         ("name: binpack", "name: gang", 6, "listed twice"),
-        ('"enqueue, allocate"', "[allocate]", 1, "allowed text such as"),
+        ('"enqueue, allocate"', "[allocate]", 1, "but expected text such as"),
     ],
 )
 def test_a_mistake_is_refused_with_its_line(saved, old, new, line, text):

@@ -89,7 +89,7 @@ BAD = [
         r"steps: found an object, expected a list",
     ),
     Bad("a scenario without name", "x.json", json.dumps(kube(name=None)).encode(), r"name: found nothing"),
-    Bad("an unknown step", "x.json", steps({"op": "creat"}), r'steps\[0\]: op: found "creat", allowed create, '),
+    Bad("an unknown step", "x.json", steps({"op": "creat"}), r'steps\[0\]: op: found "creat", but expected create, '),
     Bad("a step that is no object", "x.json", steps(3), r"steps\[0\]: op: found a number"),
     Bad("creation of nothing", "x.json", steps({"op": "create"}), r"steps\[0\]: object: found nothing"),
     Bad("time going back", "x.json", steps({"op": "advance", "seconds": -1}), r"seconds: found -1, expected 0 or more"),

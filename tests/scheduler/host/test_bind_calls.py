@@ -82,7 +82,7 @@ def test_it_is_asked_again_in_the_next_cycle_and_no_more_in_this_one() -> None:
 @pytest.mark.parametrize("answer", [True, False, 5, ("n1", None)])
 def test_an_answer_that_is_neither_none_nor_text_is_refused_by_name(answer: object) -> None:
     engine = _engine(lambda bind: answer)
-    told = f"bind_call returned {type(answer).__name__}, allowed None (it is bound) or str (why it failed)"
+    told = f"bind_call returned {type(answer).__name__}, but expected None (it is bound) or str (why it failed)"
     with pytest.raises(GangschedError) as refused:
         engine.run()
     assert str(refused.value) == told

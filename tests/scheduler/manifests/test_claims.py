@@ -6,8 +6,8 @@ import re
 import pytest
 
 from gangsched import Engine
-from gangsched.documents.errors import InputError
 from gangsched.manifests import Decoder
+from gangsched_framework.errors import InputError
 from tests.claim_manifests import BASE, RESOURCE, claim, gpus, manifest, outcome, pod, pv, pvc, storage_class, want
 
 BY_CLASS = "deviceclass.resource.kubernetes.io/gpu"

@@ -387,7 +387,7 @@ class TestClasses:
     def test_a_selector_against_the_runtime_class_is_refused(self) -> None:
         decoder = Decoder()
         decoder.decode(self.KATA)
-        with pytest.raises(InputError, match=r"spec\.nodeSelector\.vm: found no, allowed yes"):
+        with pytest.raises(InputError, match=r"spec\.nodeSelector\.vm: found no, but expected yes"):
             read_pod({"runtimeClassName": "kata", "nodeSelector": {"vm": "no"}}, decoder)
 
 

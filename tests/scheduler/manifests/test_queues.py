@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 from attrs import frozen
 
-from gangsched.documents.errors import InputError
 from gangsched.manifests import Decoder
+from gangsched_framework.errors import InputError
 from gangsched_framework.objects import QUEUE_NAME, ClusterObject, Pod, PodGroup, Queue
 
 API = "scheduling.volcano.sh/v1beta1"
@@ -85,12 +85,12 @@ REFUSED = [
     ),
     Refused(
         "fewer weights than levels",
-        'metadata.annotations["volcano.sh/hierarchy-weights"]: found 2 weights, allowed 3',
+        'metadata.annotations["volcano.sh/hierarchy-weights"]: found 2 weights, but expected 3',
         annotations={HIERARCHY: "root/a/b", WEIGHTS: "1/2"},
     ),
     Refused(
         "weights without levels",
-        'metadata.annotations["volcano.sh/hierarchy-weights"]: found 3 weights, allowed one, as there is no',
+        'metadata.annotations["volcano.sh/hierarchy-weights"]: found 3 weights, but expected one, as there is no',
         annotations={WEIGHTS: "1/2/8"},
     ),
     Refused("a weight of 0", 'found text "1/0"', annotations={HIERARCHY: "root/a", WEIGHTS: "1/0"}),

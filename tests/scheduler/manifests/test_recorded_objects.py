@@ -90,7 +90,7 @@ def test_real_manifests_load_or_are_refused_with_a_place_and_a_reason(project: s
     place = r":\d+: "
     kinds = (
         rf"{place}(\S+: )?a key must be text",
-        rf"{place}(\S+: )?[a-zA-Z./\"\[\]0-9]+: found .*, allowed .*",
+        rf"{place}(\S+: )?[a-zA-Z./\"\[\]0-9]+: found .*, but expected .*",
         rf"{place}(\S+: )?`\S+` is missing; expected .*",
         rf"{place}found a list",
         rf"{place}\S+: \S+: \S+ is already in \S+; rename or remove one",

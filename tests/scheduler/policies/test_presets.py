@@ -142,7 +142,7 @@ def test_a_users_order_sees_the_job_and_combines_with_backfill():
     "options, text",
     [
         ({"policy": "fifoo"}, 'did you mean "fifo"'),
-        ({"retry": "never"}, "allowed backoff, on-release"),
+        ({"retry": "never"}, "but expected backoff, on-release"),
         ({"policy": "easy", "retry": "backoff"}, "EasyBackfill needs retry on-release"),
     ],
 )

@@ -144,7 +144,7 @@ def test_a_file_of_queues_holds_nothing_else(tmp_path: Path) -> None:
     (tmp_path / "philly.csv").write_text(PHILLY, encoding="utf-8")
     result = gangsched("replay", str(tmp_path / "philly.csv"), "--queues", str(tmp_path / "node.yaml"))
     assert result.exit_code == 2
-    assert "--queues: found Node/n, allowed queues only" in result.stderr
+    assert "--queues: found Node/n, but expected queues only" in result.stderr
 
 
 @pytest.mark.parametrize(

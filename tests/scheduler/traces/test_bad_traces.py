@@ -29,16 +29,19 @@ def line(**more: Any) -> dict[str, Any]:
 
 HEADERS: dict[str, tuple[dict[str, Any] | str, str]] = {
     "no header": (add(0, node("n1")), "1: `gangsched_trace` is missing"),
-    "an unknown version": ({"gangsched_trace": 2}, "1: gangsched_trace: found version number 2, allowed version 1"),
+    "an unknown version": (
+        {"gangsched_trace": 2},
+        "1: gangsched_trace: found version number 2, but expected version 1",
+    ),
     "a version that is text": ({"gangsched_trace": "1"}, '1: gangsched_trace: found version text "1"'),
     "a version that is true": ({"gangsched_trace": True}, "1: gangsched_trace: found version true"),
     "a version that is a float": ('{"gangsched_trace": 1.0}', "1: gangsched_trace: found version number 1.0"),
     "a misspelt field": (HEADER | {"nmae": "x"}, "did you mean name?"),
-    "a name that is a number": (HEADER | {"name": 3}, "1: name: found number 3, allowed text"),
+    "a name that is a number": (HEADER | {"name": 3}, "1: name: found number 3, but expected text"),
     "a start that is no time": (HEADER | {"start": "yesterday"}, '1: start: found text "yesterday"'),
     "a gate that is text": (HEADER | {"feature_gates": {"A": "on"}}, '1: feature_gates.A: found text "on"'),
     "a configuration that is a list": (HEADER | {"config": []}, "1: config: found a list"),
-    "a list": ("[1]", '1: found the first line text "[1]", allowed a native trace'),
+    "a list": ("[1]", '1: found the first line text "[1]", but expected a native trace'),
     "broken JSON": ('{"gangsched_trace": 1', "1: found no JSON at column"),
 }
 
@@ -58,27 +61,30 @@ def test_a_bad_header_is_refused_with_and_without_leniency(
 
 EVENTS: dict[str, tuple[dict[str, Any] | str, str]] = {
     "a decreasing time": (add(0.5, pod("b")), "t: found a time before that of the line above"),
-    "a time that is not a number": ('{"t": NaN, "add": {}}', "found NaN, allowed finite numbers"),
+    "a time that is not a number": ('{"t": NaN, "add": {}}', "found NaN, but expected finite numbers"),
     "an infinite time": ('{"t": -Infinity, "add": {}}', "found -Infinity"),
     "a negative time": ('{"t": -1, "add": {}}', "t: found number -1"),
     "a time beyond all calendars": ('{"t": 1e400, "add": {}}', "t: found"),
     "a time of a thousand digits": (f'{{"t": {"9" * 1000}, "add": {{}}}}', "t: found"),
     "a number of ten thousand digits": (f'{{"t": {"9" * 10_000}, "add": {{}}}}', "thousands of digits"),
-    "a time that is text": (line(t="2", add=pod("b")), 't: found text "2", allowed a number of seconds'),
+    "a time that is text": (line(t="2", add=pod("b")), 't: found text "2", but expected a number of seconds'),
     "a time that is true": (line(t=True, add=pod("b")), "t: found true"),
     "no time": (line(add=pod("b")), "`t` is missing"),
-    "two verbs": (line(t=2, add=pod("b"), update=pod("b")), "found add and update, allowed exactly one of"),
-    "no verb": (line(t=2), "found no verb, allowed exactly one of add, update, delete"),
+    "two verbs": (line(t=2, add=pod("b"), update=pod("b")), "found add and update, but expected exactly one of"),
+    "no verb": (line(t=2), "found no verb, but expected exactly one of add, update, delete"),
     "an unknown key": (line(t=2, ad=pod("b")), "ad: found an unknown field"),
     "a comment": (line(t=2, add=pod("b"), note="x"), "note: found an unknown field"),
     "a key twice": ('{"t": 2, "t": 3, "add": {}}', 'found the key "t" twice'),
     "a key twice deep inside": ('{"t": 2, "add": {"kind": "Pod", "kind": "Node"}}', 'found the key "kind" twice'),
-    "a list": ("[]", "found a list, allowed one JSON object"),
-    "text": ('"add"', 'found text "add", allowed one JSON object'),
+    "a list": ("[]", "found a list, but expected one JSON object"),
+    "text": ('"add"', 'found text "add", but expected one JSON object'),
     "a truncated line": ('{"t": 2, "add": {"kind": "Pod"', "found no JSON at column"),
     "two objects": ("{} {}", "found no JSON at column"),
     "YAML": ("t: 2", "found no JSON at column 1"),
-    "half a character": ('{"t": 2, "add": {"kind": "\\ud800"}}', "found half a surrogate pair, allowed Unicode text"),
+    "half a character": (
+        '{"t": 2, "add": {"kind": "\\ud800"}}',
+        "found half a surrogate pair, but expected Unicode text",
+    ),
     "nesting 5,000 deep": ('{"t": 2, "add": ' + "[" * 5000 + "]" * 5000 + "}", "found JSON nested too deeply"),
     "nesting 200 deep": ('{"t": 2, "add": ' + "[" * 200 + "]" * 200 + "}", "found JSON nested too deeply"),
     "an addition that is text": (line(t=2, add="pod"), 'add: found text "pod"'),
@@ -93,7 +99,7 @@ EVENTS: dict[str, tuple[dict[str, Any] | str, str]] = {
     "an addition of what exists": (add(2, pod("a")), "Pod/default/a: already exists; update it"),
     "an update of what does not exist": (update(2, pod("b")), "Pod/default/b: does not exist; check its name"),
     "a deletion of what does not exist": (delete(2, "Pod", "b"), "Pod/default/b: does not exist; check its name"),
-    "a deletion of an unknown kind": (delete(2, "Pdo", "a"), 'delete.kind: found text "Pdo", allowed Pod, Node, '),
+    "a deletion of an unknown kind": (delete(2, "Pdo", "a"), 'delete.kind: found text "Pdo", but expected Pod, Node, '),
     "a deletion that is text": (line(t=2, delete="a"), 'delete: found text "a"'),
     "a deletion without a kind": (line(t=2, delete={"name": "a"}), "`delete.kind` is missing"),
     "a deletion of a number": (line(t=2, delete={"kind": "Pod", "name": 3}), "delete.name: found number 3"),
@@ -263,7 +269,7 @@ FILES: dict[str, tuple[Callable[[bytes], bytes], str]] = {
     "an empty file": (lambda _: b"", "1: found an empty file"),
     "blank lines only": (lambda _: b"\n\n", "1: found an empty file"),
     "a line without end": (lambda raw: raw + b'{"t": 9, "add": "' + b"x" * 2**25, "a line of more than 16777216 bytes"),
-    "some other text": (lambda _: b"width,height\n1,2\n", "allowed a native trace"),
+    "some other text": (lambda _: b"width,height\n1,2\n", "but expected a native trace"),
 }
 
 

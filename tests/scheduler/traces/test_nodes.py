@@ -40,8 +40,8 @@ def test_names_sort_as_numbers() -> None:
 
 BAD = {
     "no node": ("0x8gpu", "found 0 nodes"),
-    "a node too many": ("200001x8gpu", "found 200001 nodes, allowed 1 to 200000"),
-    "nodes without measure": (f"{10**12}x8gpu", "found 1000000000000 nodes, allowed 1 to 200000"),
+    "a node too many": ("200001x8gpu", "found 200001 nodes, but expected 1 to 200000"),
+    "nodes without measure": (f"{10**12}x8gpu", "found 1000000000000 nodes, but expected 1 to 200000"),
     "an unknown resource": ("2xgpus=8", 'found resource text "gpus"'),
     "a misspelt resource": ("2xmemry=8Gi", "did you mean memory?"),
     "no quantity": ("2xcpu=many", "cpu: found"),
@@ -50,8 +50,8 @@ BAD = {
     "an amount beyond 64 bits": ("2xcpu=1e400", 'cpu: found text "1e400"'),
     "a resource twice": ("2xcpu=1,cpu=2", "found cpu twice; give each resource once"),
     "GPUs twice": ("2x8gpu,nvidia.com/gpu=4", "found nvidia.com/gpu twice"),
-    "a name of three parts": ("2xa/b/c=1", 'found text "a/b/c", allowed a name'),
-    "a name that is no ASCII": ("2xé/x=1", 'found text "é/x", allowed a name'),
+    "a name of three parts": ("2xa/b/c=1", 'found text "a/b/c", but expected a name'),
+    "a name that is no ASCII": ("2xé/x=1", 'found text "é/x", but expected a name'),
     "nothing named": ("2xfoo", "NAME=QUANTITY"),
 }
 
@@ -73,7 +73,7 @@ def test_other_texts_name_files(text: str) -> None:
 def test_a_text_that_names_neither_a_file_nor_a_shape_is_answered_with_both(text: str) -> None:
     with pytest.raises(InputError) as caught:
         named_nodes(text, Decoder())
-    want = "allowed a file or folder that exists, or COUNTxSHAPE such as 80x8gpu"
+    want = "but expected a file or folder that exists, or COUNTxSHAPE such as 80x8gpu"
     assert str(caught.value) == f"--nodes: found {describe(text)}, {want}"
 
 
@@ -88,7 +88,7 @@ def test_nodes_may_come_from_manifests(tmp_path: Path) -> None:
 def test_a_file_of_nodes_holds_nothing_else(tmp_path: Path) -> None:
     file = tmp_path / "nodes.yaml"
     file.write_text("apiVersion: v1\nkind: Namespace\nmetadata: {name: a}\n", encoding="utf-8")
-    with pytest.raises(InputError, match="found Namespace/a, allowed nodes only"):
+    with pytest.raises(InputError, match="found Namespace/a, but expected nodes only"):
         read_nodes(str(file), Decoder())
 
 

@@ -101,7 +101,7 @@ def test_leniency_skips_and_counts_bad_rows(tmp_path: Path) -> None:
     events = list(open_trace(complaints).events())
     assert [event.time // SECOND for event in events] == [5, 5, 6, 6]
     assert complaints.skipped == 1
-    assert complaints.first == f"{path}:3: found 1 columns, allowed 4: {HEADER}"
+    assert complaints.first == f"{path}:3: found 1 columns, but expected 4: {HEADER}"
 
 
 def test_durations_may_be_any_decimal(tmp_path: Path) -> None:

@@ -66,11 +66,11 @@ class Operation:
         count = 1
         for factor in (self.value("count", 1 if self.opcode == "createAny" else 0), self.value("countMultiplier", 1)):
             if type(factor) not in (int, float) or factor < 0 or factor % 1:
-                raise self.error(f"count: found {factor!r}, allowed a whole number, not negative")
+                raise self.error(f"count: found {factor!r}, but expected a whole number, not negative")
             count *= int(factor)
         most = MOST_NODES if self.opcode == "createNodes" else MAX_PODS
         if count > most:
-            raise self.error(f"{self.opcode}: found a count of {count:,}, allowed at most {most:,}")
+            raise self.error(f"{self.opcode}: found a count of {count:,}, but expected at most {most:,}")
         return count
 
     def objects(self, decoder: Decoder, warnings: dict[str, None]) -> list[ClusterObject]:

@@ -99,7 +99,7 @@ def _guarded(guard: Guard, family: str, function: Callable[..., Any]) -> Callabl
         with guard.blaming(family):
             answer = function(*arguments)
             if family in _ANSWERS and not _ANSWERS[family][1](answer, arguments[-1]):
-                text = f"{family} returned {type(answer).__name__}, allowed {_ANSWERS[family][0]}"
+                text = f"{family} returned {type(answer).__name__}, but expected {_ANSWERS[family][0]}"
                 raise PluginError(f"plugin {guard.name}: {text}")
             if _ANSWERS.get(family) is _KEY:  # keys of mixed types must fail here, where the plugin gets the blame
                 keys[:] = sorted((*keys[:1], answer))

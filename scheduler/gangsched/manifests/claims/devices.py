@@ -7,7 +7,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any, TypeVar
 
-from gangsched.documents.errors import InputError, describe, found, not_one_of
+from gangsched.documents.errors import describe, found, not_one_of
 from gangsched.manifests.amounts import amount_of
 from gangsched.manifests.claims.volumes import controller_uid, identity, node_selector
 from gangsched.manifests.context import Context
@@ -31,6 +31,7 @@ from gangsched_framework.claims.devices import (
     ResourceSlice,
 )
 from gangsched_framework.claims.stored import NodeSelector
+from gangsched_framework.errors import InputError
 from gangsched_framework.pod_spec import Toleration
 
 T = TypeVar("T")

@@ -7,10 +7,11 @@ from typing import Any
 
 from attrs import evolve
 
-from gangsched.documents.errors import InputError, Step, missing
+from gangsched.documents.errors import Step, missing
 from gangsched.manifests.claims.volumes import volume_request
 from gangsched.manifests.fields import Raw, each, need, part
 from gangsched_framework.claims.of_pod import named_resource_claims
+from gangsched_framework.errors import InputError
 from gangsched_framework.objects import Pod
 from gangsched_framework.pod_spec import PodSpec, VolumeClaimTemplate
 

@@ -6,7 +6,7 @@ from typing import Any
 
 from attrs import evolve
 
-from gangsched.documents.errors import InputError, not_one_of
+from gangsched.documents.errors import not_one_of
 from gangsched.manifests.amounts import amount_of
 from gangsched.manifests.context import Context
 from gangsched.manifests.fields import Raw, each, need, one_of, part
@@ -23,6 +23,7 @@ from gangsched_framework.claims.volumes import (
     StorageClass,
     VolumeAttachment,
 )
+from gangsched_framework.errors import InputError
 from gangsched_framework.pod_spec import LabelSelector, NodeSelectorTerm, Requirement, VolumeRequest
 from gangsched_framework.quantity import UNIT, round_away
 

@@ -5,13 +5,14 @@ from __future__ import annotations
 import re
 from functools import lru_cache
 
-from gangsched.documents.errors import InputError, describe, found, missing
+from gangsched.documents.errors import describe, found, invalid, missing
 from gangsched.manifests.fields import Raw, each, need, one_of, part, unique
 from gangsched.manifests.names import LABEL_VALUE, require_qualified, validate_labels
 from gangsched.manifests.validation.groups import MAX_USER_PRIORITY
 from gangsched.manifests.validation.pods import validate_toleration
 from gangsched.manifests.validation.resources import require_whole
 from gangsched.manifests.validation.selectors import validate_label_selector
+from gangsched_framework.errors import InputError
 from gangsched_framework.words import EFFECTS, PREEMPTION_POLICIES
 
 _SYSTEM = "system-"
@@ -45,7 +46,7 @@ def validate_priority_class(manifest: Raw) -> None:
         raise missing("value", "a whole number")
     name, value = (manifest.get("metadata") or {}).get("name") or "", manifest["value"]
     if name.startswith(_SYSTEM) and name not in _BUILT_IN:
-        raise InputError(f"the prefix {_SYSTEM} is reserved; choose another name", "metadata", "name")
+        raise invalid(f"the prefix {_SYSTEM} is reserved; choose another name", "metadata", "name")
     if value > MAX_USER_PRIORITY and name not in _BUILT_IN:
         raise found(describe(value), f"at most {MAX_USER_PRIORITY}", "value")
     one_of(manifest, "preemptionPolicy", PREEMPTION_POLICIES)

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from gangsched.documents.errors import InputError, describe, found, missing
+from gangsched.documents.errors import describe, found, invalid, missing
 from gangsched.manifests.fields import Raw, each, need, one_of
 from gangsched.manifests.names import DNS_LABEL, DNS_SUBDOMAIN, require_qualified
+from gangsched_framework.errors import InputError
 from gangsched_framework.words import PREEMPTION_POLICIES
 
 MAX_USER_PRIORITY = 1_000_000_000
@@ -31,7 +32,7 @@ def _validate_spec(spec: Raw, minimum: str) -> None:
         if len(modes) != 1:
             raise found(" and ".join(modes) or "neither", "exactly one of single and all", "disruptionMode")
         if modes == ["all"] and not gang and not composite:
-            raise InputError("mode all needs a gang; set schedulingPolicy.gang, or use single", "disruptionMode")
+            raise invalid("mode all needs a gang; set schedulingPolicy.gang, or use single", "disruptionMode")
     topology = (spec.get("schedulingConstraints") or {}).get("topology") or ()
     if len(topology) > 1:
         raise found(f"{len(topology)} constraints", "at most one", "schedulingConstraints", "topology")

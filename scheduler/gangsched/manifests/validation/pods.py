@@ -5,7 +5,7 @@ from __future__ import annotations
 import ipaddress
 import re
 
-from gangsched.documents.errors import InputError, describe, found, missing, not_one_of
+from gangsched.documents.errors import describe, found, invalid, missing, not_one_of
 from gangsched.manifests.amounts import amounts_of
 from gangsched.manifests.fields import Raw, each, need, one_of, part, unique
 from gangsched.manifests.names import DNS_LABEL, DNS_SUBDOMAIN, require_qualified, validate_labels
@@ -59,7 +59,7 @@ def validate_pod_level(raw: Raw, spec: PodSpec) -> None:
     """Pod-level requests must cover what the containers ask for together, as far as they are written."""
     for name, amount in amounts_of((raw.get("resources") or {}).get("requests"), round_up=False).items():
         if amount < containers_need(spec).get(name, 0):
-            raise InputError(
+            raise invalid(
                 "the pod requests less than its containers together; raise it to their sum",
                 "resources",
                 "requests",
@@ -81,7 +81,7 @@ def validate_toleration(raw: Raw) -> None:
     if operator in ("Lt", "Gt") and not _INTEGER.fullmatch(value or ""):
         raise found(describe(value or ""), f"a whole number for {operator}", "value")
     if raw.get("tolerationSeconds") is not None and raw.get("effect") != "NoExecute":
-        raise InputError("tolerationSeconds needs effect: NoExecute; set that, or remove it", "tolerationSeconds")
+        raise invalid("tolerationSeconds needs effect: NoExecute; set that, or remove it", "tolerationSeconds")
 
 
 def _validate_containers(spec: Raw) -> None:
@@ -93,7 +93,7 @@ def _validate_containers(spec: Raw) -> None:
         name = need(container, "name", "a name")
         DNS_LABEL.require(name, "name")
         if name in seen:
-            raise InputError(f'two containers are named "{name}"; rename one of them', "name")
+            raise invalid(f'two containers are named "{name}"; rename one of them', "name")
         seen[name] = None
         need(container, "image", "an image")
         one_of(container, "restartPolicy", _RESTART_POLICIES)
@@ -104,7 +104,7 @@ def _validate_containers(spec: Raw) -> None:
         host_port = port.get("hostPort") or (port.get("containerPort") if host_network else 0)
         key = (host_port, port.get("protocol") or "TCP", port.get("hostIP") or "")
         if host_port and key in taken:
-            raise InputError(f"the pod uses host port {host_port} twice; change or remove one", "hostPort")
+            raise invalid(f"the pod uses host port {host_port} twice; change or remove one", "hostPort")
         taken[key] = None
 
     each(spec, "initContainers", validate)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from gangsched.documents.errors import InputError, closest, found, printable
+from gangsched.documents.errors import closest, found, invalid, printable
 from gangsched.manifests.amounts import amounts_of
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.names import require_qualified
@@ -30,7 +30,7 @@ def validate_resources(raw: Raw, *, pod_level: bool = False) -> None:
             what = "no limit" if limit is None else "a limit that differs from the request"
             raise found(what, "an equal limit, as this resource cannot be overcommitted", "requests", name)
         if limit is not None and amount > limit:
-            raise InputError("the request is above the limit; lower it, or raise the limit", "requests", name)
+            raise invalid("the request is above the limit; lower it, or raise the limit", "requests", name)
     if not pod_level:
         _huge_pages_need_company(limits, requests)
 
@@ -52,7 +52,7 @@ def _validate_name(name: str, field: str, pod_level: bool) -> None:
     require_qualified(name, field, name)
     huge = name.startswith(HUGE_PAGES)
     if pod_level and name not in (CPU, MEMORY) and not huge:
-        raise InputError(
+        raise invalid(
             "only cpu, memory and hugepages-* can be set for a whole pod; move it to a container", field, name
         )
     if not known_to_pods(name):
@@ -82,4 +82,4 @@ def _huge_pages_need_company(limits: Mapping[str, int], requests: Mapping[str, i
     named = {**limits, **requests}
     huge = next((name for name in named if name.startswith(HUGE_PAGES)), None)
     if huge is not None and CPU not in named and MEMORY not in named:
-        raise InputError("huge pages need a cpu or memory request beside them; add one", "limits", huge)
+        raise invalid("huge pages need a cpu or memory request beside them; add one", "limits", huge)

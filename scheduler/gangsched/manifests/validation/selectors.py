@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from gangsched.documents.errors import InputError, describe, found, missing, not_one_of
+from gangsched.documents.errors import describe, found, invalid, missing, not_one_of
 from gangsched.manifests.fields import Raw, each, need, part
 from gangsched.manifests.names import DNS_LABEL, LABEL_VALUE, require_qualified, validate_labels
 from gangsched.manifests.selectors import PREFERRED, REQUIRED
@@ -51,7 +51,7 @@ def validate_label_keys(raw: Raw, name: str, selector_field: str = "labelSelecto
     for index, key in enumerate(keys):
         require_qualified(key, name)
         if key in used or key in keys[:index]:
-            raise InputError(f'label key "{key}" is already used in this term; remove it here', name, index)
+            raise invalid(f'label key "{key}" is already used in this term; remove it here', name, index)
 
 
 def _validate_label_line(raw: Raw) -> None:

@@ -7,10 +7,11 @@ from collections.abc import Mapping, Sequence
 
 from attrs import evolve, frozen
 
-from gangsched.documents.errors import InputError, Step, printable
+from gangsched.documents.errors import Step, printable
 from gangsched.manifests.context import GROUPS
 from gangsched.manifests.groups import COSCHEDULING_API, VOLCANO_API, gang_policy
 from gangsched.manifests.workloads.workload import Workload
+from gangsched_framework.errors import InputError
 from gangsched_framework.hypernodes import NetworkTopology
 from gangsched_framework.objects import DEFAULT_QUEUE, DEFAULT_SCHEDULER, QUEUE_NAME, ClusterObject, Pod
 from gangsched_framework.pod_requests import amounts_of_pod

@@ -7,13 +7,14 @@ from collections.abc import Mapping
 
 from attrs import evolve, frozen
 
-from gangsched.documents.errors import InputError, Step, found, not_one_of
+from gangsched.documents.errors import Step, found, invalid, not_one_of
 from gangsched.manifests.fields import Raw, each, need, texts, unique
 from gangsched.manifests.marks import warn_of_marks
 from gangsched.manifests.names import DNS_LABEL
 from gangsched.manifests.workloads.exclusive import exclusive
 from gangsched.manifests.workloads.job import INDEX, job_pods, with_job_group, with_pod_group
 from gangsched.manifests.workloads.workload import Workload, with_spec
+from gangsched_framework.errors import InputError
 from gangsched_framework.objects import ClusterObject, Pod
 from gangsched_framework.pod_spec import Requirement
 
@@ -79,7 +80,7 @@ def expand_job_set_spec(workload: Workload, spec: Raw, annotations: Mapping[str,
     if scheduling.get("replicatedJobs"):
         return _groups_by_role(workload, jobs, scheduling, [job.get("name") or "" for job in replicated])
     if in_order or depends:
-        raise InputError(
+        raise invalid(
             "jobs that start in sequence cannot form one gang; list their groups under replicatedJobs",
             "spec",
             "scheduling",

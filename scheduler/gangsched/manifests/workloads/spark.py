@@ -6,11 +6,12 @@ import re
 from collections import Counter
 from contextlib import suppress
 
-from gangsched.documents.errors import InputError, Step, describe, found
+from gangsched.documents.errors import Step, describe, found
 from gangsched.manifests.amounts import amount_of, amounts_of
 from gangsched.manifests.fields import Raw, texts
 from gangsched.manifests.workloads.gangs import VOLCANO, Gang, as_gang
 from gangsched.manifests.workloads.workload import Member, Workload
+from gangsched_framework.errors import InputError
 from gangsched_framework.objects import ClusterObject, Pod
 from gangsched_framework.policies import TASK_NAME
 

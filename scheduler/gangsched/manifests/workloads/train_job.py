@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from copy import deepcopy
 from typing import Any
 
-from gangsched.documents.errors import InputError, printable
+from gangsched.documents.errors import invalid, printable
 from gangsched.manifests.context import Context
 from gangsched.manifests.fields import Raw, texts
 from gangsched.manifests.hypernodes import read_network_topology
@@ -14,7 +14,7 @@ from gangsched.manifests.metadata import Metadata
 from gangsched.manifests.workloads.gangs import VOLCANO, Gang, as_gang, assume_gang
 from gangsched.manifests.workloads.job_set import expand_job_set_spec
 from gangsched.manifests.workloads.workload import Workload
-from gangsched_framework.errors import path_text
+from gangsched_framework.errors import InputError, path_text
 from gangsched_framework.objects import QUEUE_NAME, ClusterObject, Pod
 
 _STEP = "trainer.kubeflow.org/trainjob-ancestor-step"
@@ -34,7 +34,7 @@ def expand_train_job(workload: Workload) -> list[ClusterObject]:
     reference = spec.get("runtimeRef") or {}
     kind, name = reference.get("kind") or "ClusterTrainingRuntime", reference.get("name")
     if not name:
-        raise InputError("found nothing, allowed the name of a runtime", "spec", "runtimeRef", "name")
+        raise invalid("found nothing, but expected the name of a runtime", "spec", "runtimeRef", "name")
     runtime = workload.context.training_runtimes.get(f"{meta.namespace if kind == 'TrainingRuntime' else ''}/{name}")
     if runtime is None:
         reason = f"{printable(kind)} {printable(name)} is not in the input; add it with -f"
@@ -54,7 +54,7 @@ def expand_train_job(workload: Workload) -> list[ClusterObject]:
     try:
         objects = expand_job_set_spec(workload, job_set, annotations)
     except InputError as error:
-        raise InputError(
+        raise invalid(
             f"in the JobSet built from {kind} {name}: {path_text(error.path)}: {error.message}", "spec"
         ) from None
     pods = [obj for obj in objects if isinstance(obj, Pod)]
@@ -65,7 +65,7 @@ def expand_train_job(workload: Workload) -> list[ClusterObject]:
         topology = read_network_topology(workload.context, policy.get(VOLCANO) or {})
     except InputError as error:
         field = path_text(("podGroupPolicy", VOLCANO, *error.path))
-        raise InputError(f"in {kind} {name}: {field}: {error.message}", "spec", "runtimeRef") from None
+        raise invalid(f"in {kind} {name}: {field}: {error.message}", "spec", "runtimeRef") from None
     gang = Gang(
         meta.name,
         scheduler=VOLCANO if policy.get(VOLCANO) is not None else "",

@@ -9,7 +9,7 @@ from collections import Counter
 
 from attrs import evolve
 
-from gangsched.documents.errors import InputError, describe, found, missing
+from gangsched.documents.errors import describe, found, missing
 from gangsched.manifests.amounts import amount_of
 from gangsched.manifests.containers import containers
 from gangsched.manifests.context import GROUPS
@@ -18,6 +18,7 @@ from gangsched.manifests.groups import VOLCANO_API, gang_policy
 from gangsched.manifests.hypernodes import at_least, read_network_topology
 from gangsched.manifests.names import DNS_LABEL
 from gangsched.manifests.workloads.workload import Member, Workload
+from gangsched_framework.errors import InputError
 from gangsched_framework.hypernodes import SubGroupPolicy
 from gangsched_framework.objects import ClusterObject, PodGroup
 from gangsched_framework.pod_requests import containers_need

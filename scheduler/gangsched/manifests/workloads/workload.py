@@ -7,7 +7,7 @@ from typing import Any
 
 from attrs import define, field, frozen
 
-from gangsched.documents.errors import InputError, Step, describe, found, missing
+from gangsched.documents.errors import Step, describe, found, missing
 from gangsched.manifests.context import Context
 from gangsched.manifests.expansion import Earlier
 from gangsched.manifests.fields import Raw, texts
@@ -16,7 +16,7 @@ from gangsched.manifests.marks import KUEUE_QUEUE, warn_of_marks
 from gangsched.manifests.metadata import Metadata, Scope, read_metadata
 from gangsched.manifests.own_annotations import warn_of_unread
 from gangsched.manifests.pods import PodReader
-from gangsched_framework.errors import path_text
+from gangsched_framework.errors import InputError, path_text
 from gangsched_framework.objects import Pod, PodGroup
 
 _POD = Scope("Pod", namespaced=True)

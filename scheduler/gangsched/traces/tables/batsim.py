@@ -7,11 +7,12 @@ from collections.abc import Iterator, Mapping
 from decimal import Decimal
 from typing import Any
 
-from gangsched.documents.errors import InputError, describe
+from gangsched.documents.errors import describe, invalid
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.tables import json_records
 from gangsched.traces.tables.foreign import refuse_known_format
 from gangsched.traces.tables.rows import Table
+from gangsched_framework.errors import InputError
 
 _DELAYS = ("delay", "DelayProfile")
 _SEQUENCES = ("composed", "SequentialCompositionProfile")
@@ -31,16 +32,16 @@ def read(text: str, complaints: Complaints) -> tuple[Table, str | None]:
     try:
         workload = json.loads(text, parse_float=Decimal)
     except (ValueError, ArithmeticError, RecursionError) as problem:
-        cause = InputError(f"the JSON is broken or cut ({problem}); a native trace has one whole object on each line")
+        cause = invalid(f"the JSON is broken or cut ({problem}); a native trace has one whole object on each line")
         raise complaints.at(getattr(problem, "lineno", 1), cause) from None
     jobs, profiles = (workload.get(key) if isinstance(workload, dict) else None for key in ("jobs", "profiles"))
     if not jobs or not isinstance(jobs, list) or not isinstance(profiles, dict):
         refuse_known_format(list(enumerate(text[:2000].splitlines(), start=1)), complaints)
         fix = "give a JSON list of jobs, the output of sacct -P, or a native trace with one object on each line"
-        raise complaints.at(1, InputError(f"this JSON is not a Batsim workload with jobs and profiles; {fix}"))
+        raise complaints.at(1, invalid(f"this JSON is not a Batsim workload with jobs and profiles; {fix}"))
     size = workload.get("nb_res")
     if size is not None and not (isinstance(size, Decimal | int) and 0 < size < 10**9 and size % 1 == 0):
-        raise complaints.at(1, InputError("nb_res must be a whole number from 1; correct it, or remove it"))
+        raise complaints.at(1, invalid("nb_res must be a whole number from 1; correct it, or remove it"))
     table = json_records.table(_jobs(jobs, _lines(text), profiles, complaints), complaints)
     return table, f"1xcpu={int(size)},pods={int(size)}" if size else None
 
@@ -61,7 +62,7 @@ def _jobs(
         line = next(lines, 0) if isinstance(job, dict) and "subtime" in job else 0
         try:
             if not isinstance(job, dict) or not job.keys() >= {"subtime", "res", "profile"}:
-                raise InputError("a job must be an object with subtime, res and profile")
+                raise invalid("a job must be an object with subtime, res and profile")
             delay, limit = _delay(str(job["profile"]), profiles, known), job.get("walltime", -1)
             if limit != -1:  # Batsim stops a job at its walltime
                 delay = min(delay, _number(limit, "walltime"))
@@ -75,16 +76,16 @@ def _delay(name: str, profiles: Mapping[str, Any], known: dict[str, Decimal | in
     if name not in known:
         profile = profiles.get(name)
         if not isinstance(profile, dict):
-            raise InputError(f'the workload has no profile "{name}"')
+            raise invalid(f'the workload has no profile "{name}"')
         if depth > _DEEPEST:
-            raise InputError(f'the profile "{name}" contains itself or is nested too deeply')
+            raise invalid(f'the profile "{name}" contains itself or is nested too deeply')
         if profile.get("type") in _DELAYS:
             known[name] = _number(profile.get("delay"), "delay")
         elif profile.get("type") in _SEQUENCES and isinstance(profile.get("seq"), list):
             once = sum(_delay(str(each), profiles, known, depth + 1) for each in profile["seq"])
             known[name] = once * _number(profile.get("repeat", profile.get("nb", 1)), "repeat")
         else:
-            raise InputError(
+            raise invalid(
                 f'the type of the profile "{name}" is {describe(profile.get("type"))}; use delay or DelayProfile, '
                 "because the run time of other profiles depends on a platform"
             )
@@ -94,5 +95,5 @@ def _delay(name: str, profiles: Mapping[str, Any], known: dict[str, Decimal | in
 def _number(value: object, key: str) -> Decimal | int:
     if not isinstance(value, Decimal | int) or not 0 <= value < 10**18:
         shown = value if isinstance(value, Decimal) else describe(value)
-        raise InputError(f"{key} must be a number that is not negative, but is {shown}")
+        raise invalid(f"{key} must be a number that is not negative, but is {shown}")
     return value

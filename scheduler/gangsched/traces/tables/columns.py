@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 
 from attrs import evolve, frozen
 
-from gangsched.documents.errors import InputError, closest, describe, found, not_one_of
+from gangsched.documents.errors import closest, describe, found, invalid, not_one_of
 from gangsched.traces.tables.cells import CPU_UNITS, MEMORY_UNITS, TIME_UNITS
 
 ALIASES = {
@@ -190,7 +190,7 @@ def _require_fields(columns: Mapping[str, Column], header: Sequence[str]) -> Non
     if not lacking and not any(field.removesuffix("_per_pod") in RESOURCES for field in columns):
         lacking["gpus"] = "GPU, CPU or memory requests"
     if lacking:
-        raise InputError(
+        raise invalid(
             f"the table has no {' and no '.join(lacking.values())}, which a replay needs; "
             f"its columns are {', '.join(filter(None, header))}; "
             f"if they are there under another name, add --columns {','.join(f'{field}=NAME' for field in lacking)}"

@@ -5,7 +5,7 @@ from __future__ import annotations
 import unicodedata
 from collections.abc import Callable, Mapping
 
-from gangsched.documents.errors import InputError, describe, found
+from gangsched.documents.errors import describe, found
 from gangsched.traces.tables.cells import (
     Ambiguous,
     Notation,
@@ -14,6 +14,7 @@ from gangsched.traces.tables.cells import (
 from gangsched.traces.tables.columns import Column
 from gangsched.traces.tables.layouts import Layout
 from gangsched.traces.times import LATEST, SECOND
+from gangsched_framework.errors import InputError
 
 LONGEST_NAME = 1024
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from gangsched.documents.errors import InputError
+from gangsched.documents.errors import invalid
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.tables.rows import Line
 
@@ -37,7 +37,7 @@ def refuse_known_format(head: Sequence[Line], complaints: Complaints) -> None:
     for number, text in head:
         for pattern, advice in _FORMATS.items():
             if re.match(pattern, text.strip()):
-                raise complaints.at(number, InputError(f"this looks like {advice}"))
+                raise complaints.at(number, invalid(f"this looks like {advice}"))
     if head and re.match(_SACCT_ROW, head[0][1].strip()):
         fix = f"add a first line with its field names, or export it again without -n (--noheader): {_SACCT}"
-        raise complaints.at(head[0][0], InputError(f"this looks like sacct output without a header; {fix}"))
+        raise complaints.at(head[0][0], invalid(f"this looks like sacct output without a header; {fix}"))

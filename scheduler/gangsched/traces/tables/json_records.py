@@ -8,12 +8,13 @@ from collections.abc import Iterator, Mapping
 from io import StringIO
 from typing import Any
 
-from gangsched.documents.errors import InputError, describe, found
+from gangsched.documents.errors import describe, found, invalid
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.native import parse_line, without_twins
 from gangsched.traces.tables.columns import count_known
 from gangsched.traces.tables.reader import MOST_ROWS
 from gangsched.traces.tables.rows import Line, Row, Table
+from gangsched_framework.errors import InputError
 
 MOST_KEYS = 200
 MOST_TEXT = 256 * 2**20
@@ -93,5 +94,5 @@ def list_items(lines: Iterator[Line], complaints: Complaints) -> Items:
         except InputError as problem:
             raise complaints.at(line, problem) from None
         except (ValueError, RecursionError) as problem:
-            raise complaints.at(line, InputError(f"found broken or cut JSON ({problem})")) from None
+            raise complaints.at(line, invalid(f"found broken or cut JSON ({problem})")) from None
         yield line, item

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping
 from itertools import pairwise
 from operator import attrgetter
 
-from gangsched.documents.errors import InputError, found
+from gangsched.documents.errors import found
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.tables.cells import (
     UNIX_FROM,
@@ -26,6 +26,7 @@ from gangsched.traces.tables.layouts import Layout
 from gangsched.traces.tables.rows import Row, Table, is_statistic, is_totals
 from gangsched.traces.tables.sizes import SizeReader
 from gangsched.traces.times import DAY, SECOND
+from gangsched_framework.errors import InputError
 
 MOST_ROWS = 5_000_000
 

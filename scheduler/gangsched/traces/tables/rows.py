@@ -11,7 +11,7 @@ from typing import Any
 
 from attrs import frozen
 
-from gangsched.documents.errors import InputError, describe, found
+from gangsched.documents.errors import describe, found, invalid
 from gangsched.traces.complaints import Complaints
 
 HEADER_WITHIN = 100
@@ -155,7 +155,7 @@ def _records(lines: Iterator[Line], separator: str, complaints: Complaints) -> I
             if len(text) > csv.field_size_limit():
                 break
         if cells is None:
-            complaints.add(number, InputError("a quote is left open; close it or remove it"))
+            complaints.add(number, invalid("a quote is left open; close it or remove it"))
             ahead.extendleft(reversed(taken))
         else:
             yield number, cells
@@ -180,7 +180,7 @@ def _with_bars_in_text(records: Iterator[Row], header: Sequence[str], complaints
             if len(texts) > 1:
                 names = ", ".join(header[at] for at in texts)
                 fix = "run sacct without these fields, or skip such rows with --lenient"
-                complaints.add(number, InputError(f"found too many columns, as after a | in one of {names}; {fix}"))
+                complaints.add(number, invalid(f"found too many columns, as after a | in one of {names}; {fix}"))
                 continue
             span = slice(texts[0], texts[0] + surplus + 1)
             cells[span] = ["|".join(cells[span])]

@@ -8,11 +8,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from itertools import product
 from math import prod
 
-from gangsched.documents.errors import InputError, describe
+from gangsched.documents.errors import describe, invalid
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.tables.columns import normal
 from gangsched.traces.tables.pools import MODEL_SEPARATOR
 from gangsched.traces.tables.rows import Row, Table, is_totals
+from gangsched_framework.errors import InputError
 
 COMMAND = "sinfo -N -o '%N|%c|%m|%G|%P'"
 NAME_COLUMNS = ("nodelist", "hostnames")
@@ -31,7 +32,7 @@ def node_table(table: Table, complaints: Complaints, most: int) -> Table:
     """One row for each node and partition, under the names that node tables use. Raises InputError."""
     names = [normal(name) for name in table.header]
     if {"cpus", "sct", "cpusaiot"}.isdisjoint(names) and "gres" not in names:
-        raise complaints.at(table.line, InputError(f"this sinfo output has no CPUS or GRES column; run {COMMAND}"))
+        raise complaints.at(table.line, invalid(f"this sinfo output has no CPUS or GRES column; run {COMMAND}"))
     rows: list[Row] = []
     header, down, may_be_cut = ["name", "cpu"], set[str](), False
     for line, cells in table.rows:
@@ -48,7 +49,7 @@ def node_table(table: Table, complaints: Complaints, most: int) -> Table:
         header = ["name", *amounts]
         rows += [(line, [host, *amounts.values()]) for host in hosts]
         if len(rows) > 10 * most:
-            raise complaints.at(line, InputError(f"the list names too many nodes; the limit is {most:,}"))
+            raise complaints.at(line, invalid(f"the list names too many nodes; the limit is {most:,}"))
         may_be_cut |= len(row.get("memory", "")) == 6
         if row.get("state", "").lower().startswith(_OUT_OF_SERVICE):
             down.update(hosts)
@@ -66,7 +67,7 @@ def node_table(table: Table, complaints: Complaints, most: int) -> Table:
 def _amounts(row: Mapping[str, str], hosts: int) -> dict[str, str]:
     for column in ("cpus", "memory", "sct"):
         if re.search(r"\d\+", row.get(column, "")):
-            raise InputError(f"sinfo has merged nodes of different sizes into {describe(row[column])}; run {COMMAND}")
+            raise invalid(f"sinfo has merged nodes of different sizes into {describe(row[column])}; run {COMMAND}")
     amounts = {}
     if "cpus" in row:
         amounts["cpu"] = row["cpus"]
@@ -74,7 +75,7 @@ def _amounts(row: Mapping[str, str], hosts: int) -> dict[str, str]:
         amounts["cpu"] = str(prod(_numbers(row["sct"], ":")))
     elif "cpusaiot" in row:
         if hosts > 1:
-            raise InputError(f"CPUS(A/I/O/T) sums up several nodes; run {COMMAND}")
+            raise invalid(f"CPUS(A/I/O/T) sums up several nodes; run {COMMAND}")
         amounts["cpu"] = str(_numbers(row["cpusaiot"], "/")[-1])
     if "memory" in row:
         # 1 is Slurm's default, which sites keep when they do not schedule memory. A pebibyte limits nothing.
@@ -90,7 +91,7 @@ def _amounts(row: Mapping[str, str], hosts: int) -> dict[str, str]:
 def _numbers(text: str, separator: str) -> list[int]:
     parts = text.split(separator)
     if len(text) > 40 or not all(map(str.isdecimal, parts)):
-        raise InputError(f"cannot read the CPUs from {describe(text)}; run {COMMAND}")
+        raise invalid(f"cannot read the CPUs from {describe(text)}; run {COMMAND}")
     return list(map(int, parts))
 
 
@@ -101,7 +102,7 @@ def _gpus(gres: str) -> Counter[str]:
         if match := _GPUS.fullmatch(item.strip()):
             gpus[match[1] or ""] += int(match[2])
         elif item.partition(":")[0].strip() == "gpu":
-            raise InputError(f"{describe(gres)} has no number of GPUs, and may be cut short; run {COMMAND}", "GRES")
+            raise invalid(f"{describe(gres)} has no number of GPUs, and may be cut short; run {COMMAND}", "GRES")
     return gpus
 
 
@@ -111,7 +112,7 @@ def _hosts(text: str, most: int) -> Iterator[str]:
         parts = [_expand(part, most) if at % 2 else [part] for at, part in enumerate(re.split(r"\[([^][]*)\]", name))]
         most -= prod(map(len, parts))
         if most < 0:
-            raise InputError(f"{describe(text)} names too many nodes", "NODELIST")
+            raise invalid(f"{describe(text)} names too many nodes", "NODELIST")
         yield from map("".join, product(*parts))
 
 
@@ -121,6 +122,6 @@ def _expand(ranges: str, most: int) -> list[str]:
         match = _RANGE.fullmatch(item)
         span = range(int(match[1]), int(match[2] or match[1]) + 1) if match else range(0)
         if match is None or not 0 < len(span) <= most - len(numbers):
-            raise InputError(f"{describe(item)} is not a range of at most {most:,} nodes, such as 01-16", "NODELIST")
+            raise invalid(f"{describe(item)} is not a range of at most {most:,} nodes, such as 01-16", "NODELIST")
         numbers += [str(number).zfill(len(match[1])) for number in span]
     return numbers

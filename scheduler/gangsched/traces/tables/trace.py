@@ -8,7 +8,6 @@ from functools import lru_cache
 
 from attrs import evolve
 
-from gangsched.documents.errors import InputError
 from gangsched.manifests import Decoder
 from gangsched.manifests.context import GROUPS
 from gangsched.manifests.names import LABEL_VALUE
@@ -25,6 +24,7 @@ from gangsched.traces.tables.reader import JobReader
 from gangsched.traces.tables.rows import Table
 from gangsched.traces.tables.variation import Variation
 from gangsched_framework.containers import ContainerPort
+from gangsched_framework.errors import InputError
 from gangsched_framework.gpus import GPU_MILLI
 from gangsched_framework.job_columns import COLUMN
 from gangsched_framework.objects import DEFAULT_SCHEDULER, QUEUE_NAME, Node, Pod, PodGroup, PodSpec

@@ -11,7 +11,7 @@ from typing import Literal, get_args
 
 from attrs import evolve, field, frozen
 
-from gangsched.documents.errors import InputError, found, not_one_of
+from gangsched.documents.errors import found, invalid, not_one_of
 from gangsched.traces.tables.jobs import Job
 from gangsched.traces.times import DAY
 from gangsched_framework.errors import whole
@@ -72,7 +72,7 @@ class Variation:
         count = (jobs[-1].submit - first) // period
         if count < 2:
             shorter = "days" if jobs[-1].submit - first >= 2 * DAY else "jobs"
-            raise InputError(f"the trace has fewer than two whole {self.resample} to shuffle; use --resample {shorter}")
+            raise invalid(f"the trace has fewer than two whole {self.resample} to shuffle; use --resample {shorter}")
         places = [*sorted(range(count), key=lambda _: draw()), count]
         for job in jobs:
             own = (job.submit - first) // period

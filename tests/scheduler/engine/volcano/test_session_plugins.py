@@ -75,8 +75,14 @@ def test_no_session_is_skipped_while_a_plugin_reads_the_time():
     [
         (lambda session: 1 / 0, "on_session_open raised ZeroDivisionError"),
         (lambda session: session.add_job_order(lambda job: job.nothing), "job_order raised AttributeError"),
-        (lambda session: session.add_allocatable(lambda q, t: True), "allocatable returned bool, allowed None or a"),
-        (lambda session: session.add_node_order(lambda t, n: float("nan")), "node_order returned float, allowed a fin"),
+        (
+            lambda session: session.add_allocatable(lambda q, t: True),
+            "allocatable returned bool, but expected None or a",
+        ),
+        (
+            lambda session: session.add_node_order(lambda t, n: float("nan")),
+            "node_order returned float, but expected a fin",
+        ),
     ],
 )
 def test_a_plugin_that_breaks_the_contract_is_named(on_open, text):
