@@ -11,7 +11,7 @@ from gangsched.replay import run
 from gangsched.replay.notes import Notes
 
 # A busy machine is no failure: what costs too much is counted in steps or processor time, never by the clock.
-settings.register_profile("quick", deadline=None, max_examples=20)
+settings.register_profile("quick", deadline=None, max_examples=20, derandomize=True)
 settings.register_profile("thorough", deadline=None, max_examples=100)
 settings.load_profile("quick")
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from hypothesis import assume, given, settings
+from hypothesis import HealthCheck, assume, given, settings
 from hypothesis import strategies as st
 
 from gangsched_framework.cycle_state import CycleState
@@ -106,7 +106,7 @@ def _fit(arena: Arena, seats: Sequence[tuple[Pod, str]]) -> bool:
     return True
 
 
-@settings(deadline=None)
+@settings(suppress_health_check=[HealthCheck.filter_too_much])  # most drawn pods fit without preemption
 @given(running_pods, st.integers(1, 3), apps, apps, budgets)
 def test_plain_pods(drawn: Any, cpu: int, app: str, avoids: str, allowed: int) -> None:
     arena, pods = _arena(drawn, allowed)

@@ -65,7 +65,7 @@ def test_the_report_opens_with_its_finding_and_marks_the_best(result):
 )
 def test_the_finding_names_the_price_of_a_short_mean(never, caveat):
     keys = ("run", "wait_mean", "wait_max", "jobs", "never_placed")
-    table = [dict(zip(keys, row, strict=True)) for row in (("a", 1, 50, 5, never), ("b", 2, 9, 5, 0))]
+    table = [dict(zip(keys, row, strict=True), evictions=0) for row in (("a", 1, 50, 5, never), ("b", 2, 9, 5, 0))]
     assert finding(table, None).endswith(caveat)
 
 
