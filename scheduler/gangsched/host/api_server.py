@@ -146,7 +146,11 @@ class ApiServer:
         if not (isinstance(obj, Pod) and self.admission.takes(obj)):
             core.add(obj)
 
-    def delete(self, sources: Iterable[Source | Sequence[Source]]) -> None:
+    def delete(self, sources: Sequence[Source | Sequence[Source]]) -> None:
+        if len(sources) == 1 and isinstance(sources[0], _OBJECTS):  # a replay's case: there is nothing to decode
+            self._delete(*self._read("delete", sources[0]))
+            self.admission.release()
+            return
         with self._decoder.reverting_classes():
             objects, keys = self._to_delete(sources)
         for obj in objects:
@@ -237,11 +241,6 @@ class ApiServer:
     def _remove(self, objects: Sequence[ClusterObject]) -> None:
         for obj in sorted(objects, key=lambda obj: not isinstance(obj, Pod)):
             self._delete(obj)
-
-    def delete_object(self, obj: ClusterObject) -> None:
-        """``delete`` for one object that is already decoded."""
-        self._delete(obj)
-        self.admission.release()
 
     def _delete(self, obj: ClusterObject) -> None:
         if isinstance(obj, Pod):

@@ -184,7 +184,7 @@ class Player:
             if evicted:
                 self._vanish(key)
                 continue
-            self.engine.api_server.delete_object(record.pod)
+            self.engine.delete(record.pod)
             self._evictions.in_a_row.clear()
             self._forget(record.pod.entity_key)
             gang = self.ledger.pod_finished(key)
@@ -203,7 +203,7 @@ class Player:
             del self._known[Identity.of(self.ledger.pods[key].pod)]
             self.ledger.pod_deleted(key)
         del self._known[Identity.of(gang.group)]
-        self.engine.api_server.delete_object(gang.group)
+        self.engine.delete(gang.group)
         self.ledger.group_deleted(gang.group.key)
         self._forget(gang.group.key)
         gang.shrink(members.values())
