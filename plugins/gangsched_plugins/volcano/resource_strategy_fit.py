@@ -62,7 +62,7 @@ class ResourceStrategyFit(InTreePlugin):
         """The entry of that name, else the longest ``prefix*`` that matches."""
         written = self.args["resources"] or {CPU: {}, MEMORY: {}}
         patterns = [key for key in written if key[1:].endswith("*") and resource.startswith(key[:-1])]
-        entry = written.get(resource if resource in written else max(patterns, key=len, default=None))
+        entry = written.get(resource if resource in written else max(patterns, key=len, default=""))
         return None if entry is None else (entry.get("type", _LEAST), max(entry.get("weight", 1), 1))
 
     def _fit_score(self, task: TaskInfo, node: NodeInfo) -> float:

@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from functools import cache
-from typing import Any, get_args
+from typing import Any
 
 from attrs import Factory, define, evolve
 
@@ -33,8 +33,6 @@ from gangsched_framework.resources import NOTHING
 Source = str | os.PathLike[str] | Mapping[str, Any] | ClusterObject
 """A file or directory name, a manifest as a dict, or a framework object."""
 
-_OBJECTS = get_args(ClusterObject)
-
 
 @define
 class Batch:
@@ -56,14 +54,14 @@ class ApiServer:
 
     def apply(self, sources: Iterable[Source | Sequence[Source]]) -> None:
         given = _flat(sources)
-        if all(isinstance(source, _OBJECTS) for source in given):
+        if all(isinstance(source, ClusterObject) for source in given):
             for obj in [obj for source in given for obj in self._read("apply", source)]:
                 self._put(obj, replace=True)
             self.admission.release()
             return
         with self.applying() as batch:
             for source in given:
-                batch.add(self._read("apply", source, batch), replace=isinstance(source, _OBJECTS))
+                batch.add(self._read("apply", source, batch), replace=isinstance(source, ClusterObject))
 
     @contextmanager
     def applying(self, *, resubmit: bool = False) -> Iterator[Batch]:
@@ -147,7 +145,7 @@ class ApiServer:
             core.add(obj)
 
     def delete(self, sources: Sequence[Source | Sequence[Source]]) -> None:
-        if len(sources) == 1 and isinstance(sources[0], _OBJECTS):  # a replay's case: there is nothing to decode
+        if len(sources) == 1 and isinstance(sources[0], ClusterObject):  # a replay's case: there is nothing to decode
             self._delete(*self._read("delete", sources[0]))
             self.admission.release()
             return
@@ -165,7 +163,7 @@ class ApiServer:
         objects: list[ClusterObject] = []
         keys: list[str] = []
         for source in _flat(sources):
-            if isinstance(source, _OBJECTS):
+            if isinstance(source, ClusterObject):
                 objects += self._read("delete", source)
             elif isinstance(source, str) and source != "-" and not os.path.exists(source):
                 found = self._find(source, "cannot be read: no such file or directory, and no object has this name")
@@ -258,7 +256,7 @@ class ApiServer:
             self._decoder.expansions = None
 
     def _read(self, call: str, source: Source, batch: Batch | None = None) -> Sequence[ClusterObject]:
-        if isinstance(source, _OBJECTS):
+        if isinstance(source, ClusterObject):
             if not self._decoder.groups:
                 refuse_group(call, source, GROUPS)
             return (source,)

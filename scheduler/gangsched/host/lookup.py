@@ -34,14 +34,10 @@ def find(core: Scheduler, workloads: Workloads, held: Mapping[str, Pod], text: s
     """The namespace defaults to ``default``, as in kubectl. Raises GangschedError if several things have the name."""
     found = list(_matches(core, workloads.applied, held, text)) or list(_matches(core, workloads.adopted(), held, text))
     owners = {each.key for each in found if isinstance(each, Expansion)}
-    groups = {each.key for each in found if isinstance(each, Group)}
+    groups = {each.key for each in found if isinstance(each, Group) and len(core.world.forest.pods(each.key)) == 1}
     # A workload often gives its name to its group, and a group to its only pod.
     found = [each for each in found if not (isinstance(each, Pod | Group) and expansion_key(each) in owners)]
-    found = [
-        each
-        for each in found
-        if not (isinstance(each, Pod) and each.group_key in groups and len(core.world.forest.pods(each.group_key)) == 1)
-    ]
+    found = [each for each in found if not (isinstance(each, Pod) and each.group_key in groups)]
     if len(found) > 1:
         names = (
             each.key if isinstance(each, Expansion) else "/".join(filter(None, identity_of(each))) for each in found

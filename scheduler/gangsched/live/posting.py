@@ -15,6 +15,7 @@ from io import BytesIO
 
 import httptools
 import urllib3
+import urllib3.util
 
 _IDLE_SECONDS = 5
 """An older connection is not used again, since a load balancer may have dropped it."""

@@ -13,6 +13,7 @@ from urllib.parse import unquote, urlsplit
 from urllib.request import getproxies, proxy_bypass
 
 import urllib3
+import urllib3.util
 
 from gangsched.live.login import Credentials, Entry, Login, LoginError
 from gangsched.live.posting import Poster

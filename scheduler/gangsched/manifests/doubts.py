@@ -30,7 +30,7 @@ class Doubts:
 
     _given: dict[tuple[str, str, str], int] = field(factory=dict)
     _again: dict[tuple[str, str, str], str] = field(factory=dict)
-    _nodes: dict[str, None] = field(factory=dict)
+    _nodes: dict[str, None] = field(factory=dict, alias="nodes")
     _named_nodes: dict[str, _Naming] = field(factory=dict)
     _queues: dict[str, tuple[str, str]] = field(factory=dict)
 

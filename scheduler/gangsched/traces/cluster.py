@@ -26,7 +26,8 @@ def cluster_nodes(given: Any, source: EventSource, tell: Callable[[str], None]) 
         given = list(given)
     items = given if isinstance(given, list | tuple) and given else [given]
     if all(isinstance(item, str | os.PathLike) for item in items):
-        return _joined([(name, named_nodes(name, source.decoder, tell, limit_pods)) for name in map(os.fspath, items)])
+        files = [os.fspath(item) for item in items if isinstance(item, str | os.PathLike)]
+        return _joined([(name, named_nodes(name, source.decoder, tell, limit_pods)) for name in files])
     if isinstance(first := items[0], Mapping):
         is_table = first.keys().isdisjoint(("apiVersion", "metadata", "items"))
     else:

@@ -89,7 +89,8 @@ class Shapes:
 
         def kind(request: Request, scored_cpu: int) -> PodKind:
             amounts = dict.fromkeys((CPU, MEMORY, GPU, PODS), 0) | dict(request)
-            key = (*amounts.values(), scored_cpu, nodes, 1 if spec.host_ports else _ANY_NUMBER)
+            cpu, memory, gpus, pods = amounts.values()
+            key = (cpu, memory, gpus, pods, scored_cpu, nodes, 1 if spec.host_ports else _ANY_NUMBER)
             return self._kinds.get(key) or self._kinds.setdefault(key, PodKind(*key))
 
         kinds: list[PodKind] = []

@@ -56,7 +56,7 @@ class NodeAmounts:
         self.refresh(session)
         if needs not in self._slots:
             if self._most is None:
-                self._most = self.future_idle.max(axis=1, initial=0).tolist()
+                self._most = list(self.future_idle.max(axis=1, initial=0).tolist())
             self._slots[needs] = slots_in(self._most, needs) and slots(self.future_idle, needs)
         return self._slots[needs]
 
