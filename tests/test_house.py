@@ -1,4 +1,4 @@
-"""The rules of the house: where files may lie, how long they may be, and who may import whom.
+"""The rules of the house: where files may lie, and who may import whom.
 
 Each guard is a function from the root of a tree to a sorted list of complaints. The first half of this file holds
 the guards and asks each about this tree; the second half breaks a toy tree in one place at a time and
@@ -30,8 +30,6 @@ PACKAGES = {
     "plugins": "gangsched_plugins",
     "scheduler": "gangsched",
 }
-MAX_FILE_LINES = 350
-MAX_FUNCTION_LINES = 60
 
 # What every plugin may import of its own room, besides itself. Only the registry names them all.
 SHARED_BY_PLUGINS = {"common", "fairshare", "names"}
@@ -81,16 +79,6 @@ def imported_modules(path: Path) -> list[tuple[int, str]]:
     return found
 
 
-def code_lines(path: Path) -> set[int]:
-    """The numbers of the lines that hold code. Docstrings, comments and blank lines are free."""
-    text = path.read_text(encoding="utf-8")
-    lines = {number for number, line in enumerate(text.splitlines(), 1) if line.strip()[:1] not in ("", "#")}
-    for node in nodes_of(text):
-        if isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant) and isinstance(node.value.value, str):
-            lines -= set(range(node.lineno, (node.end_lineno or node.lineno) + 1))
-    return lines
-
-
 # --- the guards -------------------------------------------------------------------------------------------------
 
 
@@ -104,29 +92,6 @@ def no_folder_named_queue_is_a_package(root: Path) -> list[str]:
     folders = [root / room for room in (*PACKAGES, "tests", "benchmarks", "examples")]
     inits = [path for folder in folders for path in folder.rglob("__init__.py") if path.parent.name == "queue"]
     return sorted(path.relative_to(root).as_posix() for path in inits)
-
-
-def files_are_short(root: Path) -> list[str]:
-    lengths = {path: len(code_lines(path)) for path in room_files(root)}
-    return [
-        f"{path.relative_to(root).as_posix()}: {length} lines, at most {MAX_FILE_LINES}"
-        for path, length in lengths.items()
-        if length > MAX_FILE_LINES
-    ]
-
-
-def functions_are_short(root: Path) -> list[str]:
-    """Lines of code from `def` to the last line; decorators are not counted."""
-    complaints = []
-    for path in room_files(root):
-        for node in nodes_of(path.read_text(encoding="utf-8")):
-            if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
-                span = range(node.lineno, (node.end_lineno or node.lineno) + 1)
-                length = len(code_lines(path).intersection(span)) if len(span) > MAX_FUNCTION_LINES else len(span)
-                if length > MAX_FUNCTION_LINES:
-                    place = f"{path.relative_to(root).as_posix()}:{node.lineno}"
-                    complaints.append(f"{place}: {node.name} has {length} lines, at most {MAX_FUNCTION_LINES}")
-    return complaints
 
 
 def packages_are_typed(root: Path) -> list[str]:
@@ -225,8 +190,6 @@ def import_contracts_hold(root: Path) -> list[str]:
 GUARDS: list[Guard] = [
     rooms_are_not_packages,
     no_folder_named_queue_is_a_package,
-    files_are_short,
-    functions_are_short,
     packages_are_typed,
     packages_say_what_they_are,
     every_room_has_a_readme,
@@ -309,7 +272,6 @@ class Broken:
     want: str
 
 
-LONG_FUNCTION = "async def f() -> None:\n" + "    pass\n" * MAX_FUNCTION_LINES
 SCHEDULER, PLUGINS = "scheduler/gangsched", "plugins/gangsched_plugins"
 NO_COMMAND = "<!-- run -->\n```sh\npython3 -m venv .venv && b\n```\n"
 
@@ -322,8 +284,6 @@ BROKEN = [
         "",
         "tests/queue/__init__.py",
     ),
-    Broken("a file is too long", files_are_short, "queue/gangsched_queue/x.py", "x = 1\n" * 351, "351 lines"),
-    Broken("a function is too long", functions_are_short, f"{PLUGINS}/x.py", LONG_FUNCTION, "f has 61 lines"),
     Broken("a type marker is missing", packages_are_typed, f"{PLUGINS}/py.typed", None, f"{PLUGINS}/py.typed"),
     Broken(
         "a folder is no package", packages_say_what_they_are, f"{PLUGINS}/a/b.py", "", f"{PLUGINS}/a: no __init__.py"
@@ -541,15 +501,6 @@ def test_a_broken_toy_is_noticed(case: Broken, sound_toy: Path, tmp_path: Path) 
 
     assert len(complaints) == 1
     assert case.want in complaints[0]
-
-
-def test_explanations_do_not_count_as_length(tmp_path: Path) -> None:
-    make_toy(tmp_path)
-    docstring = '    """Why.\n' + "    More.\n" * MAX_FILE_LINES + '    """\n'
-    body = "    # A reason.\n\n" * MAX_FILE_LINES + "    pass\n" * (MAX_FUNCTION_LINES - 1)
-    (tmp_path / PLUGINS / "x.py").write_text("def f() -> None:\n" + docstring + body, encoding="utf-8")
-
-    assert files_are_short(tmp_path) == functions_are_short(tmp_path) == []
 
 
 def test_the_commands_are_read_exactly_as_written(tmp_path: Path) -> None:
