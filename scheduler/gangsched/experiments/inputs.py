@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import json
 import os
+import pickle
 import shutil
 import sys
 import tempfile
@@ -21,8 +22,9 @@ from typing import Any
 from attrs import evolve, frozen
 
 from gangsched.config.plugin_loading import is_instance, plugin_registry, plugin_sources
-from gangsched.documents.errors import found
+from gangsched.documents.errors import invalid
 from gangsched.experiments.policies import Options, listed
+from gangsched.extras import missing_extra
 from gangsched.manifests.sources import STDIN, manifests_in, standard_input
 from gangsched.replay.options import TIMES, ReplayOptions, nanoseconds
 from gangsched.traces.nodes import nodes_of
@@ -30,15 +32,23 @@ from gangsched_framework.errors import GangschedError, InputError, unreadable
 
 LARGEST_FILE = 2**30
 _FILE_OPTIONS = ("trace", "nodes", "queues", "config")
-_PACKAGES = ("gangsched", "gangsched_framework", "gangsched_plugins", "gangsched_queue")
+PACKAGES = ("gangsched", "gangsched_framework", "gangsched_plugins", "gangsched_queue")
 _HERE = "<inputs>/"
+_PICKLE = "<pickle>"
+"""In packed options, ``{_PICKLE: path}`` stands for the object in that file."""
+_CALLBACKS = ("on_progress", "on_start", "on_instant")
+
+
+def is_path(value: object) -> bool:
+    return isinstance(value, str | os.PathLike)
 
 
 def _map_files(options: ReplayOptions, change: Callable[[str, Any], Any]) -> ReplayOptions:
     changed: Options = {}
     for name in _FILE_OPTIONS:
         if (value := getattr(options, name)) is not None:
-            several = name in ("config", "nodes") and isinstance(value, list | tuple)
+            is_list = isinstance(value, list | tuple)
+            several = is_list and (name == "config" or (name == "nodes" and all(map(is_path, value))))
             changed[name] = [change(name, each) for each in value] if several else change(name, value)
     return evolve(options, **changed)
 
@@ -100,7 +110,8 @@ class Packed:
                 Path(folder, name).parent.mkdir(parents=True, exist_ok=True)
                 Path(folder, name).write_bytes(zlib.decompress(blob))
             try:
-                keywords = json.loads(self.options.replace(_HERE, json.dumps(f"{folder}/")[1:-1]))
+                text = self.options.replace(_HERE, json.dumps(f"{folder}/")[1:-1])
+                keywords = json.loads(text, object_hook=_unpickled)
                 for at, instance in self.instances.items():
                     keywords["plugins"].insert(at, instance)
                 yield ReplayOptions(**keywords), folder
@@ -111,12 +122,18 @@ class Packed:
                         del sys.modules[name]
 
 
+def _unpickled(fields: dict[str, Any]) -> Any:
+    return pickle.loads(Path(fields[_PICKLE]).read_bytes()) if _PICKLE in fields else fields
+
+
 class Packer:
     """Reads each input of a sweep once. ``blobs`` holds the compressed content of each of ``Packed.files``."""
 
     def __init__(self) -> None:
         self.blobs: dict[str, bytes] = {}
         self._bundles: dict[str, tuple[str, list[str]]] = {}
+        self._pickles: dict[int, tuple[str, object]] = {}
+        """By the id of an object, its file. The object is kept too, so that no other gets its id."""
         self._code = cache(code_digest)
         self._is_shape = cache(lambda text: not os.path.exists(text) and nodes_of(text) is not None)
 
@@ -125,22 +142,55 @@ class Packer:
         files: dict[str, None] = {}
         origins = {}
 
-        def packed(option: str, value: Any) -> Any:
-            if not isinstance(value, str | os.PathLike) or (option == "nodes" and self._is_shape(str(value))):
+        def as_pickle(value: object) -> dict[str, str]:
+            name = self._pickle(value)
+            files[name] = None
+            return {_PICKLE: _HERE + name}
+
+        def as_file(option: str, value: Any) -> Any:
+            if not is_path(value):  # a table may be large, and JSON would lose the types of its cells
+                return as_pickle(value) if option in ("trace", "nodes") else value
+            if option == "nodes" and self._is_shape(str(value)):
                 return value
             name, members = self._bundle(os.fspath(value), option)
             files.update(dict.fromkeys(members))
             origins[name] = os.fspath(value)
             return _HERE + name
 
-        sent = _map_files(options, packed).keywords()
+        def as_plugin(source: type[Any] | str) -> object:
+            text = source if isinstance(source, str) else _source_of(source)
+            if text is None:
+                return as_pickle(source)
+            where, _, name = text.rpartition(":")
+            return f"{as_file('plugins', where)}:{name}" if where.endswith(".py") else text
+
+        for callback in _CALLBACKS:
+            if getattr(options, callback) is not None:
+                raise invalid("a run in another process cannot call back; use compare or replay_trace", callback)
+        sent = _map_files(options, as_file).keywords()
         sources = plugin_sources(options.plugins)
         instances = {at: each for at, each in enumerate(sources) if is_instance(each)}
-        plugins = [_plugin_text(each).rpartition(":") for each in sources if isinstance(each, str | type)]
-        sent["plugins"] = [f"{packed('plugins', at) if at.endswith('.py') else at}:{cls}" for at, _, cls in plugins]
+        sent["plugins"] = [as_plugin(each) for each in sources if isinstance(each, str | type)]
         sent |= {name: f"{nanoseconds(sent[name], name)}ns" for name in TIMES if sent.get(name) is not None}
-        text = json.dumps(sent, sort_keys=True, default=_refuse)
+        text = json.dumps(sent, sort_keys=True, default=as_pickle)
         return Packed(text, tuple(files), origins, self._code(*installed_plugins(sent["plugins"])), instances)
+
+    def _pickle(self, value: object) -> str:
+        """The name of a file that holds ``value``. It follows from the content, like the name of a bundle."""
+        if id(value) not in self._pickles:
+            what = f"class {value.__name__}" if isinstance(value, type) else f"a {type(value).__name__}"
+            try:
+                from gangsched.experiments.pickling import fingerprint, pickled
+            except ImportError:
+                raise missing_extra(f"a sweep with {what}", "sweep") from None
+            try:
+                name, content = f"{_digest(fingerprint(value))}.pickle", pickled(value)
+            except Exception as problem:  # an object's own __reduce__ may raise anything
+                fix = "open files, locks and connections inside a method, not in a global or a class attribute"
+                raise invalid(f"cannot send {what} to a worker ({problem}); create {fix}", "sweep") from problem
+            self.blobs[name] = zlib.compress(content, 1)
+            self._pickles[id(value)] = name, value
+        return self._pickles[id(value)][0]
 
     def _bundle(self, path: str, option: str) -> tuple[str, list[str]]:
         if path not in self._bundles:
@@ -173,17 +223,17 @@ def code_digest(*plugins: str) -> str:
 
 @cache
 def _own_digest() -> str:
-    roots = [Path(spec.origin).parent for spec in map(find_spec, _PACKAGES) if spec and spec.origin]
+    roots = [Path(spec.origin).parent for spec in map(find_spec, PACKAGES) if spec and spec.origin]
     source = b"".join(file.read_bytes() for root in roots for file in sorted(root.rglob("*.py")))
     return _digest(source.replace(b"\r\n", b"\n"))
 
 
-def _plugin_text(plugin: type[Any] | str) -> str:
-    if isinstance(plugin, str):
-        return plugin
-    file = getattr(sys.modules.get(plugin.__module__), "__file__", None)
-    if file is None or plugin.__module__ == "__main__" or "." in plugin.__qualname__:
-        raise found(f"class {plugin.__name__}", "a class in a file of its own, which a worker can load", "plugins")
+def _source_of(plugin: type[Any]) -> str | None:
+    """``file.py:Class`` or ``package.module:Class``. None for a class that a notebook, a script or a function made."""
+    module = sys.modules.get(plugin.__module__)
+    file = getattr(module, "__file__", None)
+    if file is None or plugin.__module__ in ("__main__", "__mp_main__") or not hasattr(module, plugin.__qualname__):
+        return None
     in_package = "." in plugin.__module__ or file.endswith("__init__.py")
     return f"{plugin.__module__ if in_package else file}:{plugin.__name__}"
 
@@ -204,10 +254,6 @@ def _read(path: str) -> bytes:
             return stream.read(size)
     except OSError as problem:
         raise InputError(path, None, unreadable(problem)) from None
-
-
-def _refuse(value: object) -> object:
-    raise found(f"a {type(value).__name__}", "paths and plain values, which can be sent to a worker", "sweep")
 
 
 def _digest(content: bytes) -> str:

@@ -3,25 +3,24 @@
 from __future__ import annotations
 
 import json
-import math
 import os
 import tempfile
 import threading
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Generator, Iterable, Iterator, Mapping
 from contextlib import closing
 from functools import cached_property
-from itertools import product
 from pathlib import Path
 from typing import Any, Unpack
 
-from attrs import evolve
+from attrs import evolve, frozen
 
 from gangsched.documents.columns import columns
-from gangsched.documents.errors import found, invalid
+from gangsched.documents.errors import invalid
 from gangsched.documents.writing import write_whole
 from gangsched.experiments.comparison import process_count, replay_with_shares
-from gangsched.experiments.inputs import Packed, Packer, code_digest, installed_plugins, rereadable
+from gangsched.experiments.grid import Point, grid
+from gangsched.experiments.inputs import Packed, Packer, code_digest, installed_plugins, is_path, rereadable
 from gangsched.experiments.intervals import mean_interval
 from gangsched.experiments.metrics import (
     METRICS,
@@ -35,16 +34,14 @@ from gangsched.experiments.metrics import (
     size_unit,
     waits_by_size,
 )
-from gangsched.experiments.policies import Policies, listed, named_policies
+from gangsched.experiments.policies import Policies, named_policies
 from gangsched.experiments.workers import in_processes, on_dask
 from gangsched.replay.options import File, ReplayKeywords, ReplayOptions, lists_options, merge_options
 from gangsched.replay.result_tables import Row
 from gangsched.traces.complaints import WARNING, Complaints
 from gangsched.traces.formats import open_trace
-from gangsched.traces.tables.variation import Variation
 from gangsched_framework.errors import GangschedError
 
-MOST_RUNS = 100_000
 AXES = ("trace", "policy", "nodes", "load")
 TABLE_COLUMNS = (*AXES, "metric", "n", "mean", "ci_low", "ci_high")
 
@@ -56,7 +53,6 @@ _HEADLINES = {
     "memory_utilisation_until_last_arrival": "MEMORY USE",
     "never_placed": "UNPLACED",
 }
-_VARIED = ("trace", "nodes", "load", "seed")
 _NOT_METRICS = (*AXES, "seed", "error", "decisions_hash")
 _ONE_AT_A_TIME = threading.Lock()
 """The threads of a Dask worker share sys.modules, and would gain nothing under the GIL."""
@@ -110,8 +106,8 @@ def _with_interval(row: Row | None) -> str:
 
 @lists_options
 def sweep(
-    traces: File | Iterable[File] | None = None,
-    nodes: File | Iterable[File] | None = None,
+    traces: File | Iterable[Any] | None = None,
+    nodes: File | Iterable[Any] | None = None,
     *,
     policies: Policies | None = None,
     loads: float | Iterable[float] = 1,
@@ -124,74 +120,83 @@ def sweep(
 ) -> Sweep:
     """Replay every combination (docs/compare.md). ``seeds=5`` means 1 to 5.
 
+    ``traces`` and ``nodes`` each take what ``replay_trace`` takes, a list of those, or a dict that names them.
     ``options`` and the keywords of ``replay_trace`` apply to every run. Without ``policies``, ``policy`` runs.
     Raises GangschedError for bad arguments and missing files. A run that fails is listed in ``Sweep.failures``.
     """
     options = merge_options(sweep, options, keywords)
-    tell, clusters = options.note, [options.nodes] if nodes is None and options.nodes is not None else nodes
-    named, processes = named_policies(policies, evolve(options, trace=None, nodes=None)), process_count(processes)
-    if clash := [name for each in named.values() for name in (*_VARIED, "out") if name in each.keywords()]:
-        raise invalid(f"remove the option {clash[0]}; use the arguments traces, nodes, loads, seeds and cache", "sweep")
-    grid = _grid(options.trace if traces is None else traces, list(named), clusters, loads, seeds)
-    packer = Packer()
-    with rereadable([evolve(named[run["policy"]], **{name: run[name] for name in _VARIED}) for run in grid]) as every:
-        packed = [packer.pack(each) for each in every]
-        _check_headers(every)
+    named = named_policies(policies, evolve(options, trace=None, nodes=None))
+    processes = process_count(processes)
+    traces = options.trace if traces is None else traces
+    nodes = options.nodes if nodes is None else nodes
+    runs, blobs = _packed_runs(grid(traces, named, nodes, loads, seeds))
+
     store = _Cache(cache)
-    results = {each.key: result for each in packed if (result := store.read(each.key)) is not None}
-    reused = sum(each.key in results for each in packed)
-    todo = list(
-        {each.key: (run, each) for run, each in zip(grid, packed, strict=True) if each.key not in results}.values()
-    )
-    tell(f"runs: {len(grid):,}" + (f", of which {reused:,} are already in {cache}" if cache else ""))
-    progress = _Progress(len(todo), tell)
+    results = {run.key: result for run in runs if (result := store.read(run.key)) is not None}
+    reused = sum(run.key in results for run in runs)
+    missing = list({run.key: run for run in runs if run.key not in results}.values())  # equal runs are replayed once
+    options.note(f"runs: {len(runs):,}" + (f", of which {reused:,} are already in {cache}" if cache else ""))
+    progress = _Progress(len(missing), options.note)
     for result in results.values():
         progress.tell_notes(result)
-    tasks = [(each, *(packer.blobs[file] for file in each.files)) for _, each in todo]
-    outcomes = on_dask(_run, tasks, scheduler, tell) if scheduler and tasks else in_processes(_run, tasks, processes)
-    with closing(outcomes):
-        for index, outcome in outcomes:
-            run, key = todo[index][0], todo[index][1].key
-            if isinstance(outcome, Exception):
-                error = str(outcome) if isinstance(outcome, GangschedError) else f"{type(outcome).__name__}: {outcome}"
-                results[key] = {"notes": [], "row": {"error": error, "decisions_hash": None}}
-            else:
-                results[key] = outcome
-                if not todo[index][1].instances:
-                    store.write(key, outcome)
-            progress.ended(run, results[key])
-    notes = (note.strip() for each in packed for note in results[each.key]["notes"])
-    warnings = (note.removeprefix(WARNING) for note in notes if note.startswith(WARNING))
-    return Sweep([run | results[each.key]["row"] for run, each in zip(grid, packed, strict=True)], reused, warnings)
+
+    with closing(_replay_all(missing, blobs, processes, scheduler, options.note)) as finished:
+        for run, result in finished:
+            results[run.key] = result
+            if result["row"]["error"] is None and not run.packed.instances:
+                store.write(run.key, result)
+            progress.ended(run.labels, result)
+
+    rows = [run.labels | results[run.key]["row"] for run in runs]
+    return Sweep(rows, reused, _warnings(results[run.key] for run in runs))
 
 
-def _grid(traces: Any, policies: list[str], nodes: Any, loads: Any, seeds: Any) -> list[Row]:
-    is_frame = hasattr(traces, "columns")  # a DataFrame iterates over its column names
-    traces, nodes = listed(traces), listed(nodes)
-    if is_frame or not all(isinstance(each, str | os.PathLike) for each in traces + nodes):
-        raise found("rows or objects", "paths of traces, and paths or COUNTxSHAPE for nodes", "sweep")
-    if seeds is not None and not isinstance(seeds, Iterable):
-        seeds = range(1, (Variation(seed=seeds).seed or 0) + 1)[: MOST_RUNS + 1]
-    axes: list[list[Any]] = [
-        [*map(os.fspath, traces)],
-        policies,
-        [*map(os.fspath, nodes)] or [None],
-        [Variation(load=load).load for load in listed(loads)],
-        [Variation(seed=seed).seed for seed in listed(seeds)] or [None],
-    ]
-    distinct = [dict.fromkeys(axis) for axis in axes]  # a repeated value would narrow the intervals
-    count = math.prod(map(len, distinct))
-    if not 1 <= count <= MOST_RUNS:
-        raise found("too many runs" if count else "no run", f"1 to {MOST_RUNS:,}", "sweep")
-    return [dict(zip((*AXES, "seed"), values, strict=True)) for values in product(*distinct)]
+@frozen
+class _Run:
+    """A point of the grid, ready to be sent to a worker. ``key`` names its result, in the cache too."""
+
+    labels: Row
+    packed: Packed
+    key: str
+
+
+def _packed_runs(points: list[Point]) -> tuple[list[_Run], dict[str, bytes]]:
+    """The runs, and the content of the files that they name. Raises GangschedError for an input that is no good."""
+    packer = Packer()
+    with rereadable([point.options for point in points]) as every:
+        packed = [packer.pack(options) for options in every]
+        _check_headers(every)
+    return [_Run(point.labels, each, each.key) for point, each in zip(points, packed, strict=True)], packer.blobs
 
 
 def _check_headers(runs: Iterable[ReplayOptions]) -> None:
     """Read each trace's header once, so that a bad one or wrong ``columns`` stop the sweep before any run."""
-    readings = [(str(run.trace), run.format, run.columns, run.lenient) for run in runs]
-    for trace, known, names, lenient in {repr(each): each for each in readings}.values():
-        complaints = Complaints(trace, lenient=bool(lenient))
-        open_trace(complaints, None if known == "auto" else known, columns=names)
+    readings = {(id(run.trace), run.format, repr(run.columns), run.lenient): run for run in runs}
+    for run in readings.values():
+        name, rows = (str(run.trace), None) if is_path(run.trace) else ("<rows>", run.trace)
+        complaints = Complaints(name, lenient=bool(run.lenient))
+        open_trace(complaints, None if run.format == "auto" else run.format, columns=run.columns, rows=rows)
+
+
+def _replay_all(
+    runs: list[_Run], blobs: Mapping[str, bytes], processes: int, scheduler: str | None, tell: Callable[[str], None]
+) -> Generator[tuple[_Run, Row], None, None]:
+    """Each run with its result, as it ends. Closing the generator stops the others."""
+    tasks = [(run.packed, *(blobs[file] for file in run.packed.files)) for run in runs]
+    outcomes = on_dask(_run, tasks, scheduler, tell) if scheduler and tasks else in_processes(_run, tasks, processes)
+    with closing(outcomes):
+        for index, outcome in outcomes:
+            yield runs[index], _failure(outcome) if isinstance(outcome, Exception) else outcome
+
+
+def _failure(problem: Exception) -> Row:
+    error = str(problem) if isinstance(problem, GangschedError) else f"{type(problem).__name__}: {problem}"
+    return {"notes": [], "row": {"error": error, "decisions_hash": None}}
+
+
+def _warnings(results: Iterable[Row]) -> Iterator[str]:
+    notes = (note.strip() for result in results for note in result["notes"])
+    return (note.removeprefix(WARNING) for note in notes if note.startswith(WARNING))
 
 
 def _run(packed: Packed, *blobs: bytes) -> Row:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 import multiprocessing
 import os
+import pickle
 import signal
 import threading
 import time
@@ -45,7 +46,8 @@ def in_processes(function: Callable[..., Result], tasks: Sequence[tuple[Any, ...
             while pending and len(running) < processes:
                 index, task = pending.popleft()
                 receiver, sender = multiprocessing.Pipe(duplex=False)
-                process = multiprocessing.Process(target=_serve, args=(sender, function, task), daemon=True)
+                arguments = (sender, function, _Task(task))
+                process = multiprocessing.Process(target=_serve, args=arguments, daemon=True)
                 process.start()
                 sender.close()
                 running[receiver] = index, process
@@ -57,6 +59,17 @@ def in_processes(function: Callable[..., Result], tasks: Sequence[tuple[Any, ...
             process.kill()
             process.join()
             receiver.close()
+
+
+class _Task(tuple[Any, ...]):
+    """The arguments of a task. Where processes do not fork, plain pickle would lose the classes of a notebook."""
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        try:
+            import cloudpickle  # type: ignore[import-untyped]
+        except ImportError:
+            return tuple, (tuple(self),)
+        return pickle.loads, (cloudpickle.dumps(tuple(self)),)
 
 
 def _receive(receiver: Any, process: multiprocessing.Process) -> Any:

@@ -13,6 +13,7 @@ import pytest
 from gangsched import ReplayOptions, replay_trace, sweep
 from gangsched.experiments.intervals import critical_t, mean_interval
 from tests.scheduler.cli.command import gangsched, gangsched_json
+from tests.scheduler.experiments.test_sweep_objects import notebook
 
 PLUGINS = """
 import os, pathlib, time
@@ -148,6 +149,8 @@ def test_dask_survives_a_killed_worker_and_needs_no_shared_disk(dask, tmp_path):
     address = json.loads(wait_for(lambda: contact.exists() and contact.read_text()))["address"]
     with Client(address) as client:
         client.wait_for_workers(2, timeout=120)
+
+    assert notebook(scheduler=address) == [0, 1]
 
     running = ThreadPoolExecutor(1).submit(sweep, **grid, scheduler=address)
     (marker,) = wait_for(lambda: list(tmp_path.glob("hanging/*")))

@@ -1,0 +1,85 @@
+"""The runs of a sweep: every combination of traces, policies, clusters, loads and seeds."""
+
+from __future__ import annotations
+
+import math
+import os
+from collections.abc import Iterable, Mapping
+from itertools import product
+from typing import Any
+
+from attrs import evolve, frozen
+
+from gangsched.documents.errors import found, invalid
+from gangsched.experiments.inputs import is_path
+from gangsched.experiments.policies import listed
+from gangsched.replay.options import ReplayOptions
+from gangsched.replay.result_tables import Row
+from gangsched.traces.tables.variation import Variation
+from gangsched_framework.objects import Node
+
+MOST_RUNS = 100_000
+_SET_BY_SWEEP = ("trace", "nodes", "load", "seed", "out")
+_MANIFEST_KEYS = ("apiVersion", "metadata", "items")
+
+
+@frozen
+class Point:
+    """One run of the grid. ``labels`` are the first columns of its row."""
+
+    labels: Row
+    options: ReplayOptions
+
+
+def grid(traces: Any, policies: Mapping[str, ReplayOptions], nodes: Any, loads: Any, seeds: Any) -> list[Point]:
+    """Raises InputError."""
+    for options in policies.values():
+        if clash := [name for name in _SET_BY_SWEEP if name in options.keywords()]:
+            fix = "use the arguments traces, nodes, loads, seeds and cache"
+            raise invalid(f"remove the option {clash[0]}; {fix}", "sweep")
+    trace_of = _by_name(traces, "trace")
+    nodes_of = _by_name(nodes, "nodes") or {None: None}
+    distinct_loads = dict.fromkeys(Variation(load=load).load for load in listed(loads))
+    axes: list[Any] = [trace_of, policies, nodes_of, distinct_loads, _distinct_seeds(seeds)]
+    count = math.prod(map(len, axes))
+    if not 1 <= count <= MOST_RUNS:
+        raise found("too many runs" if count else "no run", f"1 to {MOST_RUNS:,}", "sweep")
+    return [
+        Point(
+            labels={"trace": trace, "policy": policy, "nodes": cluster, "load": load, "seed": seed},
+            options=evolve(policies[policy], trace=trace_of[trace], nodes=nodes_of[cluster], load=load, seed=seed),
+        )
+        for trace, policy, cluster, load, seed in product(*axes)
+    ]
+
+
+def _distinct_seeds(seeds: Any) -> list[int | None]:
+    """A repeated seed would narrow the intervals."""
+    if seeds is not None and not isinstance(seeds, Iterable):
+        last = Variation(seed=seeds).seed or 0
+        seeds = range(1, min(last, MOST_RUNS + 1) + 1)
+    return list(dict.fromkeys(Variation(seed=seed).seed for seed in listed(seeds))) or [None]
+
+
+def _by_name(given: Any, kind: str) -> dict[str | None, Any]:
+    """The traces or clusters of an argument that holds one, a list of them, or a dict that names them."""
+    if isinstance(given, Mapping) and given.keys().isdisjoint(_MANIFEST_KEYS) and all(map(_is_whole, given.values())):
+        return {str(name): each for name, each in given.items()}
+    is_table = hasattr(given, "itertuples") or getattr(getattr(given, "dtype", None), "names", None)
+    inputs = [given] if is_table or isinstance(given, Mapping) else listed(given)
+    if not is_table and not isinstance(given, Mapping) and not all(map(_is_whole, inputs)):
+        inputs = [inputs]  # the rows or objects of one input
+    named: dict[str | None, Any] = {}
+    for number, each in enumerate(inputs, start=1):
+        if is_path(each):
+            named[os.fspath(each)] = os.fspath(each)
+        else:
+            named[f"<{kind} {number}>"] = each
+    return named
+
+
+def _is_whole(value: object) -> bool:
+    """Whether ``value`` is a whole trace or cluster, as opposed to a row or a column of one."""
+    if isinstance(value, list | tuple):
+        return bool(value) and isinstance(value[0], Mapping | list | tuple | Node)
+    return is_path(value) or hasattr(value, "itertuples")

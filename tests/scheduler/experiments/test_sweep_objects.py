@@ -1,0 +1,132 @@
+"""Sweeps of what no file holds: DataFrames, rows, and the plugin classes of a notebook."""
+
+import json
+import os
+import subprocess
+import sys
+import threading
+from collections import namedtuple
+from pathlib import Path
+
+import pandas as pd
+import pytest
+
+from gangsched import GangschedError, compare, sweep
+
+pytestmark = pytest.mark.usefixtures("jobs_csv")
+
+CELL = """
+import dataclasses, json, multiprocessing
+import pandas as pd
+import helper
+from gangsched import sweep
+from gangsched_framework.status import unresolvable
+
+CLOSED = {{"node-7", "node-8", {closed!r}}}
+
+@dataclasses.dataclass
+class Closes:
+    reason: str = "closed"
+
+    def filter(self, state, pod, node):
+        if node.name in {{"a", "b", "c"}} or helper.closes(node.name) or node.name {test} CLOSED:
+            return unresolvable(self.reason)
+
+multiprocessing.set_start_method("spawn")
+swept = sweep(pd.read_csv("jobs.csv"), "2x8gpu", policies="fifo", plugins=[Closes], **{keywords!r})
+assert not swept.failures, swept.failures
+print(json.dumps([swept.reused, swept.runs[0]["never_placed"]]))
+"""
+
+
+def notebook(closed="node-1", test="in", helper="False", hash_seed=0, **keywords):
+    """Runs a cell in a new kernel. Returns the runs that were reused, and the jobs that were never placed."""
+    Path("helper.py").write_text(f"def closes(name):\n    return {helper}\n")
+    cell = CELL.format(closed=closed, test=test, keywords=keywords)
+    kernel = f"import os; exec(compile({cell!r}, f'ipykernel_{{os.getpid()}}/1.py', 'exec'))"
+    environment = {**os.environ, "PYTHONHASHSEED": str(hash_seed)}
+    done = subprocess.run([sys.executable, "-B", "-c", kernel], env=environment, stdout=subprocess.PIPE, check=True)
+    return json.loads(done.stdout)
+
+
+def test_a_notebooks_class_reaches_a_new_process_and_its_runs_survive_a_restart():
+    assert notebook(cache="cache") == [0, 1]
+    assert notebook(cache="cache", hash_seed=1) == [1, 1]
+
+
+@pytest.mark.slow
+def test_the_cache_follows_the_code_the_globals_and_the_modules_of_a_notebook():
+    assert notebook(cache="cache", closed="node-9") == [0, 0]
+    assert notebook(cache="cache", closed="node-1") == [0, 1]
+    assert notebook(cache="cache", closed="node-9", test="not in") == [0, 4]
+    assert notebook(cache="cache", closed="node-9", helper="name == 'node-2'") == [0, 1]
+
+
+def test_the_cache_follows_a_class_that_is_defined_again():
+    def run(test, closed):
+        cell = {"__name__": "__main__", "CLOSED": closed}
+        method = f"def filter(self, state, pod, node): return unresolvable('no') if node.name {test} CLOSED else None"
+        exec(f"from gangsched_framework.status import unresolvable\nclass Closes:\n    {method}", cell)
+        swept = sweep("jobs.csv", "2x8gpu", policies="fifo", plugins=[cell["Closes"]], cache="cache")
+        return swept.reused, swept.runs[0]["never_placed"]
+
+    runs = [run("==", "node-9"), run("==", "node-9"), run("!=", "node-9"), run("==", "node-1")]
+    assert runs == [(0, 0), (1, 0), (0, 4), (0, 1)]
+
+
+def test_the_cache_follows_the_content_of_a_dataframe():
+    def run(frame):
+        swept = sweep(frame, "2x8gpu", policies="fifo", cache="cache")
+        return swept.reused, swept.runs[0]["never_placed"]
+
+    jobs = pd.read_csv("jobs.csv")
+    assert [run(jobs), run(pd.read_csv("jobs.csv"))] == [(0, 0), (1, 0)]
+    jobs.loc[0, "gpus"] = 32
+    assert run(jobs) == (0, 1)
+
+
+ROWS = [["submit", "duration", "gpus"], [0, 100, 8], [1, 10, 8]]
+FRAME = pd.DataFrame(ROWS[1:], columns=ROWS[0])
+TABLES = [
+    FRAME,
+    ROWS,
+    FRAME.to_dict("records"),
+    FRAME.to_dict("list"),
+    FRAME.to_records(index=False),
+    [namedtuple("Job", ROWS[0])(*row) for row in ROWS[1:]],
+]
+NODE = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n"}}
+NODE["status"] = {"allocatable": {"nvidia.com/gpu": 8, "pods": 9}}
+CLUSTERS = [
+    pd.DataFrame({"name": ["n"], "gpus": [8]}),
+    [{"name": "n", "gpus": 8}],
+    [["name", "gpus"], ["n", 8]],
+    [NODE],
+    NODE,
+    {"apiVersion": "v1", "kind": "List", "items": [NODE]},
+]
+
+
+@pytest.mark.parametrize("trace, nodes", list(zip(TABLES, CLUSTERS, strict=True)))
+def test_sweep_takes_each_table_that_compare_takes(trace, nodes):
+    (run,) = sweep(trace, nodes, policies="fifo").runs
+    assert (run["trace"], run["nodes"], run["wait_max"]) == ("<trace 1>", "<nodes 1>", 99)
+    assert run["decisions_hash"] == compare(trace, nodes, policies="fifo").table[0]["decisions_hash"]
+
+
+def test_several_tables_are_numbered_or_named():
+    runs = sweep([FRAME, "jobs.csv", ROWS[:2]], {"one": CLUSTERS[0], "two": "2x8gpu"}, policies="fifo").runs
+    assert [(run["trace"], run["jobs"]) for run in runs[::2]] == [("<trace 1>", 2), ("jobs.csv", 4), ("<trace 3>", 1)]
+    assert [(run["nodes"], run["wait_max"]) for run in runs[:2]] == [("one", 99), ("two", 0)]
+
+
+def test_what_cannot_reach_a_worker_stops_the_sweep_before_it_starts():
+    class Locks:
+        lock = threading.Lock()
+
+    with pytest.raises(GangschedError, match=r"cannot send class Locks to a worker .*lock"):
+        sweep(FRAME, "1x8gpu", plugins=[Locks])
+    with pytest.raises(GangschedError, match="on_start: a run in another process cannot call back"):
+        sweep(FRAME, "1x8gpu", on_start=print)
+    with pytest.raises(GangschedError, match="<rows>"):
+        sweep(FRAME.drop(columns="duration"), "1x8gpu")
