@@ -499,10 +499,10 @@ MUTATIONS: tuple[Mutation, ...] = (
         "        self.world.delete_pod(pod)\n        if self._responsible(pod):\n            self.queue.delete(pod)",
     ),
     _engine(
-        "scheduler",
+        "kube/binding_cycle",
         "a failed binding wakes nobody",
-        "        self.queue.move_all(ClusterEvent(Resource.ASSIGNED_POD, Action.DELETE), freed, None, _all_but(pod))\n",
-        "",
+        "lambda other: other.uid != pod.uid",
+        "lambda other: False",
     ),
     # --- the algorithm ----------------------------------------------------------------------------------------------
     _engine(
@@ -607,14 +607,14 @@ MUTATIONS: tuple[Mutation, ...] = (
     _engine(
         "kube/group_cycle",
         "a cycle without pods does not end in the queue",
-        "            self.tools.queue.add_attempted(self.entity, SUCCESS)\n",
-        "",
+        "self.context.queue.add_attempted(self.entity, SUCCESS)",
+        "pass",
     ),
     _engine(
         "kube/group_cycle",
         "what a refused root reserved meets the post-filter",
-        "transaction.revert(START)\n        evaluated =",
-        "pass\n        evaluated =",
+        "attempt.transaction.revert(START)\n        results =",
+        "pass\n        results =",
     ),
     _engine(
         "accel/accelerators",
@@ -735,12 +735,12 @@ MUTATIONS: tuple[Mutation, ...] = (
         "        state.placement = None",
         "        pass",
     ),
-    _engine("scheduler", "nobody hears of a binding", "if self._hears_of_bindings:", "if False:"),
+    _engine("kube/binding_cycle", "nobody hears of a binding", "if self._has_post_bind:", "if False:"),
     _engine(
-        "scheduler",
+        "kube/binding_cycle",
         "a failed binding returns what a cycle under way has said",
-        "self._outbox.take_after(before)",
-        "self._outbox.take()",
+        "context.outbox.take_after(before)",
+        "context.outbox.take()",
     ),
     _engine(
         "kube/requeue",

@@ -19,10 +19,11 @@ from gangsched.engine.accel.retries.skipper import RetrySkipper
 from gangsched.engine.accel.retries.skipping import SkippingRetries
 from gangsched.engine.cluster.handle import EngineClock, EngineHandle
 from gangsched.engine.cluster.world import World
+from gangsched.engine.kube.binding_cycle import BindingCycle
+from gangsched.engine.kube.context import CycleContext
 from gangsched.engine.kube.event_handlers import EventHandlers
 from gangsched.engine.kube.requeue import Submitter
 from gangsched.engine.kube.retries import Retries
-from gangsched.engine.kube.tools import Tools
 from gangsched.engine.model.outbox import Outbox
 from gangsched.engine.model.settings import BASE_GATES, Settings
 from gangsched.engine.model.stage_log import StageLog
@@ -30,6 +31,7 @@ from gangsched.engine.model.trace import Tracer
 from gangsched.engine.placing.commit import Committer
 from gangsched.engine.placing.pod_algorithm import PodAlgorithm
 from gangsched.engine.placing.seam import ORACLE
+from gangsched.engine.sessions import Sessions
 from gangsched.engine.slow_paths import unrepeatable
 from gangsched_framework.backfill import BackfillPlugin
 from gangsched_framework.errors import ConfigurationError
@@ -50,16 +52,16 @@ if TYPE_CHECKING:
 
 @frozen(eq=False)
 class Parts:
-    """What a ``Scheduler`` is made of. ``tools`` holds the parts that a cycle uses."""
+    """What a ``Scheduler`` is made of. ``context`` holds the parts that a cycle uses."""
 
     clock: EngineClock | WatchedClock
     handle: EngineHandle
     events: EventHandlers
-    tools: Tools
+    bindings: BindingCycle
+    context: CycleContext
     accelerators: Accelerators | None
     retries: Retries
-    sessions: Callable[[VolcanoConfig], VolcanoScheduler] | None
-    """Builds Volcano. None if it is not wanted, a kube profile has its name, or its plugins are missing."""
+    sessions: Sessions
 
 
 def wire(
@@ -68,7 +70,8 @@ def wire(
     settings: Settings,
     feature_gates: Mapping[str, bool],
     give_up: Callable[[BaseException], None],
-    serves_volcano: bool,
+    volcano: VolcanoConfig | None,
+    default_volcano: bool,
 ) -> Parts:
     """Build an empty scheduler. Raises ConfigurationError if a profile cannot be built."""
     gates = {**BASE_GATES, **feature_gates}
@@ -76,7 +79,8 @@ def wire(
     clock = WatchedClock() if any(map(registry.is_third_party, sorts)) else EngineClock()
     outbox = Outbox()
     names = {profile.scheduler_name for profile in profiles}
-    has_sessions = serves_volcano and VOLCANO not in names and bool(registry.session_plugins)
+    wants_volcano = default_volcano or volcano is not None
+    has_sessions = wants_volcano and VOLCANO not in names and bool(registry.session_plugins)
     world = _world(names | {VOLCANO} if has_sessions else names, settings, gates)
     upstream = settings.node_order == "upstream"
     snapshot = Snapshot(world.table, world.forest, node_order.upstream if upstream else node_order.by_name, world.store)
@@ -88,7 +92,7 @@ def wire(
     algorithm = PodAlgorithm(snapshot, world.nominator, upstream)
     accelerators = None if settings.oracle else _accelerators(handle, algorithm, settings, queue, outbox)
     committer = Committer(world, clock, outbox)
-    tools = Tools(
+    context = CycleContext(
         world,
         snapshot,
         queue,
@@ -103,9 +107,10 @@ def wire(
         accelerators or ORACLE,
         policy_gate=gates.get("PodGroupPreemptionPolicy", False),
     )
-    sessions = partial(_volcano, registry, handle) if has_sessions else None
-    retries = _retries(tools, registry, None if accelerators is None else accelerators.skipper)
-    return Parts(clock, handle, EventHandlers(world, queue, handle.frameworks), tools, accelerators, retries, sessions)
+    retries = _retries(context, registry, None if accelerators is None else accelerators.skipper)
+    events = EventHandlers(world, queue, handle.frameworks)
+    sessions = Sessions(partial(_volcano, registry, handle) if has_sessions else None, volcano, context.log)
+    return Parts(clock, handle, events, BindingCycle(context, events), context, accelerators, retries, sessions)
 
 
 def _volcano(registry: Registry, handle: EngineHandle, config: VolcanoConfig) -> VolcanoScheduler:
@@ -168,14 +173,16 @@ def _accelerators(
     return Accelerators(handle.tracer, search, boards, memo, skipper)
 
 
-def _retries(tools: Tools, registry: Registry, skipper: RetrySkipper | None) -> Retries:
-    queue = tools.queue
+def _retries(context: CycleContext, registry: Registry, skipper: RetrySkipper | None) -> Retries:
+    queue = context.queue
     if skipper is None:
         return Retries(queue)
     repeats = None
-    if queue.settings.pop_from_backoff and not any(unrepeatable(each, registry) for each in tools.frameworks.values()):
+    if queue.settings.pop_from_backoff and not any(
+        unrepeatable(each, registry) for each in context.frameworks.values()
+    ):
         repeats = RepeatedFailures(queue, skipper)
-    return SkippingRetries(queue, tools.algorithm, tools.outbox, skipper, repeats)
+    return SkippingRetries(queue, context.algorithm, context.outbox, skipper, repeats)
 
 
 def _retry_skipper(

@@ -1,27 +1,42 @@
-"""A cycle in the hands of a host, who walks it stage by stage."""
+"""Lets a host run a cycle in two calls, ``decide`` and ``submit``, and deliver events in between."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import Literal, TypeVar
+from typing import Any, Literal, Protocol, TypeVar
 
 from attrs import define
 
 from gangsched.engine.cluster.handle import EngineHandle
 from gangsched.engine.cluster.world import World
-from gangsched.engine.kube.group_cycle import GroupCycle
+from gangsched.engine.kube.group_cycle import Evaluated, GroupCycle, KnownFailure
 from gangsched.engine.kube.pod_cycle import PodCycle
 from gangsched.engine.model.report import CycleReport
+from gangsched.engine.model.results import PodOutcome
 from gangsched.engine.model.trace import Tracer, TraceStep
 from gangsched.engine.placing.pod_algorithm import PodAlgorithm
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.infos import PoppedEntity, PoppedPodGroupInfo, QueuedPodInfo
 
 T = TypeVar("T")
-AnyCycle = PodCycle | GroupCycle
-CYCLES: Mapping[type, Callable[..., AnyCycle]] = {QueuedPodInfo: PodCycle, PoppedPodGroupInfo: GroupCycle}
-"""What is popped -> the straight line it goes; made of tools, the entity, the cycle's number and time."""
 Stage = Literal["popped", "decided", "submitted", "broken off"]
+
+
+class EntityCycle(Protocol):
+    """A ``PodCycle`` or a ``GroupCycle``. Each one's ``submit`` takes what its own ``decide`` returned."""
+
+    @property
+    def entity(self) -> PoppedEntity: ...
+
+    def decide(self) -> Any: ...
+
+    def submit(self, outcome: Any) -> CycleReport: ...
+
+    def rehearse(self) -> None: ...
+
+
+CYCLES: Mapping[type, Callable[..., EntityCycle]] = {QueuedPodInfo: PodCycle, PoppedPodGroupInfo: GroupCycle}
+"""The cycle class for each type of popped entity."""
 
 
 @define(eq=False)
@@ -31,10 +46,11 @@ class Cycle:
     You may deliver events before and between the calls. After an exception inside one, the core refuses all calls.
     """
 
-    _cycle: AnyCycle
+    _cycle: EntityCycle
     _world: World
     _give_up: Callable[[BaseException], None]
     _stage: Stage = "popped"
+    _outcome: object = None  # from ``decide``, for ``submit``
 
     @property
     def entity(self) -> PoppedEntity:
@@ -51,16 +67,18 @@ class Cycle:
 
     def decide(self) -> bool:
         """Choose the nodes. Returns False if the cycle ends early; you must still call ``submit``."""
-        decided = self._walk("decide", "popped", "decided", self._cycle.decide)
-        if self._cycle.holds:
-            self._world.hold()  # its submit lets go
-        return decided
+        outcome = self._outcome = self._run_stage("decide", "popped", "decided", self._cycle.decide)
+        if isinstance(outcome, PodOutcome | Evaluated):
+            # The algorithm ran, so the node table must stay as it saw it. Submit releases the held-back changes.
+            self._world.hold()
+            return True
+        return isinstance(outcome, KnownFailure)
 
     def submit(self) -> CycleReport:
         """End the cycle: preempt if needed, emit the decisions, and requeue the pods that got no node."""
-        return self._walk("submit", "decided", "submitted", self._cycle.submit)
+        return self._run_stage("submit", "decided", "submitted", lambda: self._cycle.submit(self._outcome))
 
-    def _walk(self, call: str, at: Stage, then: Stage, step: Callable[[], T]) -> T:
+    def _run_stage(self, call: str, at: Stage, then: Stage, step: Callable[[], T]) -> T:
         if self._stage != at:
             raise GangschedError(f"{call}: {self}; call {call}() only when it is {at}")
         self._stage = "broken off"
@@ -73,12 +91,17 @@ class Cycle:
         return done
 
 
-def rehearse(cycle: AnyCycle, tracer: Tracer, handle: EngineHandle, algorithm: PodAlgorithm) -> tuple[TraceStep, ...]:
-    """Every step of the cycle up to the submit, traced; nothing of it stays."""
-    traced, start = tracer.on, algorithm.next_start
+def rehearse(
+    cycle: EntityCycle, tracer: Tracer, handle: EngineHandle, algorithm: PodAlgorithm
+) -> tuple[TraceStep, ...]:
+    """Run the cycle up to its submit with tracing on, revert it, and return the trace."""
+    was_tracing = tracer.on
+    next_start = algorithm.next_start
     tracer.on = handle.rehearsal = True
     try:
         cycle.rehearse()
     finally:
-        tracer.on, handle.rehearsal, algorithm.next_start = traced, False, start
+        tracer.on = was_tracing
+        handle.rehearsal = False
+        algorithm.next_start = next_start
     return tracer.take()

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from gangsched.engine.kube.child_order import arranged
+from gangsched.engine.kube.context import CycleContext
 from gangsched.engine.kube.reconcile import TreeError, validate
-from gangsched.engine.kube.tools import Tools
 from gangsched.engine.model.results import GroupResult, PodOutcome
 from gangsched.engine.placing.transaction import START
 from gangsched_framework.cycle_state import PodGroupCycleState
@@ -15,32 +15,32 @@ Evaluation = GroupResult | PodOutcome | TreeError | None
 """None for an entity that is gated or not in the queue."""
 
 
-def evaluate(tools: Tools, key: EntityKey) -> Evaluation:
-    entity = tools.queue.rehearsed(key)
+def evaluate(context: CycleContext, key: EntityKey) -> Evaluation:
+    entity = context.queue.rehearsed(key)
     if entity is None:
         return None
-    tools.snapshot.refresh()
-    traced, start, tools.trace.on = tools.trace.on, tools.algorithm.next_start, False
+    context.snapshot.refresh()
+    traced, start, context.trace.on = context.trace.on, context.algorithm.next_start, False
     try:
-        return _place_and_revert(tools, entity)
+        return _place_and_revert(context, entity)
     except TreeError as problem:
         return problem
     finally:
-        tools.trace.on, tools.algorithm.next_start = traced, start
+        context.trace.on, context.algorithm.next_start = traced, start
 
 
-def _place_and_revert(tools: Tools, entity: PoppedEntity) -> Evaluation:
+def _place_and_revert(context: CycleContext, entity: PoppedEntity) -> Evaluation:
     result: Evaluation
     if isinstance(entity, QueuedPodInfo):
         name = entity.pod.scheduler_name
-        result = tools.transactions[name].place((entity,))[0]
+        result = context.transactions[name].place(entity)
     else:
         leaves = {leaf: [info for info in infos if not info.pod.deleting] for leaf, infos in entity.leaves.items()}
         pods = [info.pod for infos in leaves.values() for info in infos]
         if not pods:
             return None
-        name = validate(entity.tree, pods, tools.world.forest, tools.frameworks, tools.policy_gate)
-        tree = arranged(entity.tree, leaves, tools.groups.child_order, tools.world.table)
-        result = tools.trees[name].run_root(tree, leaves, PodGroupCycleState())
-    tools.transactions[name].revert(START)
+        name = validate(entity.tree, pods, context.world.forest, context.frameworks, context.policy_gate)
+        tree = arranged(entity.tree, leaves, context.groups.child_order, context.world.table)
+        result = context.trees[name].run_root(tree, leaves, PodGroupCycleState())
+    context.transactions[name].revert(START)
     return result

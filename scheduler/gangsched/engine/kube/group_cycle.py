@@ -1,14 +1,17 @@
-"""The cycle of a PodGroup or a tree, as a straight line a host may walk stage by stage.
+"""The scheduling cycle of a PodGroup or a tree of groups. Upstream: schedule_one_podgroup.go.
 
-``pop → snapshot → reconcile → algorithm → complete → post-filter → submit → requeue``: ``Scheduler.pop`` makes the
-cycle, ``decide`` ends after the algorithm, ``submit`` does the rest.
+Upstream's ``scheduleOnePodGroup`` and ``podGroupCycle`` run from top to bottom. Here they are cut in two after the
+algorithm, so that a host can deliver events in the middle of a cycle, and ``explain`` can run the first half alone:
+
+    decide:  snapshot → reconcile → validate → skip pods → algorithm
+    submit:  complete → PodGroupPostFilter → bind or fail each pod → requeue
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from attrs import define, evolve, field
+from attrs import define, evolve
 
 from gangsched.engine.kube.child_order import arranged
 from gangsched.engine.kube.complete import (
@@ -19,31 +22,77 @@ from gangsched.engine.kube.complete import (
     complete_groups,
     complete_pods,
 )
+from gangsched.engine.kube.context import CycleContext
 from gangsched.engine.kube.extra_pods import want_room
 from gangsched.engine.kube.placement_algorithm import GROUP_UNSCHEDULABLE
 from gangsched.engine.kube.podgroup_algorithm import PodGroupAlgorithm
 from gangsched.engine.kube.reconcile import TreeError, reconcile, validate
-from gangsched.engine.kube.tools import Tools
 from gangsched.engine.model.report import CycleReport, GroupVerdict, PodVerdict
-from gangsched.engine.model.results import NOMINATION_CLEARED, Failure, GroupResult, Refusal
+from gangsched.engine.model.results import NOMINATION_CLEARED, Failure, GroupResult, Leaves, Refusal
 from gangsched.engine.placing.commit import Preemptor
 from gangsched.engine.placing.seam import Simulation
 from gangsched.engine.placing.transaction import START, Transaction
 from gangsched_framework.cycle_state import PodGroupCycleState
-from gangsched_framework.framework import Framework
-from gangsched_framework.infos import PodGroupInfo, PoppedPodGroupInfo, QueuedPodInfo
+from gangsched_framework.infos import PodGroupInfo, PoppedPodGroupInfo
 from gangsched_framework.interface import PodGroupPostFilterResult, RootAttempt
 from gangsched_framework.objects import EntityKey, Pod
 from gangsched_framework.placement import Assignment
 from gangsched_framework.status import SUCCESS, Code, Status, error, unschedulable
+from gangsched_framework.values import value
 
 _UNSCHEDULABLE = Code.UNSCHEDULABLE  # looked up once: see gangsched_framework.status
-PostFiltered = tuple[Completed, PodGroupPostFilterResult | None]
 
 
-@define(eq=False)
-class _Ending:
-    """All that submit acts on. ``root`` and ``raw`` are as in ``CycleReport``, ``counted`` as in ``Committer.bind``."""
+@value(eq=False)
+class Attempt:
+    """What a cycle tries to schedule: the reconciled tree, its pods that were not skipped, and their profile."""
+
+    tree: PodGroupInfo
+    leaves: Leaves
+    transaction: Transaction
+
+
+@value(eq=False)
+class Invalid:
+    """The tree failed reconciliation or validation. ``tree`` is None in the first case: no group gets a condition."""
+
+    status: Status
+    tree: PodGroupInfo | None
+
+
+class Empty:
+    """Every pod of the tree was skipped."""
+
+
+@value(eq=False)
+class KnownFailure:
+    """The accelerator knows how the algorithm and PodGroupPostFilter would fail, so neither runs."""
+
+    attempt: Attempt
+    refusal: Refusal
+
+
+@value(eq=False)
+class Evaluated:
+    """The algorithm ran. The pods that it placed are still assumed in the snapshot."""
+
+    attempt: Attempt
+    state: PodGroupCycleState
+    result: GroupResult
+
+
+GroupOutcome = Invalid | Empty | KnownFailure | Evaluated
+"""What ``decide`` passes to ``submit``."""
+
+_PostFiltered = tuple[Completed, PodGroupPostFilterResult | None]
+
+
+@value(eq=False)
+class _FinalResult:
+    """The final status of each group and pod.
+
+    ``root`` and ``raw`` are as in ``CycleReport``, and ``counted`` is as in ``Committer.bind``.
+    """
 
     root: Status
     raw: Mapping[EntityKey, Code]
@@ -55,224 +104,226 @@ class _Ending:
 
 @define(eq=False)
 class GroupCycle:
-    """The cycle of a standalone PodGroup or of a whole tree."""
+    """One attempt to schedule a standalone PodGroup or a whole tree."""
 
-    tools: Tools
+    context: CycleContext
     entity: PoppedPodGroupInfo
     number: int
     time: int
-    _tree: PodGroupInfo | None = None
-    _leaves: Mapping[EntityKey, Sequence[QueuedPodInfo]] = {}
-    _failure: Status | None = None
-    _validated: bool = False
-    _result: GroupResult | None = None
-    _transaction: Transaction | None = None
-    _refusal: Refusal | None = None
-    _rehearsal: bool = False
-    _framework: Framework = field(init=False)
-    _state: PodGroupCycleState = field(init=False)
 
-    # --- decide -----------------------------------------------------------------------------------------------------
+    # --- decide -------------------------------------------------------------------------------------------------------
 
-    @property
-    def holds(self) -> bool:
-        """Whether it was evaluated, so that until its submit the node table must stay as it saw it."""
-        return self._result is not None
-
-    def decide(self) -> bool:
-        """Snapshot, reconcile, validate, skip, algorithm. False when the cycle ends before the algorithm."""
-        tools, entity, world = self.tools, self.entity, self.tools.world
-        tools.snapshot.refresh()
-        pods = [info.pod for infos in entity.leaves.values() for info in infos]
+    def decide(self, *, rehearsal: bool = False) -> GroupOutcome:
+        """Choose the nodes. Upstream: ``scheduleOnePodGroup``, and ``podGroupCycle`` as far as the algorithm."""
+        context = self.context
+        forest = context.world.forest
+        context.snapshot.refresh()
+        pods = [info.pod for infos in self.entity.leaves.values() for info in infos]
         try:
-            tree = self._tree = reconcile(entity.tree, world.forest)
-            self._validated = True
-            scheduler_name = validate(tree, pods, world.forest, tools.frameworks, tools.policy_gate)
+            tree = reconcile(self.entity.tree, forest)
         except TreeError as problem:
-            self._failure = error(str(problem))
-            tools.trace.add("early", entity.key, str(problem))
-            self._log("refused", reason=str(problem))
-            return False
-        self._leaves = entity.leaves
-        not_tried = world.not_tried(pods)
-        if not_tried:
-            self._skip(not_tried)
-        leaves = self._leaves
+            return self._invalid(problem, None)
+        try:
+            scheduler_name = validate(tree, pods, forest, context.frameworks, context.policy_gate)
+        except TreeError as problem:
+            return self._invalid(problem, tree)
+
+        leaves = self._skip_pods(pods, rehearsal)
         if not any(leaves.values()):
-            return False
+            return Empty()
         if tree.children:
-            self._tree = arranged(tree, leaves, tools.groups.child_order, world.table)
-        algorithm = tools.trees[scheduler_name]
-        self._transaction = transaction = algorithm.transaction
-        self._framework = transaction.framework
-        if tools.log.on:
+            tree = arranged(tree, leaves, context.groups.child_order, context.world.table)
+        algorithm = context.trees[scheduler_name]
+        attempt = Attempt(tree, leaves, algorithm.transaction)
+        if context.log.on:
             self._log("reconciled", leaves=len(leaves))
-        self._refusal = tools.accelerator.known_failure(self._framework, self._tree, leaves)
-        if self._refusal is not None:
-            return True
-        result = self._result = self._run(algorithm)
-        if tools.log.on:
+
+        refusal = context.accelerator.known_failure(attempt.transaction.framework, tree, leaves)
+        if refusal is not None:
+            return KnownFailure(attempt, refusal)
+
+        state = PodGroupCycleState()
+        result = algorithm.run_root(tree, leaves, state)
+        if context.log.on:
             self._log("decided", root=result.status.code.value)
-        if tools.trace.on:
-            tools.trace.add("root", entity.key, _text(result.status))
-        return True
+        if context.trace.on:
+            context.trace.add("root", self.entity.key, f"{result.status.code.value} {result.status.message}".strip())
+        return Evaluated(attempt, state, result)
+
+    def _invalid(self, problem: TreeError, tree: PodGroupInfo | None) -> Invalid:
+        self.context.trace.add("early", self.entity.key, str(problem))
+        self._log("refused", reason=str(problem))
+        return Invalid(error(str(problem)), tree)
+
+    def _skip_pods(self, pods: Sequence[Pod], rehearsal: bool) -> Leaves:
+        """The leaves without their terminating and already assumed pods. Upstream: ``skipPodGroupPodSchedule``."""
+        leaves = self.entity.leaves
+        skipped = self.context.world.not_tried(pods)
+        if not skipped:
+            return leaves
+        if not rehearsal:
+            for pod in skipped:
+                self.context.submitter.skip(pod)
+        uids = {pod.uid for pod in skipped}
+        return {leaf: [info for info in infos if info.pod.uid not in uids] for leaf, infos in leaves.items()}
 
     def rehearse(self) -> None:
-        """Take every step of an attempt up to the submit, for whoever traces it; nothing of it stays."""
-        self._rehearsal = True
-        if not self.decide() or self._transaction is None or self._result is None or self._tree is None:
+        """Run ``decide`` and PodGroupPostFilter for the trace alone, and revert them."""
+        outcome = self.decide(rehearsal=True)
+        if not isinstance(outcome, Evaluated):
             return
-        room = self._room_for_extra_pods(self._result, self._transaction)
-        self._transaction.revert(START)
-        if room is None:
-            self._post_filter(self._result.status, complete_groups(self._tree, self._result.by_key()))
+        preempted = self._preempt_for_extra_pods(outcome)
+        outcome.attempt.transaction.revert(START)
+        if preempted is None:
+            self._post_filter(outcome, complete_groups(outcome.attempt.tree, outcome.result.by_key()))
 
-    def _log(self, event: str, **values: object) -> None:
-        self.tools.log.stage(event, self.number, self.entity.key, **values)
+    # --- submit -------------------------------------------------------------------------------------------------------
 
-    def _skip(self, pods: Sequence[Pod]) -> None:
-        """Go on without these."""
-        if not self._rehearsal:
-            for pod in pods:
-                self.tools.submitter.skip(pod)
-        gone = {pod.uid for pod in pods}
-        leaves = self.entity.leaves.items()
-        self._leaves = {leaf: [info for info in infos if info.pod.uid not in gone] for leaf, infos in leaves}
+    def submit(self, outcome: GroupOutcome) -> CycleReport:
+        """Act on the outcome of ``decide``. Upstream: ``podGroupCycle`` after the algorithm."""
+        match outcome:
+            case Evaluated():
+                return self._submit_result(outcome.attempt, self._complete(outcome))
+            case KnownFailure():
+                return self._submit_result(outcome.attempt, _result_of(outcome))
+            case Invalid():
+                return self._fail_before_scheduling(outcome)
+            case Empty():
+                # Success, so that members that arrived during the cycle are queued without backoff.
+                self.context.queue.add_attempted(self.entity, SUCCESS)
+                return self._report(None, {}, {}, {})
 
-    def _run(self, algorithm: PodGroupAlgorithm) -> GroupResult:
-        assert self._tree is not None
-        self._state = PodGroupCycleState()
-        return algorithm.run_root(self._tree, self._leaves, self._state)
+    def _fail_before_scheduling(self, invalid: Invalid) -> CycleReport:
+        """Fail every pod with the tree's error. Upstream: ``handlePodGroupFailureBeforeScheduling``."""
+        context = self.context
+        failure = Failure(invalid.status, NOMINATION_CLEARED)
+        pods = {info.pod.key: context.submitter.fail(info, failure) for info in self.entity.members()}
+        if invalid.tree is not None:
+            for info in invalid.tree.walk():
+                context.committer.write_group(info.group, invalid.status)
+        context.queue.add_attempted(self.entity, invalid.status)
+        return self._report(invalid.status, {}, {}, pods, early=True)
 
-    def _rerun(self, more_than: int = -1) -> RootAttempt:
-        """The scheduling function of the post-filter: the same algorithm on the snapshot as it stands.
+    def _complete(self, evaluated: Evaluated) -> _FinalResult:
+        """Give each group and pod its final status, with PodGroupPostFilter if the root failed. End the transaction.
 
-        It fails, too, unless it places more pods than ``more_than``.
+        Upstream: ``completeCompositePodGroupAlgorithmResult``, then ``RunPodGroupPostFilterPlugins``.
         """
-        assert self._transaction is not None
-        transaction, mark = evolve(self._transaction, prepare=True), self.tools.snapshot.mark()
-        result = self._run(PodGroupAlgorithm(transaction, self.tools.groups))
-        transaction.revert(mark)
-        if result.ok and len(result.placed()) <= more_than:
-            return RootAttempt(unschedulable("no further pod would find a node"), (), ())
-        found = result.found()
-        assignments = tuple(Assignment(p.info.pod, p.node) for p in found)
-        return RootAttempt(result.status, assignments, tuple(p.state for p in found))
-
-    # --- submit -----------------------------------------------------------------------------------------------------
-
-    def submit(self) -> CycleReport:
-        """Complete, post-filter, submit, requeue."""
-        if self._refusal is not None:
-            return self._submit(self._recall(self._refusal))
-        if self._result is None:
-            return self._end_early()
-        return self._submit(self._complete(self._result))
-
-    def _end_early(self) -> CycleReport:
-        """A broken tree fails every pod, nothing left to try ends in Success."""
-        failure = self._failure
-        if failure is None:
-            self.tools.queue.add_attempted(self.entity, SUCCESS)
-            return self._report(None, {}, {}, {})
-        end, fail = Failure(failure, NOMINATION_CLEARED), self.tools.submitter.fail
-        pods = {info.pod.key: fail(info, end) for info in self.entity.members()}
-        if self._tree is not None and self._validated:
-            for group in self._tree.walk():
-                self.tools.committer.write_group(group.group, failure)
-        self.tools.queue.add_attempted(self.entity, failure)
-        return self._report(failure, {}, {}, pods, early=True)
-
-    def _complete(self, result: GroupResult) -> _Ending:
-        """Run PostFilter if the root failed, close the transaction, and give every group and pod its final status."""
-        tools, tree, transaction = self.tools, self._tree, self._transaction
-        assert tree is not None
-        assert transaction is not None
-        room = self._room_for_extra_pods(result, transaction)
-        root_status = result.status
+        context = self.context
+        attempt = evaluated.attempt
+        preempted = self._preempt_for_extra_pods(evaluated)
+        root_status = evaluated.result.status  # read only now, because the line above may change it
         if not root_status.ok:
-            transaction.revert(START)
-        evaluated = result.by_key()
-        groups, found = room or self._post_filter(root_status, complete_groups(tree, evaluated))
-        counted = transaction.close(tools.world)
-        ends = complete_pods(tree, evaluated, self._leaves, groups)
-        if tools.log.on:
+            attempt.transaction.revert(START)
+        results = evaluated.result.by_key()
+        groups, preemption = preempted or self._post_filter(evaluated, complete_groups(attempt.tree, results))
+        counted = attempt.transaction.close(context.world)
+        ends = complete_pods(attempt.tree, results, attempt.leaves, groups)
+        if context.log.on:
             self._log("completed", groups=len(groups.after), pods=len(ends))
-        raw = {key: each.status.code for key, each in evaluated.items()}
-        if root_status.rejected and found is None:
-            keys = [info.key for info in tree.walk()]
-            statuses, codes = tuple(groups.after[key] for key in keys), tuple(raw.get(key) for key in keys)
-            failures = tuple(end[1] for end in ends if isinstance(end, tuple))
-            refusal = Refusal(root_status, statuses, codes, failures)
-            tools.accelerator.failed(self._framework, tree, self._leaves, refusal)
-        return _Ending(root_status, raw, groups, ends, found, counted)
+        raw = {key: each.status.code for key, each in results.items()}
+        final = _FinalResult(root_status, raw, groups, ends, preemption, counted)
+        if root_status.rejected and preemption is None:
+            refusal = _refusal_of(attempt.tree, final)
+            context.accelerator.failed(attempt.transaction.framework, attempt.tree, attempt.leaves, refusal)
+        return final
 
-    def _recall(self, refusal: Refusal) -> _Ending:
-        """Apply a known failure, which lists groups and pods by position, to this tree."""
-        tree = self._tree
-        assert tree is not None
-        queued = [info for leaf in tree.leaves() for info in self._leaves.get(leaf.key, ())]
-        groups = {info.key: status for info, status in zip(tree.walk(), refusal.groups, strict=True)}
-        raw = {key: code for key, code in zip(groups, refusal.raw, strict=True) if code is not None}
-        return _Ending(refusal.root, raw, Completed(groups, groups), [*zip(queued, refusal.pods, strict=True)])
+    def _submit_result(self, attempt: Attempt, final: _FinalResult) -> CycleReport:
+        """Bind or fail the pods, evict the victims, write the group conditions and requeue the tree.
 
-    def _submit(self, ending: _Ending) -> CycleReport:
-        """Bind or fail the pods, evict the victims, write the group conditions and requeue the tree."""
-        tools, tree, root = self.tools, self._tree, ending.root
-        assert tree is not None
-        pods = tools.submitter.submit(self._framework, ending.pods, ending.counted)
-        if ending.preemption is not None:
-            by = Preemptor(tree.key, tree.group.uid, self._framework.profile.scheduler_name)
-            tools.committer.evict(ending.preemption.victims, by, "cluster")
-        verdicts: dict[EntityKey, GroupVerdict] = {}
-        final, waiting = ending.groups.after, ending.groups.nominations is not None
-        for info in tree.walk():
-            status = final[info.key]
-            tools.committer.write_group(info.group, status)
-            verdicts[info.key] = GroupVerdict(status, waiting)
-        if tools.log.on:
-            self._log("submitted", pods=len(pods))
-        tools.queue.add_attempted(self.entity, root)
-        if tools.log.on:
-            self._log("requeued", root=root.code.value)
-        if not root.ok:
-            tools.accelerator.requeued(self._framework, self.entity.key)
-        return self._report(root, ending.raw, verdicts, pods)
-
-    def _room_for_extra_pods(self, result: GroupResult, transaction: Transaction) -> PostFiltered | None:
-        """The post-filter's answer when it makes room for what a satisfied gang could not place; else None.
-
-        Nothing is bound in a cycle that preempts, so the root is refused then, as if none had found a node.
+        Upstream: ``submitPodGroupAlgorithmResult``.
         """
-        tools, tree = self.tools, self._tree
-        assert tree is not None
-        if tools.groups.extra_pod_preemption == "nonePlaced" or not want_room(result, self._leaves, tools.world.forest):
-            return None
-        steps, placed = tools.snapshot.steps_since(START), len(result.placed())
-        transaction.revert(START)
-        success, result.status = result.status, unschedulable(GROUP_UNSCHEDULABLE)
-        answer = self._post_filter(result.status, complete_groups(tree, result.by_key()), more_than=placed)
-        if answer[0].nominations is not None:
-            return answer
-        result.status = transaction.reapply(Simulation(result, steps)) or success
-        return None
+        context = self.context
+        tree = attempt.tree
+        framework = attempt.transaction.framework
+        pods = context.submitter.submit(framework, final.pods, final.counted)
+        if final.preemption is not None:
+            preemptor = Preemptor(tree.key, tree.group.uid, framework.profile.scheduler_name)
+            context.committer.evict(final.preemption.victims, preemptor, "cluster")
 
-    def _post_filter(self, root: Status, before: Statuses, more_than: int = -1) -> PostFiltered:
-        """Only when the root is exactly Unschedulable. ``more_than``: see ``_rerun``."""
-        if root.code is not _UNSCHEDULABLE:
+        verdicts: dict[EntityKey, GroupVerdict] = {}
+        waiting_on_preemption = final.groups.nominations is not None
+        for info in tree.walk():
+            status = final.groups.after[info.key]
+            context.committer.write_group(info.group, status)
+            verdicts[info.key] = GroupVerdict(status, waiting_on_preemption)
+        if context.log.on:
+            self._log("submitted", pods=len(pods))
+
+        context.queue.add_attempted(self.entity, final.root)
+        if context.log.on:
+            self._log("requeued", root=final.root.code.value)
+        if not final.root.ok:
+            context.accelerator.requeued(framework, self.entity.key)
+        return self._report(final.root, final.raw, verdicts, pods)
+
+    # --- preemption ---------------------------------------------------------------------------------------------------
+
+    def _post_filter(self, evaluated: Evaluated, before: Statuses, more_than: int = -1) -> _PostFiltered:
+        """Run PodGroupPostFilter if the root's code is exactly Unschedulable, and add its answer to every group.
+
+        Upstream: ``RunPodGroupPostFilterPlugins`` and ``applyPodGroupPostFilterResult``. For ``more_than``, see
+        ``_rerun``.
+        """
+        if evaluated.result.status.code is not _UNSCHEDULABLE:
             return Completed(before, before), None
-        framework = self._framework
+        attempt = evaluated.attempt
         entity = self.entity
-        if self._leaves is not entity.leaves:  # who is skipped holds no place for the tree any more
-            entity = evolve(entity, leaves={leaf: list(infos) for leaf, infos in self._leaves.items() if infos})
-        result, status = framework.run_pod_group_post_filter(self._state, entity, lambda: self._rerun(more_than))
+        if attempt.leaves is not entity.leaves:  # the plugins must not preempt for skipped pods
+            entity = evolve(entity, leaves={leaf: list(infos) for leaf, infos in attempt.leaves.items() if infos})
+        result, status = attempt.transaction.framework.run_pod_group_post_filter(
+            evaluated.state, entity, lambda: self._rerun(attempt, more_than)
+        )
         message = status.message if status is not None else ""
-        self.tools.trace.add("post-filter", self.entity.key, message)
+        self.context.trace.add("post-filter", self.entity.key, message)
         self._log("post_filtered", reason=message)
         if status is not None and status.code is Code.ERROR:
             return Completed(before, dict.fromkeys(before, status)), None
         nominations = result.nominations if result is not None and (status is None or status.ok) else None
         return Completed(before, append_reasons(before, message), nominations), result
+
+    def _rerun(self, attempt: Attempt, more_than: int) -> RootAttempt:
+        """Run the algorithm again and revert it. Upstream: the ``PodGroupSchedulingFunc`` that ``podGroupCycle`` makes.
+
+        A PodGroupPostFilter plugin calls this after it has removed victims from the snapshot. The run counts as a
+        success only if it places more than ``more_than`` pods.
+        """
+        transaction = evolve(attempt.transaction, prepare=True)
+        mark = self.context.snapshot.mark()
+        algorithm = PodGroupAlgorithm(transaction, self.context.groups)
+        result = algorithm.run_root(attempt.tree, attempt.leaves, PodGroupCycleState())
+        transaction.revert(mark)
+        if result.ok and len(result.placed()) <= more_than:
+            return RootAttempt(unschedulable("no further pod would find a node"), (), ())
+        found = result.found()
+        assignments = tuple(Assignment(each.info.pod, each.node) for each in found)
+        return RootAttempt(result.status, assignments, tuple(each.state for each in found))
+
+    def _preempt_for_extra_pods(self, evaluated: Evaluated) -> _PostFiltered | None:
+        """Preempt for the pods beyond a running gang's minimum that found no node (``extraPodPreemption``).
+
+        v1.37.2 has no such step. A cycle that preempts binds nothing, so on success the root becomes Unschedulable.
+        Returns None, with the placed pods assumed as before, if preemption does not apply or does not help.
+        """
+        context = self.context
+        attempt = evaluated.attempt
+        result = evaluated.result
+        if context.groups.extra_pod_preemption == "nonePlaced":
+            return None
+        if not want_room(result, attempt.leaves, context.world.forest):
+            return None
+        steps = context.snapshot.steps_since(START)
+        placed = len(result.placed())
+        success = result.status
+        attempt.transaction.revert(START)
+        result.status = unschedulable(GROUP_UNSCHEDULABLE)
+        groups, preemption = self._post_filter(evaluated, complete_groups(attempt.tree, result.by_key()), placed)
+        if groups.nominations is not None:
+            return groups, preemption
+        result.status = attempt.transaction.reapply(Simulation(result, steps)) or success
+        return None
+
+    # --- reports ------------------------------------------------------------------------------------------------------
 
     def _report(
         self,
@@ -283,10 +334,31 @@ class GroupCycle:
         *,
         early: bool = False,
     ) -> CycleReport:
-        entity, decisions, trace = self.entity, self.tools.outbox.take(), self.tools.trace.take()
-        number, time, key, attempt = self.number, self.time, entity.key, entity.attempts
-        return CycleReport(number, time, key, attempt, early, root, raw, groups, pods, decisions, trace)
+        entity = self.entity
+        decisions = self.context.outbox.take()
+        trace = self.context.trace.take()
+        return CycleReport(
+            self.number, self.time, entity.key, entity.attempts, early, root, raw, groups, pods, decisions, trace
+        )
+
+    def _log(self, event: str, **values: object) -> None:
+        self.context.log.stage(event, self.number, self.entity.key, **values)
 
 
-def _text(status: Status) -> str:
-    return f"{status.code.value} {status.message}".strip()
+def _refusal_of(tree: PodGroupInfo, final: _FinalResult) -> Refusal:
+    """A failure with its groups and pods listed by position, so that it also fits an equal tree with other names."""
+    keys = [info.key for info in tree.walk()]
+    statuses = tuple(final.groups.after[key] for key in keys)
+    codes = tuple(final.raw.get(key) for key in keys)
+    failures = tuple(end[1] for end in final.pods if isinstance(end, tuple))
+    return Refusal(final.root, statuses, codes, failures)
+
+
+def _result_of(known: KnownFailure) -> _FinalResult:
+    """The reverse of ``_refusal_of``: match a cached failure to this tree's groups and pods."""
+    tree = known.attempt.tree
+    refusal = known.refusal
+    queued = [info for leaf in tree.leaves() for info in known.attempt.leaves.get(leaf.key, ())]
+    groups = {info.key: status for info, status in zip(tree.walk(), refusal.groups, strict=True)}
+    raw = {key: code for key, code in zip(groups, refusal.raw, strict=True) if code is not None}
+    return _FinalResult(refusal.root, raw, Completed(groups, groups), [*zip(queued, refusal.pods, strict=True)])

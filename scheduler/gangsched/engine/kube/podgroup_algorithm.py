@@ -138,7 +138,10 @@ class PodGroupAlgorithm:
         """Place the next pod of a leaf; its Error is the leaf's. ``together``: or some, which all find a
         node."""
         at = len(result.pods)
-        tried = self.transaction.place(pods[at : at + (_BATCH if together else 1)], state)
+        if together:
+            tried = self.transaction.place_many(pods[at : at + _BATCH], state)
+        else:
+            tried = [self.transaction.place(pods[at], state)]
         result.pods += tried
         status = tried[-1].status
         if status is None:

@@ -1,4 +1,8 @@
-"""The part of the accelerator seam that concerns time: which entity is tried next, and when."""
+"""Says which entity is tried next, and when. This plain form passes each question to the scheduling queue.
+
+A replay spends most of its cycles on retries that fail as they did before. With ``Settings.idle``, a subclass in
+``accel/retries`` counts those retries without running them. The methods that do nothing here exist for that subclass.
+"""
 
 from __future__ import annotations
 
@@ -10,12 +14,14 @@ from gangsched_queue.scheduling_queue import SchedulingQueue
 
 
 class Retries:
-    """Runs every retry, as the queue times it. The accelerator's subclass only counts those that are known to fail."""
+    """Runs every retry at the time that the queue sets."""
 
     def __init__(self, queue: SchedulingQueue) -> None:
         self._queue = queue
         self.skipped = 0
         """How many attempts were counted but not run."""
+
+    # --- what the core asks -------------------------------------------------------------------------------------------
 
     def peek(self) -> EntityKey | None:
         """The key of the entity that ``pop`` would return."""
@@ -26,12 +32,28 @@ class Retries:
         return self._queue.pop()
 
     def pop_tree(self, root: EntityKey) -> PoppedPodGroupInfo | None:
-        """A waiting tree, out of turn."""
+        """Pop a waiting tree out of turn."""
         return self._queue.pop_tree(root)
 
     def next_due(self) -> int | None:
         """The time of the next timer whose retry has to run."""
         return self._queue.next_due()
+
+    # --- what the core reports ----------------------------------------------------------------------------------------
+
+    def changed(self) -> None:
+        """Something happened that may change the result of a retry."""
+
+    def attempted(self, report: CycleReport) -> None:
+        """The cycle of the popped entity has ended."""
+
+    def pass_time(self, time: int) -> None:
+        """The clock is about to jump to ``time``, which is at most ``next_due``."""
+
+    def queue_read(self) -> None:
+        """The host reads the queue, and may be waiting for every entity to be tried."""
+
+    # --- what a host asks about skipped retries -----------------------------------------------------------------------
 
     def next_skipped(self, earliest: int) -> int | None:
         """The first time from ``earliest`` on when the timer of a skipped retry expires, if nothing changes."""
@@ -43,18 +65,6 @@ class Retries:
 
     def skip_below_minimum(self) -> None:
         """The host needs only the outcome of a gang's last skipped retry, not that of each."""
-
-    def changed(self) -> None:
-        """Notice: something happened that a retry may see."""
-
-    def attempted(self, report: CycleReport) -> None:
-        """Notice: the cycle of the popped entity has ended."""
-
-    def pass_time(self, time: int) -> None:
-        """Notice: the clock is about to jump to ``time``, which is at most ``next_due``."""
-
-    def queue_read(self) -> None:
-        """Notice: the host reads the queue, and may be waiting for every entity to be tried."""
 
     def before_update(self, known: ClusterObject | None) -> tuple[Decision, ...]:
         """Resume the tree of a pod or group that is about to change. Returns the conditions of its skipped retries."""

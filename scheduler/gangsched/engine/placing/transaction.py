@@ -14,6 +14,7 @@ from gangsched.engine.placing.seam import ORACLE, Accelerator, Simulation
 from gangsched_framework.cycle_state import CycleState, PlacementCycleState
 from gangsched_framework.framework import Framework
 from gangsched_framework.infos import QueuedPodInfo
+from gangsched_framework.objects import Pod
 from gangsched_framework.state.snapshot import Snapshot
 from gangsched_framework.status import FitError, Status, unschedulable
 
@@ -38,45 +39,66 @@ class Transaction:
     _state: CycleState = field(factory=CycleState, init=False)
     """The empty cycle state for the next pod. It is replaced once a plugin may have written to it."""
 
-    def place(self, pods: Sequence[QueuedPodInfo], placement: PlacementCycleState | None = None) -> list[PodOutcome]:
-        """Find a node for the first pod, assume the pod there and run Reserve.
+    def place(self, info: QueuedPodInfo, placement: PlacementCycleState | None = None) -> PodOutcome:
+        """Find a node for the pod, assume the pod there and run Reserve.
 
-        If the accelerator also knows the nodes of the next pods, they are assumed too. So the result is one failure,
-        or one or more successes.
+        Upstream: ``podGroupPodSchedulingAlgorithm``, which calls ``schedulingAlgorithm`` and ``assumeAndReserve``.
         """
-        framework, snapshot, info, state = self.framework, self.snapshot, pods[0], self._state
-        pod, state.placement = info.pod, placement
-        reserves = framework.capabilities.for_spec[pod.spec].reserves
-        singly = reserves or self.prepare or self.trace.on
-        answer: str | list[int] | FitError | Status | None
-        answer = self.accelerator.nodes_for(framework, state, pods[:1] if singly else pods)
-        if isinstance(answer, list):
-            if len(answer) > 1:
-                return self._assume_all(pods[: len(answer)], answer)
-            row = answer[0]
-            answer = snapshot.table.names[row]
-            if not singly:
-                snapshot.assume(pod, answer, row)
-                return [PodOutcome(info, answer)]
-        self._state = CycleState()
-        if answer is None:
-            answer = self.algorithm.schedule(framework, state, pod)
-        elif self.prepare:
-            framework.prepare(state, pod, snapshot.all_nodes)
-        if not isinstance(answer, str):
-            return [self._without_node(info, state, answer)]
-        snapshot.assume(pod, answer)
-        outcome = PodOutcome(info, answer, None, None, False, state)
-        if reserves and (status := self._reserve(outcome)) is not None:
-            snapshot.rollback(snapshot.mark() - 1)
-            return [PodOutcome(info, status=status, clear_nomination=True, state=state)]
-        if self.trace.on:
-            self.trace.add("pod", pod.key, f"-> {answer}")
-        return [outcome]
+        self._state.placement = placement
+        known = self.accelerator.nodes_for(self.framework, self._state, (info,))
+        if isinstance(known, list):
+            if self._needs_cycle_state(info.pod):
+                return self._place_with_state(info, self.snapshot.table.names[known[0]])
+            return self._assume_on_row(info, known[0])
+        return self._place_with_state(info, known)
 
-    def _assume_all(self, infos: Sequence[QueuedPodInfo], rows: Sequence[int]) -> list[PodOutcome]:
-        nodes = self.snapshot.assume_alike([info.pod for info in infos], rows)
+    def place_many(self, pods: Sequence[QueuedPodInfo], placement: PlacementCycleState) -> list[PodOutcome]:
+        """``place`` for the first pod, and for the following ones whose nodes the accelerator knows too.
+
+        The result is one failure, or one or more successes.
+        """
+        first = pods[0]
+        if self._needs_cycle_state(first.pod):
+            return [self.place(first, placement)]
+        self._state.placement = placement
+        known = self.accelerator.nodes_for(self.framework, self._state, pods)
+        if not isinstance(known, list):
+            return [self._place_with_state(first, known)]
+        if len(known) == 1:
+            return [self._assume_on_row(first, known[0])]
+        infos = pods[: len(known)]
+        nodes = self.snapshot.assume_alike([info.pod for info in infos], known)
         return list(map(PodOutcome, infos, nodes))
+
+    def _place_with_state(self, info: QueuedPodInfo, known: str | FitError | None) -> PodOutcome:
+        """The plain path. ``known`` is the accelerator's answer; if it is None, the algorithm finds the node."""
+        pod = info.pod
+        snapshot = self.snapshot
+        state = self._state
+        self._state = CycleState()
+        node = self.algorithm.schedule(self.framework, state, pod) if known is None else known
+        if known is not None and self.prepare:
+            self.framework.prepare(state, pod, snapshot.all_nodes)
+        if not isinstance(node, str):
+            return self._without_node(info, state, node)
+
+        snapshot.assume(pod, node)
+        outcome = PodOutcome(info, node, state=state)
+        if self.framework.capabilities.for_spec[pod.spec].reserves and (status := self._reserve(outcome)) is not None:
+            snapshot.rollback(snapshot.mark() - 1)
+            return PodOutcome(info, status=status, clear_nomination=True, state=state)
+        if self.trace.on:
+            self.trace.add("pod", pod.key, f"-> {node}")
+        return outcome
+
+    def _needs_cycle_state(self, pod: Pod) -> bool:
+        """Whether the pod must take the plain path: for a Reserve plugin, for ``prepare`` or for the trace."""
+        return self.framework.capabilities.for_spec[pod.spec].reserves or self.prepare or self.trace.on
+
+    def _assume_on_row(self, info: QueuedPodInfo, row: int) -> PodOutcome:
+        node = self.snapshot.table.names[row]
+        self.snapshot.assume(info.pod, node, row)
+        return PodOutcome(info, node)
 
     def _without_node(self, info: QueuedPodInfo, state: CycleState, why: FitError | Status) -> PodOutcome:
         self.trace.add("pod", info.pod.key, why.message)

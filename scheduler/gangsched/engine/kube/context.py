@@ -1,4 +1,4 @@
-"""What every cycle works with."""
+"""The parts that every cycle uses."""
 
 from __future__ import annotations
 
@@ -23,8 +23,8 @@ from gangsched_queue.scheduling_queue import SchedulingQueue
 
 
 @define(eq=False)
-class Tools:
-    """What a cycle works with; owned by the Scheduler."""
+class CycleContext:
+    """What a cycle uses of the core. Upstream keeps these as fields of its ``Scheduler``."""
 
     world: World
     snapshot: Snapshot
@@ -39,15 +39,15 @@ class Tools:
     groups: GroupScheduling
     accelerator: Accelerator
     policy_gate: bool = False
+    """The feature gate PodGroupPreemptionPolicy."""
     transactions: Mapping[str, Transaction] = field(init=False)
-    """By the name of the profile."""
+    """One for each profile, by scheduler name."""
     trees: Mapping[str, PodGroupAlgorithm] = field(init=False)
-    """By the name of the profile."""
+    """The group algorithm of each profile, by scheduler name."""
 
     def __attrs_post_init__(self) -> None:
-        snapshot, algorithm, trace = self.snapshot, self.algorithm, self.trace
         self.transactions = {
-            name: Transaction(each, snapshot, algorithm, trace, self.accelerator)
+            name: Transaction(each, self.snapshot, self.algorithm, self.trace, self.accelerator)
             for name, each in self.frameworks.items()
         }
         self.trees = {

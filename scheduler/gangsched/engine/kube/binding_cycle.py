@@ -1,0 +1,55 @@
+"""The end of upstream's binding cycle. The host makes the API call, and its answer arrives here."""
+
+from __future__ import annotations
+
+from gangsched.engine.kube.context import CycleContext
+from gangsched.engine.kube.event_handlers import EventHandlers
+from gangsched.engine.model.decisions import Decision, RecordEvent, event_note
+from gangsched.engine.model.results import NOMINATION_CLEARED, Failure
+from gangsched_framework.events import Action, ClusterEvent, Resource
+from gangsched_framework.objects import Pod
+from gangsched_framework.status import error
+
+_ASSIGNED_POD_DELETE = ClusterEvent(Resource.ASSIGNED_POD, Action.DELETE)
+
+
+class BindingCycle:
+    """Handles the host's answers to Bind decisions. ``Submitter.binding`` holds the unanswered ones."""
+
+    def __init__(self, context: CycleContext, events: EventHandlers) -> None:
+        self._context = context
+        self._events = events
+        self._has_post_bind = any(each.capabilities.hears_of_bindings for each in context.frameworks.values())
+
+    def succeeded(self, key: str, uid: str) -> str:
+        """Run PostBind, the last step of upstream's ``bindingCycle``. Returns the pod's node."""
+        outcome = self._context.submitter.answered(key, uid)
+        if self._has_post_bind:
+            pod = outcome.info.pod
+            self._context.frameworks[pod.scheduler_name].run_post_bind(pod, outcome.node)
+        return outcome.node
+
+    def failed(self, key: str, uid: str, message: str) -> tuple[Decision, ...]:
+        """Unreserve, forget and requeue the pod. Upstream: ``handleBindingCycleError``."""
+        context = self._context
+        outcome = context.submitter.answered(key, uid)
+        pod = outcome.info.pod
+        self._events.forget_claims(pod)
+        context.frameworks[pod.scheduler_name].run_unreserve(outcome.state, pod, outcome.node)
+        self._forget(pod, outcome.node)
+        status = error(f'running Bind plugin "DefaultBinder": {message}')
+        before = context.outbox.waiting()  # the decisions of an open cycle stay for its report
+        context.submitter.fail(outcome.info, Failure(status, NOMINATION_CLEARED))
+        return context.outbox.take_after(before)
+
+    def failed_in_session(self, pod: Pod, node: str, message: str) -> tuple[Decision, ...]:
+        """Forget a pod that Volcano assumed. It needs no requeue, because the next session sees it pending."""
+        self._events.forget_claims(pod)
+        self._forget(pod, node)
+        note = event_note(f"failed to bind to node {node}: {message}")
+        return (RecordEvent("Warning", "FailedScheduling", pod.key, note),)
+
+    def _forget(self, pod: Pod, node: str) -> None:
+        """Free the pod's resources. To the other waiting pods, this looks like the deletion of an assigned pod."""
+        self._context.world.forget(pod)
+        self._context.queue.move_all(_ASSIGNED_POD_DELETE, pod.bound_to(node), None, lambda other: other.uid != pod.uid)
