@@ -16,6 +16,7 @@ from gangsched.live.gangs import Gangs
 from gangsched.live.reflector import Change
 from gangsched.live.resources import Key, Ref
 from gangsched.manifests import Decoder, InputError
+from gangsched.manifests.pods import UNREADABLE_GROUP
 from gangsched_framework.errors import GangschedError, GangschedWarning, PluginError
 from gangsched_framework.objects import (
     KUBE_GROUP_API,
@@ -31,12 +32,27 @@ from gangsched_framework.objects import (
 )
 
 _COMPACT_AFTER = 1000
-_FIXED = attrgetter("priority", "gang", "preemption_policy")
+_FIXED = attrgetter("priority", "gang", "preemption_policy", "api_group")
+FOREIGN_GANG_KEYS = (
+    "gang.scheduling.koordinator.sh/name",
+    "pod-group.scheduling.sigs.k8s.io/name",
+    "yunikorn.apache.org/task-group-name",
+    "armadaproject.io/gangId",
+    "pod-group-name",  # KAI
+)
 _KINDS = {"pod": "Pod", "podgroup": "PodGroup", "compositepodgroup": "CompositePodGroup"}
 
 
 def key_of(entity: EntityKey) -> Key:
     return Key(_KINDS[entity.kind], entity.full_name)
+
+
+def _held_if_gang_is_unreadable(pod: Pod, scheduler_name: str) -> Pod:
+    """A pod that names a gang of a project that we do not model must not be bound alone."""
+    if pod.group_name or pod.node_name or pod.scheduler_name != scheduler_name:
+        return pod
+    asks_for_gang = any(key in pod.labels or key in pod.annotations for key in FOREIGN_GANG_KEYS)
+    return evolve(pod, group_name=UNREADABLE_GROUP) if asks_for_gang else pod
 
 
 class Cache:
@@ -181,6 +197,8 @@ class Cache:
             return None
         if not decoded:
             return None
+        if isinstance(decoded[0], Pod):
+            decoded = [_held_if_gang_is_unreadable(decoded[0], self._name)]
         self._replaced(self.objects.get(ref.key), decoded[0])
         self.objects[ref.key] = decoded[0]
         if isinstance(decoded[0], PodDisruptionBudget):

@@ -9,6 +9,8 @@ from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from typing import Any
 
+from attrs import evolve
+
 from gangsched.api import Engine
 from gangsched.engine.model.decisions import (
     Bind,
@@ -32,13 +34,15 @@ from gangsched.live.evictor import EvictionGuard, Evictor, Preemption, Victim
 from gangsched.live.nodes import loss, negative, sharing_warnings
 from gangsched.live.profile import with_args
 from gangsched.live.reflector import Change
-from gangsched.live.resources import NATIVE, Key, Ref, Resource
+from gangsched.live.replica_groups import is_on_server
+from gangsched.live.resources import Key, Ref, Resource
 from gangsched.live.setup import Setup
 from gangsched.live.stalls import Stalls
 from gangsched.live.status import StatusWriter
 from gangsched.live.unheeded import Unheeded
 from gangsched.live.writer import Lane, Writer
 from gangsched.manifests import Decoder, Defaults
+from gangsched.manifests.releases import ENGINE_CONDITION, group_version
 from gangsched_framework.errors import PluginError
 from gangsched_framework.objects import CompositePodGroup, Condition, EntityKey, Node, Pod, PodGroup
 
@@ -220,12 +224,18 @@ class LiveHost:
                     self._set_status(refs[Key("Pod", decision.pod)], None, decision.node)
                 case RecordEvent():
                     status.event(refs[Key("Pod", decision.regarding)], decision)
-                # The status of the other projects' PodGroups has another schema and belongs to their controllers.
-                case SetGroupCondition() if refs[key_of(decision.group)].api_version.startswith(f"{NATIVE}/"):
-                    status.set(refs[key_of(decision.group)], decision.condition)
+                case SetGroupCondition():
+                    self._set_group_condition(refs[key_of(decision.group)], decision.condition)
                 case DeallocateClaim():
                     write = partial(writes.deallocate, refs[Key("ResourceClaim", decision.claim)], decision)
                     self._writer.submit(Lane.CLAIM, write, partial(status.warn_if_failed, decision.claim))
+
+    def _set_group_condition(self, group: Ref, condition: Condition) -> None:
+        version = group_version(group.api_version)
+        # The status of the other projects' PodGroups has another schema and belongs to their controllers.
+        if version is not None and is_on_server(group):
+            renamed = evolve(condition, type=version.condition) if condition.type == ENGINE_CONDITION else condition
+            self._status.set(group, renamed)
 
     def _set_status(self, pod: Ref, condition: Condition | None, nominated: str | None) -> None:
         self._status.set(pod, condition, nominated)

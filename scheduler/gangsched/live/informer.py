@@ -9,7 +9,8 @@ from functools import partial
 from gangsched.live.client import ApiError, Client, Tell
 from gangsched.live.inbox import Inbox
 from gangsched.live.pacing import backoff
-from gangsched.live.reflector import Change, Reflector
+from gangsched.live.reflector import Change, Reflector, UnknownVersion
+from gangsched.live.replica_groups import ReplicaGroups
 from gangsched.live.resources import WATCHED, Key, Resource
 
 _PAUSE_WHEN_ABSENT = 30.0
@@ -22,6 +23,8 @@ class Informer:
         self._tell = tell
         self._stop = threading.Event()
         self._groups: dict[Key, dict[str, Change]] = {}
+        self._replica_groups = ReplicaGroups()
+        self._unknown_versions: dict[Resource, str] = {}
         self._broken: dict[Reflector, ApiError] = {}
         self._lock = threading.Lock()
 
@@ -29,6 +32,11 @@ class Informer:
         """The resources whose watch is new or broke, until ``handle`` has had what it missed. Any thread may ask."""
         with self._lock:
             return [reflector.resource for reflector in self._broken]
+
+    def unknown_versions(self) -> dict[Resource, str]:
+        """What to say of each resource that the server has only in a version that we do not read."""
+        unread = (each.resource for each in self._reflectors if not each.path)
+        return {each: self._unknown_versions[each] for each in unread if each in self._unknown_versions}
 
     def listed(self, unless_absent: Sequence[str] = ()) -> Iterator[Change]:
         """Every object. Raises ApiError, unless an optional resource is absent or forbidden.
@@ -38,11 +46,14 @@ class Informer:
         forbidden = []
         for reflector in self._reflectors:
             try:
-                yield from self._one_group_a_name(reflector.relist())
+                yield from self._translated(reflector.relist())
             except ApiError as error:
-                tolerated = (404,) if reflector.resource.kind in unless_absent else (403, 404)
-                if reflector.resource.required or error.code not in tolerated:
+                unreadable = error.code == 403 or isinstance(error, UnknownVersion)
+                if reflector.resource.required or error.code not in (403, 404):
                     raise
+                if unreadable and reflector.resource.kind in unless_absent:
+                    raise
+                self._warn_of_version(reflector.resource, error)
                 if error.code == 403:
                     forbidden.append(str(reflector.resource))
         if forbidden:
@@ -56,7 +67,7 @@ class Informer:
         """
 
         def deliver(changes: list[Change]) -> None:
-            for change in self._one_group_a_name(changes):
+            for change in self._translated(changes):
                 handle(change)
 
         self._broken = {each: ApiError("not watched yet") for each in self._reflectors if each.path}
@@ -75,6 +86,7 @@ class Informer:
                     inbox.post(deliver, changes)
             except ApiError as error:
                 failures += 1
+                self._warn_of_version(reflector.resource, error)
                 if reflector.path and not self._stop.is_set():
                     with self._lock:
                         broken = self._broken[reflector] = error
@@ -97,6 +109,14 @@ class Informer:
     def close(self) -> None:
         """Each thread ends with its next event or the end of its watch."""
         self._stop.set()
+
+    def _warn_of_version(self, resource: Resource, error: ApiError) -> None:
+        if isinstance(error, UnknownVersion) and resource not in self._unknown_versions:
+            self._unknown_versions[resource] = str(error)
+            self._tell(f"warning: {error}, so they count as absent")
+
+    def _translated(self, changes: Iterable[Change]) -> Iterator[Change]:
+        return self._one_group_a_name(self._replica_groups.translate(changes))
 
     def _one_group_a_name(self, changes: Iterable[Change]) -> Iterator[Change]:
         """The engine knows a PodGroup by its name alone, so only that of the preferred API is passed on."""

@@ -21,6 +21,10 @@ class Change(NamedTuple):
     manifest: Manifest | None
 
 
+class UnknownVersion(ApiError):
+    """The server has the resource, but in no version that we can read."""
+
+
 class Reflector:
     """``path`` is empty until the resource has been listed, and again if the server drops it."""
 
@@ -54,10 +58,27 @@ class Reflector:
             else:
                 self.path = path
                 return items
-        if self.path and not self.resource.required:  # its CustomResourceDefinition was deleted
+        if self.path and not self.resource.required:  # its CustomResourceDefinition or its version was removed
             self.path = ""
             return []
+        if served := self._other_versions():
+            known = ", ".join(self.resource.versions)
+            text = f"the server has {self.resource.plural} only as {' and '.join(served)}; gangsched reads {known}"
+            raise UnknownVersion(f"{self._client.name}: {text}", 404)
         raise ApiError(f"{self._client.name}: the server has no {self.resource}", 404)
+
+    def _other_versions(self) -> list[str]:
+        """The API versions that we do not read and in which the server has the resource, by its discovery."""
+        if not self.resource.group:
+            return []
+        try:
+            group = self._client.get(f"/apis/{self.resource.group}")
+        except ApiError as error:
+            if error.code not in (403, 404):
+                raise
+            return []
+        offered = (each["groupVersion"] for each in group.get("versions", ()))
+        return [each for each in offered if each not in self.resource.api_versions and self._is_served(each)]
 
     def _is_served(self, api_version: str) -> bool:
         try:

@@ -7,6 +7,7 @@ from typing import NamedTuple
 from attrs import frozen
 
 from gangsched.live.client import Manifest
+from gangsched.manifests.releases import versions_of
 
 _CLUSTER_WIDE = {
     *("Node", "Namespace", "PriorityClass", "RuntimeClass", "DeviceClass", "ResourceSlice", "Queue", "HyperNode"),
@@ -64,8 +65,9 @@ WATCHED = (
     Resource("ResourceSlice", "resourceslices", *_DEVICES),
     Resource("ResourceClaim", "resourceclaims", *_DEVICES),
     Resource("Queue", "queues", _VOLCANO, ("v1beta1",)),
-    Resource("CompositePodGroup", "compositepodgroups", NATIVE, ("v1beta1", "v1alpha3")),
-    Resource("PodGroup", "podgroups", NATIVE, ("v1beta1", "v1alpha3", "v1alpha2")),
+    Resource("Workload", "workloads", NATIVE, versions_of("Workload")),
+    Resource("CompositePodGroup", "compositepodgroups", NATIVE, versions_of("CompositePodGroup")),
+    Resource("PodGroup", "podgroups", NATIVE, versions_of("PodGroup")),
     Resource("PodGroup", "podgroups", "scheduling.x-k8s.io", ("v1alpha1",)),
     Resource("PodGroup", "podgroups", _VOLCANO, ("v1beta1",)),
     # As in kube-scheduler, a pod that finishes looks deleted.

@@ -88,6 +88,7 @@ def _lead(
         stack.callback(setup.metrics.end_term)
         writer = Writer(client, inbox, lambda: lease is None or lease.held(), limit, paused, dry_run=lease is None)
         stack.enter_context(closing(writer)).start()
+        setup.unknown_versions = informer.unknown_versions
         host = LiveHost(setup, writer, Clock(), informer.stale)
         host.load(informer.listed(_PRIORITIES if setup.allow_preemption else ()))
         stack.enter_context(closing(informer)).start(inbox, host.apply)

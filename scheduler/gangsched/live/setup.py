@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 
 from attrs import define, field
 
@@ -13,6 +13,7 @@ from gangsched.engine.model.decisions import RecordEvent
 from gangsched.live.client import Tell
 from gangsched.live.health import Health
 from gangsched.live.metrics import Metrics
+from gangsched.live.resources import Resource
 from gangsched_framework.pod_spec import Requirement
 
 
@@ -28,6 +29,8 @@ class Setup:
     node_selector: Sequence[Requirement] = ()
     metrics: Metrics = field(factory=Metrics)
     health: Health = field(factory=Health)
+    unknown_versions: Callable[[], Mapping[Resource, str]] = dict
+    """That of the current term's informer."""
     skipped: set[str] = field(factory=set)
     """Uids of the pods and groups for which a plugin raised."""
     preemptions: Counter[str] = field(factory=Counter)

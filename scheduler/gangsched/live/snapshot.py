@@ -10,7 +10,7 @@ from attrs import frozen
 
 from gangsched.live.client import ApiError, Client, Manifest, Tell
 from gangsched.live.profile import DEFAULT_NAME
-from gangsched.live.reflector import Reflector
+from gangsched.live.reflector import Reflector, UnknownVersion
 from gangsched.live.resources import SNAPSHOT, Key, Resource
 from gangsched.manifests.names import DNS_LABEL
 from gangsched.manifests.sources import Source
@@ -29,6 +29,8 @@ class Unread:
     def text(self) -> str:
         if self.namespace:
             return f"You may list {self.resource} in namespace {self.namespace} only, so the others are unknown."
+        if isinstance(self.error, UnknownVersion):
+            return f"The server has {self.resource} in a version that gangsched does not read, so they are unknown."
         cause = "You may not list" if self.error.code == 403 else "The server failed to list"
         return f"{cause} {self.resource}, so they are unknown."
 
@@ -92,7 +94,7 @@ def _list(client: Client, resource: Resource, namespace: str, unread: list[Unrea
         except ApiError as error:
             if error.code in (0, 401) or (resource.required and error.code != 403):
                 raise
-            if error.code == 404:
+            if error.code == 404 and not isinstance(error, UnknownVersion):
                 return {}
             failure = error
             if error.code != 403:

@@ -11,12 +11,14 @@ from collections.abc import Callable
 from gangsched.engine.model.decisions import RecordEvent, event_note
 from gangsched.engine.model.settings import SECOND
 from gangsched.live.binder import Binder
-from gangsched.live.cache import Cache, key_of
+from gangsched.live.cache import FOREIGN_GANG_KEYS, Cache, key_of
 from gangsched.live.resources import Key, Ref
 from gangsched.live.setup import Setup
 from gangsched.live.status import StatusWriter
+from gangsched.manifests.pods import UNREADABLE_GROUP
 from gangsched_framework.objects import EntityKey, Pod
 
+_GROUP_KINDS = ("Workload", "PodGroup")
 _REPORT_AFTER_GRACE = 60 * SECOND
 _KEEP_NOMINATION = 15 * SECOND
 """A Job replaces a failed pod after 10 seconds, and its gang should not have to evict again then."""
@@ -38,14 +40,22 @@ class Stalls:
         """Call this every few seconds."""
         gangs, held = self._cache.gangs, []
         for key in gangs.members.keys() - gangs.groups.keys():
-            cause = "cannot be read; the scheduler's log says why" if key_of(key) in self._cache.refs else "not found"
             for pod in gangs.waiting(key):
-                self._event(pod, "FailedScheduling", f'podgroup "{pod.group_name}" {cause}')
+                self._event(pod, "FailedScheduling", self._why_no_group(key, pod))
                 held.append(pod)
         self._report_incomplete_gangs()
         held += self._report_waiting()
         self._expire_nominations(held)
         self._report_stuck_victims()
+
+    def _why_no_group(self, group: EntityKey, pod: Pod) -> str:
+        if pod.group_name == UNREADABLE_GROUP:
+            marks = (key for key in FOREIGN_GANG_KEYS if key in pod.labels or key in pod.annotations)
+            return f"the pod asks for a gang by {next(marks, 'spec.schedulingGroup')}, which gangsched cannot read"
+        if key_of(group) in self._cache.refs:
+            return f'podgroup "{pod.group_name}" cannot be read; the scheduler\'s log says why'
+        unread = [text for resource, text in self._setup.unknown_versions().items() if resource.kind in _GROUP_KINDS]
+        return "; ".join([f'podgroup "{pod.group_name}" not found', *unread])
 
     def _report_incomplete_gangs(self) -> None:
         """Every gang is incomplete between its first and last binding, so one must be found stalled twice in a row."""

@@ -21,6 +21,7 @@ from gangsched.documents.errors import (
 )
 from gangsched.manifests.facts import Facts, Tables, key_of, text_at
 from gangsched.manifests.fields import Raw
+from gangsched.manifests.releases import REMOVED_FIELDS
 from gangsched.manifests.shapes import Shape, shape
 from gangsched.manifests.times import epoch_nanoseconds
 from gangsched_framework.objects import PriorityClass
@@ -33,6 +34,9 @@ BUILT_IN_CLASSES = (
 
 GROUPS = "GenericWorkload"
 """The feature gate of groups."""
+
+GROUP_WORKLOADS = "group workloads"
+"""The table of ``Context.facts`` that holds the Workloads of ``scheduling.k8s.io``."""
 
 OperatorGangs = Literal["auto", "always", "never"]
 """Whether operators are taken to create gangs; ``auto`` = if the job names a gang scheduler or a scheduling policy."""
@@ -138,7 +142,7 @@ class Context:
             Facts(self.facts).note_caveat(key, text)
 
     def scratch(self, *, strict: bool) -> Context:
-        """A new context with the settings, classes and LimitRanges of this one."""
+        """A new context with the settings, classes, LimitRanges and Workloads of this one."""
         return Context(
             self.defaults,
             strict,
@@ -149,7 +153,7 @@ class Context:
             training_runtimes=self.training_runtimes,
             operator_gangs=self.operator_gangs,
             may_be_newer=True,
-            facts={"LimitRange": self.facts.get("LimitRange", {})},
+            facts={name: self.facts.get(name, {}) for name in ("LimitRange", GROUP_WORKLOADS)},
         )
 
     def begin(self, from_server: bool) -> None:
@@ -206,6 +210,8 @@ class Context:
 
     def unknown_field(self, name: object, owner: Shape) -> None:
         """Warn about a field that a newer version may have added. Raise InputError for one that must be a mistake."""
+        if (owner.name, name) in REMOVED_FIELDS:
+            return
         if not self.from_server:
             if not self.may_be_newer or is_near_miss(str(name), closest(str(name), owner.fields)):
                 raise unknown_field(name, owner.name, owner.fields) from None

@@ -8,23 +8,28 @@ from functools import partial
 from typing import Any
 
 from gangsched.documents.errors import describe, found, printable
-from gangsched.manifests.context import BUILT_IN_CLASSES, Context, Defaults, RuntimeClass
+from gangsched.manifests.context import BUILT_IN_CLASSES, GROUP_WORKLOADS, Context, Defaults, RuntimeClass
 from gangsched.manifests.expansion import Earlier, Expansion, Expansions
 from gangsched.manifests.facts import Facts, dig, key_of_manifest
 from gangsched.manifests.fields import Raw
-from gangsched.manifests.kinds import CLASS_KINDS, KIND_NAMES, Kind, kind_of
+from gangsched.manifests.groups import read_pod_group
+from gangsched.manifests.kinds import CLASS_KINDS, GROUP_WORKLOAD, KIND_NAMES, Kind, kind_of
 from gangsched.manifests.lists import flattened, is_list
 from gangsched.manifests.marks import warn_of_marks
-from gangsched.manifests.metadata import Metadata, read_metadata
+from gangsched.manifests.metadata import Metadata, Scope, read_metadata
 from gangsched.manifests.observations import observe, warn_of_edit
 from gangsched.manifests.odd_objects import read_odd, summable
 from gangsched.manifests.own_annotations import warn_of_unread
 from gangsched.manifests.pods import PodReader
 from gangsched.manifests.server import is_from_server, trimmed_pod, wants_pods
+from gangsched.manifests.skipped import skip
 from gangsched.manifests.templates import Templates
+from gangsched.manifests.workload_api import TABLES, KnownWorkloads, check_workload
 from gangsched.manifests.workloads.workload import Workload
-from gangsched_framework.errors import InputError
+from gangsched_framework.errors import InputError, path_text
 from gangsched_framework.objects import ClusterObject, CompositePodGroup, Pod, PodGroup, PodSpec, SelectorOwner
+
+_POD_GROUP = Scope("PodGroup", namespaced=True)
 
 
 class Decoder:
@@ -106,11 +111,11 @@ class Decoder:
 
     @contextmanager
     def reverting_classes(self) -> Iterator[None]:
-        """If the block raises, the classes, runtimes, LimitRanges and holds are as they were before it."""
+        """If the block raises, the classes, runtimes, LimitRanges, Workloads and holds are as they were before it."""
         context = self._context
         classes = context.priority_classes.copy(), context.runtime_classes.copy(), context.training_runtimes.copy()
         default = context.global_default
-        tables = {name: context.facts.get(name, {}).copy() for name in ("LimitRange", "holds")}
+        tables = {name: context.facts.get(name, {}).copy() for name in ("LimitRange", "holds", *TABLES)}
         try:
             yield
         except BaseException:
@@ -125,6 +130,9 @@ class Decoder:
         """An object was deleted: a priority class cannot be named any more, and a PodGroup's name is free."""
         if kind == "PodGroup":
             self._context.forget_pod_group(f"{namespace}/{name}")
+            KnownWorkloads(self._context).forget_group(namespace, name)
+        if kind == "Workload":
+            KnownWorkloads(self._context).forget(namespace, name)
         if kind == "PriorityClass" and name not in (known.name for known in BUILT_IN_CLASSES):
             self._context.forget_priority_class(name)
 
@@ -142,13 +150,19 @@ class Decoder:
             meta = manifest.get("metadata")
             if context.strict and not context.from_server:
                 context.may_be_newer = (isinstance(meta, dict) and "uid" in meta) or not kind.built_in
+            if kind is GROUP_WORKLOAD:
+                return self._group_workload(manifest, now)
             try:
-                return self._object(kind, manifest, now, current)
+                objects = self._object(kind, manifest, now, current)
             except InputError as error:
                 if not context.from_server:
                     raise
                 context.label = label_of(manifest)
                 return read_odd(context, kind, manifest, error, partial(self._object, kind, now=now, current=current))
+            # A dump's pods are read before its Workloads, so their gangs come with the Workload.
+            if GROUP_WORKLOADS in context.facts and not context.from_server:
+                return [*self._new_replica_groups(now), *objects]
+            return objects
         except InputError as error:
             error.label = error.label or label_of(manifest)
             raise
@@ -181,6 +195,31 @@ class Decoder:
         kind = kind_of(context, manifest)
         observe(context, manifest, workload=kind is not None and kind.expand is not None)
         return kind
+
+    def _group_workload(self, manifest: Raw, now: int) -> list[ClusterObject]:
+        """A Workload of ``scheduling.k8s.io`` is remembered. Its objects are the gangs of 1.35 that pods have named."""
+        context, known = self._context, KnownWorkloads(self._context)
+        context.label = label_of(manifest)
+        meta = read_metadata(context, GROUP_WORKLOAD.scope, manifest, now, None)
+        if self.expansions is not None and self.expansions.names_only:
+            names = known.forget(meta.namespace, meta.name)
+            return [PodGroup(namespace=meta.namespace, name=name, uid="") for name in names]
+        try:
+            check_workload(context, manifest)
+        except InputError as error:
+            if not context.from_server:
+                raise
+            skip(context, manifest, f"cannot be read ({path_text(error.path)}: {error.message})")
+            return []
+        known.learn(manifest, meta)
+        return self._new_replica_groups(now)
+
+    def _new_replica_groups(self, now: int) -> list[ClusterObject]:
+        context = self._context
+        manifests = KnownWorkloads(context).take_new_groups() if context.groups else []
+        return [
+            read_pod_group(context, each, read_metadata(context, _POD_GROUP, each, now, None)) for each in manifests
+        ]
 
     def _pod(self, kind: Kind, manifest: Raw, now: int, current: ClusterObject | None) -> Pod:
         context = self._context

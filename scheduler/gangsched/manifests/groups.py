@@ -6,11 +6,12 @@ from typing import Any, Literal
 
 from attrs import evolve
 
-from gangsched.documents.errors import describe, found
+from gangsched.documents.errors import describe, found, printable
 from gangsched.manifests.context import GROUPS, Context
 from gangsched.manifests.fields import Raw, each, one_of, part
 from gangsched.manifests.metadata import Metadata
 from gangsched.manifests.pod_status import read_condition
+from gangsched.manifests.releases import ENGINE_CONDITION, V1ALPHA2, V1BETA1, GroupVersion, group_version
 from gangsched.manifests.validation.groups import validate_group
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import CompositePodGroup, PodGroup
@@ -25,18 +26,35 @@ def gang_policy(minimum: int) -> Raw:
 
 
 def read_pod_group(context: Context, manifest: Raw, meta: Metadata) -> PodGroup:
-    """A leaf group; ``gang.minCount`` is its minimum."""
+    """A leaf group; ``gang.minCount`` is its minimum. Without an ``apiVersion`` it is one of Kubernetes 1.37."""
     context.warn_off(GROUPS)
-    context.learn_pod_group(manifest.get("apiVersion") or "", f"{meta.namespace}/{meta.name}")
-    return PodGroup(**_fields(context, manifest, meta, "minCount"))
+    api_version = manifest.get("apiVersion") or ""
+    context.learn_pod_group(api_version, f"{meta.namespace}/{meta.name}")
+    version = group_version(api_version) or V1BETA1
+    if version is V1ALPHA2:
+        manifest = {**manifest, "spec": part(manifest, "spec", spec_from_v1alpha2)}
+    group = PodGroup(**_fields(context, manifest, meta, "minCount"))
+    return with_meaning_of(version, group, manifest.get("spec") or {})
 
 
-def read_pod_group_v1alpha2(context: Context, manifest: Raw, meta: Metadata) -> PodGroup:
-    """The PodGroup of Kubernetes 1.36, whose ``disruptionMode`` is a word."""
-    part(manifest, "spec", lambda raw: one_of(raw, "disruptionMode", ("Pod", "PodGroup")))
-    spec: Raw = manifest.get("spec") or {}
+def spec_from_v1alpha2(spec: Raw) -> Raw:
+    """In Kubernetes 1.36 ``disruptionMode`` is a word."""
+    one_of(spec, "disruptionMode", ("Pod", "PodGroup"))
     mode = "all" if spec.get("disruptionMode") == "PodGroup" else "single"
-    return read_pod_group(context, {**manifest, "spec": {**spec, "disruptionMode": {mode: {}}}}, meta)
+    return {**spec, "disruptionMode": {mode: {}}}
+
+
+def with_meaning_of(version: GroupVersion, group: PodGroup, spec: Raw) -> PodGroup:
+    """A group that was read by the rules of 1.37, with the priority rule and the condition of its own release."""
+    if version.api_group == group.api_group:
+        return group
+    # The default class does not apply: unless an alpha gate is on, such a group has no priority, and its pods decide.
+    has_priority = spec.get("priority") is not None or bool(spec.get("priorityClassName"))
+    conditions = tuple(
+        evolve(each, type=ENGINE_CONDITION) if each.type == version.condition else each for each in group.conditions
+    )
+    priority = group.priority if has_priority else None
+    return evolve(group, api_group=version.api_group, priority=priority, conditions=conditions)
 
 
 def read_coscheduling_pod_group(context: Context, manifest: Raw, meta: Metadata) -> PodGroup:
@@ -65,7 +83,11 @@ def _fields(context: Context, manifest: Raw, meta: Metadata, minimum: str) -> di
         context.warn_once("group resourceClaims", "spec.resourceClaims: is not modelled and decides nothing here")
     if context.gates and context.groups:
         _name_gated(context, spec)
-    gang = (spec.get("schedulingPolicy") or {}).get("gang")
+    policy = spec.get("schedulingPolicy") or {}
+    gang = policy.get("gang")
+    if context.from_server and gang is None and policy.get("basic") is None:
+        # A newer release may have a third policy. Read as basic, it would let each pod be bound alone.
+        raise found(" and ".join(map(printable, policy)) or "nothing", "basic or gang", "spec", "schedulingPolicy")
     topology = (spec.get("schedulingConstraints") or {}).get("topology") or ()
     class_name = spec.get("priorityClassName") or ""
     priority = spec.get("priority")

@@ -17,18 +17,14 @@ from gangsched.manifests.cluster import (
 )
 from gangsched.manifests.context import Context, RuntimeClass
 from gangsched.manifests.fields import Raw
-from gangsched.manifests.groups import (
-    read_composite_pod_group,
-    read_coscheduling_pod_group,
-    read_pod_group,
-    read_pod_group_v1alpha2,
-)
+from gangsched.manifests.groups import read_composite_pod_group, read_coscheduling_pod_group, read_pod_group
 from gangsched.manifests.hypernodes import read_hypernode
 from gangsched.manifests.limit_range import read_limit_range
 from gangsched.manifests.metadata import Metadata, Scope
 from gangsched.manifests.names import DNS_LABEL
 from gangsched.manifests.nodes import read_node
 from gangsched.manifests.queues import read_queue, read_volcano_pod_group
+from gangsched.manifests.releases import GROUP_VERSIONS, versions_of
 from gangsched.manifests.resource_quota import read_resource_quota
 from gangsched.manifests.skipped import skip
 from gangsched.manifests.workloads.deployment import expand_deployment
@@ -53,8 +49,8 @@ Expand = Callable[[Workload], list[ClusterObject]]
 class Kind:
     """A supported kind: where it lives in the API, its metadata's rules, its shape, and what becomes of it.
 
-    ``read`` gives the object itself, ``expand`` the pods and groups of a workload. Pods have neither: they are read
-    apart.
+    ``read`` gives the object itself, ``expand`` the pods and groups of a workload. Pods and Kubernetes' Workloads
+    have neither: they are read apart.
     """
 
     group: str
@@ -89,14 +85,24 @@ def _kind(
     return Kind(group, tuple(versions.split("|")), scope, shape or name, read, expand)
 
 
+def _group_api(kind: str) -> str:
+    return f"scheduling.k8s.io/{'|'.join(versions_of(kind))}"
+
+
 _STORAGE, _RESOURCE = "storage.k8s.io/v1|v1beta1", "resource.k8s.io/v1|v1beta2"
+
+GROUP_WORKLOAD = _kind("Workload", _group_api("Workload"))
 
 KINDS = (
     _kind("Pod", "v1"),
     _kind("Node", "v1", read_node, namespaced=False),
-    _kind("PodGroup", "scheduling.k8s.io/v1beta1|v1alpha3", read_pod_group),
-    _kind("PodGroup", "scheduling.k8s.io/v1alpha2", read_pod_group_v1alpha2, shape="PodGroupV1alpha2"),
-    _kind("CompositePodGroup", "scheduling.k8s.io/v1alpha3|v1beta1", read_composite_pod_group),
+    *(
+        _kind("PodGroup", each.api_version, read_pod_group, shape=each.group_shape)
+        for each in GROUP_VERSIONS
+        if "PodGroup" in each.kinds
+    ),
+    _kind("CompositePodGroup", _group_api("CompositePodGroup"), read_composite_pod_group),
+    GROUP_WORKLOAD,
     _kind("PriorityClass", "scheduling.k8s.io/v1", read_priority_class, namespaced=False),
     _kind("PodDisruptionBudget", "policy/v1", read_disruption_budget),
     _kind("ResourceQuota", "v1", read_resource_quota),
@@ -151,7 +157,9 @@ _BY_API = {(api, kind.scope.kind): kind for kind in KINDS for api in kind.api_ve
 WORKLOAD_KINDS = frozenset(key for key, kind in _BY_API.items() if kind.expand)
 """(apiVersion, kind) of what is expanded to pods."""
 
-CLASS_KINDS = frozenset({"LimitRange", "PriorityClass", "RuntimeClass", "TrainingRuntime", "ClusterTrainingRuntime"})
+CLASS_KINDS = frozenset(
+    {"LimitRange", "PriorityClass", "RuntimeClass", "TrainingRuntime", "ClusterTrainingRuntime", "Workload"}
+)
 """Kinds that other objects refer to; they are made known before the objects of the same read."""
 
 _OTHERS: Mapping[str, tuple[str, ...]] = {
@@ -190,6 +198,7 @@ def kind_of(context: Context, manifest: Raw) -> Kind | None:
     # Workloads and devices of unknown versions are skipped by name, as are kinds that only a newer server has.
     if (
         versions
+        and name != "Workload"
         and (not context.from_server or not group)
         and group not in ("sparkoperator.k8s.io", "kubeflow.org", "trainer.kubeflow.org", "ray.io", "resource.k8s.io")
     ):

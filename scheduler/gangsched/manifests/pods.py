@@ -7,6 +7,7 @@ metadata and a handful of fields.
 from __future__ import annotations
 
 from collections.abc import Mapping
+from functools import partial
 from typing import Any
 
 from attrs import define, field
@@ -15,7 +16,7 @@ from gangsched.documents.errors import describe, found, invalid, missing
 from gangsched.manifests.claims.of_pods import with_generated_claims
 from gangsched.manifests.context import GROUPS, Context
 from gangsched.manifests.facts import Facts
-from gangsched.manifests.fields import Raw
+from gangsched.manifests.fields import Raw, part
 from gangsched.manifests.limit_range import with_default_resources
 from gangsched.manifests.metadata import Metadata
 from gangsched.manifests.names import DNS_SUBDOMAIN
@@ -23,6 +24,7 @@ from gangsched.manifests.pod_status import read_status
 from gangsched.manifests.shapes import shape
 from gangsched.manifests.templates import Template, Templates
 from gangsched.manifests.unsupported import consequence
+from gangsched.manifests.workload_api import KnownWorkloads, WorkloadRef, read_workload_ref
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import PREEMPT_LOWER_PRIORITY, Pod, PodSpec, PodStatus
 from gangsched_framework.pod_requests import pod_level_requests
@@ -34,7 +36,9 @@ _GROUP_NAME = "scheduling.k8s.io/group-name"
 _GROUP_FIELD = f'metadata.annotations["{_GROUP_NAME}"]'
 _GROUP_LABEL, _OLD_GROUP_LABEL = "scheduling.x-k8s.io/pod-group", "pod-group.scheduling.sigs.k8s.io"
 """Labels by which pods name a PodGroup of coscheduling."""
-_PER_POD = ("nodeName", "schedulingGroup", "hostname", "subdomain")
+UNREADABLE_GROUP = "(unreadable)"
+"""The group of a pod that asks for one in a way that we do not know. No group has this name, so the pod waits."""
+_PER_POD = ("nodeName", "schedulingGroup", "workloadRef", "hostname", "subdomain")
 """Fields of a spec that pods of one template do not share."""
 
 
@@ -71,6 +75,8 @@ class PodReader:
         if not (node_name and self.context.from_server):  # the real scheduler has already dealt with these fields
             for name in template.unsupported:
                 self.context.warn_once(f"field {name}", consequence(name))
+        if raw.get("workloadRef") is not None and not raw.get("schedulingGroup"):
+            KnownWorkloads(self.context).note_member(meta.namespace, WorkloadRef.of(raw["workloadRef"]))
         group_name = (
             group_name
             or meta.annotations.get(_GROUP_NAME)
@@ -139,6 +145,11 @@ class PodReader:
                 DNS_SUBDOMAIN.require(group_name, "schedulingGroup", "podGroupName")
             if node_name:
                 DNS_SUBDOMAIN.require(node_name, "nodeName")
+        reference = part(own, "workloadRef", partial(read_workload_ref, self.context))
+        if reference is not None and not group_name:
+            group_name = reference.group_name
+        elif group is not None and not group_name and self.context.from_server:
+            group_name = UNREADABLE_GROUP
         return bare, node_name, group_name
 
     def _priority(self, template: Template) -> tuple[int, str]:

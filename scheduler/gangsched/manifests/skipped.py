@@ -8,17 +8,18 @@ from gangsched.documents.errors import printable
 from gangsched.manifests.context import Context
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.marks import warn_of_project
+from gangsched_framework.objects import KUBE_GROUP_API
 
 _DEVICES = ("DeviceClass", "DeviceTaintRule", "ResourceClaim", "ResourceClaimTemplate", "ResourceSlice")
 """Only DeviceTaintRule is skipped in every version."""
 _DECIDING = frozenset(
     {
-        *("ElasticQuota", "HyperNode", "Kustomization", "PodGroup", "Queue"),
+        *("CompositePodGroup", "ElasticQuota", "HyperNode", "Kustomization", "PodGroup", "Queue"),
         *("ResourceQuota", "Table", "Workload", *_DEVICES),
     }
 )
 """Kinds that would change decisions in a real cluster."""
-_STILL_DECIDING = frozenset({"ElasticQuota", "HyperNode", "PodGroup", "Queue", "Table", *_DEVICES})
+_STILL_DECIDING = frozenset({"CompositePodGroup", "ElasticQuota", "HyperNode", "PodGroup", "Queue", "Table", *_DEVICES})
 """Those of them whose effect the pods of a dump do not show."""
 
 _CREATE_PODS = frozenset(
@@ -34,7 +35,8 @@ def skip(context: Context, manifest: Raw, why: str = "is not read") -> None:
     """Count the object, and warn if it matters."""
     name, api = printable(manifest["kind"]), printable(manifest["apiVersion"])
     context.skipped[name] = context.skipped.get(name, 0) + 1
-    if context.from_server and context.has_cluster_pods and name not in _STILL_DECIDING:
+    still_decides = name in _STILL_DECIDING or api.startswith(f"{KUBE_GROUP_API}/")
+    if context.from_server and context.has_cluster_pods and not still_decides:
         return
     if name in _CREATE_PODS or (name != "Workload" and _holds_pod_template(manifest)):
         context.skip_workload(manifest, f"{name} of {api} {why}")

@@ -151,7 +151,7 @@ def test_a_watch_resumes_where_it_ended_and_finds_missed_deletions_after_410(gon
 
 def test_a_native_pod_group_hides_another_apis_group_of_its_name():
     native = stored(claim_manifests.gang("a", 1), apiVersion="scheduling.k8s.io/v1alpha3")
-    client = ScriptedClient(404, page(native), page(stored(job("a", 2)[0]), stored(job("b", 2)[0])), 404)
+    client = ScriptedClient(404, page(native), page(stored(job("a", 2)[0]), stored(job("b", 2)[0])), 404, 404)
     listed = Informer(client, [each for each in WATCHED if each.kind == "PodGroup"], pytest.fail).listed()
     assert [(ref.name, ref.api_version) for ref, _ in listed] == [("a", native["apiVersion"]), ("b", COSCHEDULING)]
 

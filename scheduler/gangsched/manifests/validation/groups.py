@@ -25,7 +25,7 @@ def validate_group(manifest: Raw, minimum: str) -> None:
 
 def _validate_spec(spec: Raw, minimum: str) -> None:
     composite = minimum == "minGroupCount"
-    gang = _validate_policy(spec, minimum)
+    gang = validate_policy(spec, minimum)
     disruption = spec.get("disruptionMode")
     if disruption is not None:
         modes = [name for name in ("single", "all") if disruption.get(name) is not None]
@@ -52,20 +52,20 @@ def _validate_spec(spec: Raw, minimum: str) -> None:
     each(spec, "resourceClaims", lambda claim: need(claim, "name", "a name"))
 
 
-def _validate_policy(spec: Raw, minimum: str) -> bool:
-    """Whether the policy is ``gang``."""
-    policy = spec.get("schedulingPolicy")
+def validate_policy(spec: Raw, minimum: str, field: str = "schedulingPolicy") -> bool:
+    """Whether the policy under ``field`` is ``gang``."""
+    policy = spec.get(field)
     if policy is None:
-        raise missing("schedulingPolicy", "exactly one of basic and gang")
+        raise missing(field, "exactly one of basic and gang")
     kinds = [name for name in ("basic", "gang") if policy.get(name) is not None]
     if len(kinds) != 1:
-        raise found(" and ".join(kinds) or "neither", "exactly one of basic and gang", "schedulingPolicy")
+        raise found(" and ".join(kinds) or "neither", "exactly one of basic and gang", field)
     if kinds == ["basic"]:
         return False
     count = policy["gang"].get(minimum)
     if count is None or count < 1:
         what = "nothing" if count is None else describe(count)
-        raise found(what, "a whole number of at least 1", "schedulingPolicy", "gang", minimum)
+        raise found(what, "a whole number of at least 1", field, "gang", minimum)
     return True
 
 

@@ -16,6 +16,7 @@ from gangsched.manifests.context import GROUPS
 from gangsched.manifests.facts import dig, items_at
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.workloads.gangs import with_min_member
+from gangsched.manifests.workloads.group_template import with_template_group
 from gangsched.manifests.workloads.workload import Member, Owner, Workload
 from gangsched_framework.errors import path_text
 from gangsched_framework.objects import ClusterObject, Pod
@@ -122,7 +123,9 @@ def with_job_group(
     annotations: Mapping[str, str],
     path: tuple[Step, ...],
 ) -> list[ClusterObject]:
-    """The pods of a job, after the group that ``spec.scheduling`` or Volcano's annotation asks for."""
+    """The pods of a job, after the group that a Workload, ``spec.scheduling`` or Volcano's annotation asks for."""
+    if (from_template := with_template_group(workload, pods, name, annotations, path)) is not None:
+        return from_template
     scheduling = spec.get("scheduling")
     if scheduling is None:
         return with_min_member(workload, pods, name, annotations)

@@ -1,0 +1,68 @@
+"""What the group objects of each Kubernetes release mean. Files, snapshots, recordings and ``schedule`` all ask here.
+
+The engine follows Kubernetes 1.37, so the objects of other releases are read into that model.
+"""
+
+from __future__ import annotations
+
+from attrs import frozen
+
+from gangsched_framework.objects import KUBE_GROUP_API
+
+ENGINE_CONDITION = "PodGroupInitiallyScheduled"
+"""The engine's name for the condition that says whether a PodGroup has been scheduled."""
+
+EARLY_KUBE_GROUP_API = f"{KUBE_GROUP_API}/v1alpha2"
+"""The ``api_group`` of the groups of 1.35 and 1.36. Under ``KUBE_GROUP_API`` pods must have their group's priority."""
+
+
+@frozen
+class GroupVersion:
+    """One version of ``scheduling.k8s.io``."""
+
+    version: str
+    release: str
+    kinds: tuple[str, ...]
+    """Without PodGroup, a Workload holds the gangs itself, and pods join one by ``spec.workloadRef``."""
+    api_group: str = KUBE_GROUP_API
+    """What its groups carry. This selects the priority rule."""
+    condition: str = ENGINE_CONDITION
+    group_shape: str = "PodGroup"
+
+    @property
+    def api_version(self) -> str:
+        return f"{KUBE_GROUP_API}/{self.version}"
+
+
+_ALL_KINDS = ("Workload", "PodGroup", "CompositePodGroup")
+
+V1ALPHA1 = GroupVersion("v1alpha1", "1.35", ("Workload",), EARLY_KUBE_GROUP_API, condition="")
+V1ALPHA2 = GroupVersion(
+    "v1alpha2", "1.36", ("Workload", "PodGroup"), EARLY_KUBE_GROUP_API, "PodGroupScheduled", "PodGroupV1alpha2"
+)
+V1BETA1 = GroupVersion("v1beta1", "1.37", _ALL_KINDS)
+
+GROUP_VERSIONS = (
+    V1BETA1,
+    GroupVersion("v1alpha3", "1.37", _ALL_KINDS),
+    # No release serves these kinds as v1 yet. They get the rules of 1.37, and a warning names each new field.
+    GroupVersion("v1", "after 1.37", _ALL_KINDS),
+    V1ALPHA2,
+    V1ALPHA1,
+)
+"""If a server has a kind in several versions, the first of these is read."""
+
+REMOVED_FIELDS = frozenset({("PodSpec", "workloadRef")})
+"""Types and fields that only an earlier release has. Their readers check them."""
+
+_BY_API_VERSION = {each.api_version: each for each in GROUP_VERSIONS}
+
+
+def group_version(api_version: str) -> GroupVersion | None:
+    """None for another project's API, and for a version that is not known."""
+    return _BY_API_VERSION.get(api_version)
+
+
+def versions_of(kind: str) -> tuple[str, ...]:
+    """The versions in which a Workload, PodGroup or CompositePodGroup is read, the preferred one first."""
+    return tuple(each.version for each in GROUP_VERSIONS if kind in each.kinds)
