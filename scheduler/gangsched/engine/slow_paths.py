@@ -45,7 +45,7 @@ def slow_paths(framework: Framework, registry: Registry) -> Iterator[SlowPath]:
             if each.sign_pod is None:
                 cause = 'lacks sign_pod or locality = "node"'
                 yield SlowPath(profile, name, cause, "it is called per node for every pod")
-            effect = "no bulk placement; failures are not cached"
+            effect = "no bulk placement; a failure in which it is called is not cached"
             if each.sign_pod is not None and not any(hasattr(each.plugin, m) for m in ("pre_filter", "pre_score")):
                 effect = f"if it reads a node's pods: {effect}"
             yield SlowPath(profile, name, "has no columns", effect)
@@ -54,7 +54,7 @@ def slow_paths(framework: Framework, registry: Registry) -> Iterator[SlowPath]:
             yield SlowPath(profile, blocker.plugin, blocker.reason, effect)
     for name in unrepeatable(framework, registry):
         if getattr(framework.plugins[name], "applies_to", lambda _: True)(PodSpec()):
-            yield SlowPath(profile, name, "may depend on the time", "a replay skips fewer retries, or none")
+            yield SlowPath(profile, name, "may depend on the time", "a replay runs every retry that may call it")
 
 
 def unrepeatable(framework: Framework, registry: Registry) -> list[str]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 
 from gangsched.api import Engine
@@ -13,7 +14,7 @@ from gangsched.manifests.facts import ORDERED, Facts, has_server_uid, workload_k
 from gangsched.manifests.limit_range import limit_violations
 from gangsched.traces.events import TraceEvent
 from gangsched.why.input_notes import unheeded_by_volcano, unheeded_queues
-from gangsched_framework.objects import ClusterObject, Pod, PodGroup, Queue, ResourceQuota
+from gangsched_framework.objects import ClusterObject, EntityKey, Pod, PodGroup, Queue, ResourceQuota
 
 _MANY_ATTEMPTS = 100
 _MOST_CHECKED = 20_000
@@ -36,10 +37,16 @@ class Notes:
         profiles = Inspector(engine.core).profiles.values()
         names = {name for each in profiles for name in unrepeatable(each, engine.registry)}
 
+        attempts_run: Counter[EntityKey] = Counter()  # ``report.attempt`` counts the skipped ones too
+
         def on_report(report: CycleReport) -> None:
-            if names and report.attempt >= _MANY_ATTEMPTS:
-                tell(f"note: backoff retries may have to run one by one because of {', '.join(sorted(names))}")
-                tell('  (if that is slow, use --retry on-release or see "Make it fast" in docs/plugins.md)')
+            attempts_run[report.entity] += 1
+            if report.changed:
+                del attempts_run[report.entity]
+            elif names and attempts_run[report.entity] >= _MANY_ATTEMPTS:
+                tell(f"note: some backoff retries run one by one because of {', '.join(sorted(names))}")
+                tell("  A plugin may keep state, so a retry that may call it is never skipped.")
+                tell('  If that is slow, use --retry on-release or see "Make it fast" in docs/plugins.md.')
                 names.clear()
 
         if names and engine.config.retry == "backoff":

@@ -165,9 +165,13 @@ class _DeviceAnswers(Answers):
 
 
 class AnswerCache:
-    """Answers by plugin and pod signature. A change to any Node, or to an object that plugins list, drops them all."""
+    """Answers by plugin and pod signature. A change to any Node, or to an object that plugins list, drops them all.
+
+    ``consulted`` counts the pods about which a plugin without columns had a say, by a call or by a cached answer.
+    """
 
     def __init__(self, world: World) -> None:
+        self.consulted = 0
         self._world = world
         self._version: object = None
         self._kept: OrderedDict[tuple[int, Hashable], _CachedAnswers | _DeviceAnswers] = OrderedDict()

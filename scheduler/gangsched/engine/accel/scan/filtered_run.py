@@ -55,6 +55,7 @@ class FilteredRun:
 
     def _passes(self, state: CycleState, pod: Pod, column: SignatureColumn, row: int) -> bool:
         """Ask again about the planned node: a plugin may count that node's pods through its handle, or at Reserve."""
+        self.scanner.answers.consulted += 1
         node = self.snapshot.table.infos[row]
         statuses = (
             cast(FilterPlugin, each.plugin).filter(state, pod, node) for each in column.per_node if each.filters

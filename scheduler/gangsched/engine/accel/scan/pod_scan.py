@@ -34,6 +34,8 @@ class PodScan:
         self._refused: dict[int, Status] = {}
         self.open = column.passing(self._inside)
         """By row: no column refuses the node."""
+        self.consulted = False
+        """Whether a Filter or Score plugin without columns has had a say."""
 
     def pre_filter(self, cache: AnswerCache, every_plugin: bool) -> frozenset[str] | None:
         """Run PreFilter of the plugins without columns, or of all. Returns the node names it allows; None for all."""
@@ -58,6 +60,7 @@ class PodScan:
 
     def filter_nominated(self, row: int) -> bool:
         """Run every Filter on one node with its nominated pods counted in. A refusal closes the row."""
+        self.consulted = self.consulted or bool(self._filters)
         status = self._framework.run_filter_with_nominated_pods(self._state, self._pod, self._snapshot.table.infos[row])
         if status is not None:
             if not status.rejected:
@@ -75,7 +78,9 @@ class PodScan:
                 left = np.zeros(len(passing), np.bool_)
                 left[rows] = True
             for answers, reaching in self._filters:
-                left = answers.passing(self._state, self._pod, reaching if left is None else left & reaching)
+                asked = reaching if left is None else left & reaching
+                self.consulted = self.consulted or bool(np.count_nonzero(asked))
+                left = answers.passing(self._state, self._pod, asked)
                 passing = passing & left
         return passing.nonzero()[0] if rows is None else rows.compress(passing.take(rows))
 
@@ -96,6 +101,7 @@ class PodScan:
         totals = self._column.totals_among(rows, self._inside)
         if not self._answers:
             return totals
+        self.consulted = True
         framework, state, pod = self._framework, self._state, self._pod
         in_columns = {each.plugin.name for each in framework.capabilities.node_plugins} - self._answers.keys()
         pre_score = [each for each in framework.pre_score_plugins if each.name not in in_columns]

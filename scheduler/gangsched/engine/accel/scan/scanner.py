@@ -39,11 +39,14 @@ class Scanner:
     def find(self, framework: Framework, state: CycleState, pod: Pod, column: SignatureColumn) -> str | FitError | None:
         """The node's name or a FitError; None leaves the pod to the plain algorithm."""
         start = self._algorithm.next_start
+        scan = PodScan(framework, state, pod, column, self._snapshot)
         try:
-            answer = self._find(framework, pod, PodScan(framework, state, pod, column, self._snapshot))
+            answer = self._find(framework, pod, scan)
         except NeedsPlainSearch:
             self._algorithm.next_start = start
+            self.answers.consulted += 1
             return None
+        self.answers.consulted += scan.consulted
         self.scanned += 1
         if isinstance(answer, FitError) and not framework.capabilities.post_filters_prepare:
             framework.prepare(state, pod, self._snapshot.all_nodes)
