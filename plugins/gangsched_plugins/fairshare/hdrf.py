@@ -95,6 +95,15 @@ class HdrfTree:
             node = child
         return node
 
+    def has_weights(self, path: Sequence[str], weights: Sequence[float]) -> bool:
+        """Whether the existing nodes on ``path`` have the weights that ``place`` would give new ones."""
+        node = self.root
+        for name, weight in zip(path, weights, strict=True):
+            node = node.children[name]
+            if node.weight != max(weight, 1):
+                return False
+        return True
+
     def set_job(self, at: HdrfNode, job: str, request: Vector, allocated: Vector) -> None:
         """A job appears under ``at``, or changes what it wants or holds."""
         leaf = at.children.get(job)

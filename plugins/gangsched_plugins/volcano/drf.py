@@ -22,12 +22,64 @@ def job_share(names: tuple[str, ...], allocated: Vector, total: Vector) -> Domin
     return dominant_share(amounts_of(names, allocated), amounts_of(names, total))
 
 
+class _Hierarchy:
+    """The HDRF tree of a session's jobs. A job that has changed is a new JobInfo in the next session."""
+
+    def __init__(self, session: Session) -> None:
+        self.tree = HdrfTree(session.resources, list(session.total))
+        self._queues = session.queues
+        self._total = session.total
+        self._requests: dict[JobInfo, Vector] = {}
+        self._moved: dict[JobInfo, None] = {}
+        self._weights_differ = False
+        for _, job in sorted(session.jobs.items()):
+            self._add(job)
+
+    def catch_up(self, session: Session) -> bool:
+        """Take in the jobs that came, went or changed. False if the tree has to be built again instead.
+
+        If queues give one level different weights, the first job by name decides, so only a new tree is right.
+        """
+        if session.queues is not self._queues or session.total != self._total:
+            return False
+        jobs = session.jobs
+        for job in [job for job in self._requests if jobs.get(job.key) is not job]:
+            self.tree.remove_job(job.key)
+            del self._requests[job]
+            self._moved.pop(job, None)
+        for job in [job for job in jobs.values() if job not in self._requests]:
+            self._add(job)
+        return not self._weights_differ
+
+    def note_move(self, job: JobInfo) -> None:
+        """A task of the job took or gave up resources. ``catch_up`` reads a job that the tree lacks anyway."""
+        if job in self._requests:
+            self._moved[job] = None
+
+    def apply_moves(self) -> None:
+        while self._moved:
+            self._set_job(self._moved.popitem()[0])
+
+    def _add(self, job: JobInfo) -> None:
+        nothing = (0,) * len(self._total)
+        self._requests[job] = reduce(plus, (task.request for task in job.tasks), nothing)
+        self._set_job(job)
+        self._weights_differ = self._weights_differ or not self.tree.has_weights(*_levels(job.queue))
+
+    def _set_job(self, job: JobInfo) -> None:
+        level = self.tree.place(*_levels(job.queue))
+        self.tree.set_job(level, job.key, list(self._requests[job]), list(job.allocated))
+
+
 class Drf(InTreePlugin):
+    """Keeps the hierarchy between sessions. A session that does not read it does not update it."""
+
     name = "drf"
+    _hierarchy: _Hierarchy | None = None
 
     def on_session_open(self, session: Session) -> None:
         self._session = session
-        self._tree: HdrfTree | None = None
+        self._caught_up = False
         names, total = session.resources, session.total
         session.add_job_order(lambda job: job_share(names, job.allocated, total).share)
         session.add_preemptable(self._preemptable)
@@ -47,22 +99,17 @@ class Drf(InTreePlugin):
         return [self._session.tasks[key] for key in victims]
 
     def tree(self) -> HdrfTree:
-        """The hierarchy of all jobs, built on first use in a session."""
-        if self._tree is None:
-            self._tree = HdrfTree(self._session.resources, list(self._session.total))
-            self._requests: dict[JobInfo, Vector] = {}
-            nothing = (0,) * len(self._session.resources)
-            for _, job in sorted(self._session.jobs.items()):
-                self._requests[job] = reduce(plus, (task.request for task in job.tasks), nothing)
-                self._set_job(self._tree, job)
-        return self._tree
-
-    def _set_job(self, tree: HdrfTree, job: JobInfo) -> None:
-        tree.set_job(tree.place(*_levels(job.queue)), job.key, list(self._requests[job]), list(job.allocated))
+        """The hierarchy of all jobs, as the session stands."""
+        hierarchy = self._hierarchy
+        if hierarchy is None or not (self._caught_up or hierarchy.catch_up(self._session)):
+            hierarchy = self._hierarchy = _Hierarchy(self._session)
+        self._caught_up = True
+        hierarchy.apply_moves()
+        return hierarchy.tree
 
     def _moved(self, task: TaskInfo) -> None:
-        if self._tree is not None:
-            self._set_job(self._tree, task.job)
+        if self._hierarchy is not None:
+            self._hierarchy.note_move(task.job)
 
     def _compare(self, left: QueueInfo, right: QueueInfo) -> int:
         difference = compare_paths(self.tree(), _levels(left)[0], _levels(right)[0])

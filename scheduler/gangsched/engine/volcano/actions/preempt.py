@@ -13,16 +13,28 @@ _TOPOLOGY = Refusal("NetworkTopology", "preempt evicts nobody for a job that has
 
 
 def preempt(session: Session, search: Search) -> None:
-    starving = by_queue(search, lambda job: is_starving(session, job) and not _passed_over(session, job))
+    def wanted(job: JobInfo) -> bool:
+        return is_starving(session, job) and not _passed_over(session, job)
+
+    starving = by_queue(search, wanted)
+    for queue in search.held_back_queues():
+        starving.setdefault(queue, [])
     for queue in in_order(session, starving, session.queue_key):
-        for job in in_order(session, starving[queue], session.job_key):
+        jobs = starving[queue]
+        for job in search.preemptors(queue, jobs, wanted) or in_order(session, jobs, session.job_key):
             evict_for_job(session, search, job, _preempt)
-        for job in sorted(starving[queue], key=lambda job: (job.uid, job.key)):
-            for task in in_task_order(session, job.pending_tasks()):
-                statement = Statement(session)
-                if _preempt(session, search, statement, task, inside_job=True) is not None:
-                    break
-                statement.commit()
+        jobs += filter(wanted, search.jobs_with_idle_room(queue))
+        for job in sorted(jobs, key=lambda job: (job.uid, job.key)):
+            _preempt_inside(session, search, job)
+
+
+def _preempt_inside(session: Session, search: Search, job: JobInfo) -> None:
+    """Pipeline the job's tasks until one fails. As in Volcano, each is committed without regard to the gang."""
+    for task in in_task_order(session, job.pending_tasks()):
+        statement = Statement(session)
+        if _preempt(session, search, statement, task, inside_job=True) is not None:
+            break
+        statement.commit()
 
 
 def _passed_over(session: Session, job: JobInfo) -> bool:
