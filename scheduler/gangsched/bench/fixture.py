@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import warnings
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack
 from statistics import median
@@ -17,8 +18,14 @@ from gangsched.bench.tiers import document_of
 from gangsched.bench.workload import Workload
 from gangsched.gc_tuning import calm_collector
 from gangsched.manifests import Decoder, read_files
-from gangsched_framework.errors import GangschedError
+from gangsched_framework.errors import GangschedError, GangschedWarning
 from gangsched_framework.objects import ClusterObject, Pod
+
+LEAST_OVERRUN = 2
+"""A stopped round counts as at least this many times its time, so it is 100 % slower than any round that finished.
+
+Its progress alone would not show that: the pods that are left may be the costly ones.
+"""
 
 
 def benchmark_engine(
@@ -52,6 +59,8 @@ def benchmark_trials(benchmark: Any, new_trial: Callable[[], Trial], rounds: int
             return (trial,), {}
 
         benchmark.pedantic(lambda trial: outcomes.append(trial.run(limit)), setup=setup, rounds=rounds)
+    if not all(outcome.complete for outcome in outcomes):
+        _count_stopped_rounds_in_full(benchmark, outcomes, limit)
     benchmark.extra_info.update(
         pods=min(outcome.pods for outcome in outcomes),
         complete=all(outcome.complete for outcome in outcomes),
@@ -59,6 +68,22 @@ def benchmark_trials(benchmark: Any, new_trial: Callable[[], Trial], rounds: int
         cpu_us_per_pod=median(outcome.cpu_seconds for outcome in outcomes) * 1e6,
     )
     return outcomes[-1]
+
+
+def _count_stopped_rounds_in_full(benchmark: Any, outcomes: Sequence[Outcome], limit: float) -> None:
+    """pytest-benchmark timed a stopped round as the limit, however slow it was. Put an estimate in its place."""
+    if benchmark.stats is not None:  # None under --benchmark-disable
+        times = benchmark.stats.stats.data
+        for index, outcome in enumerate(outcomes[: len(times)]):  # --benchmark-cprofile adds an untimed round
+            if not outcome.complete:
+                times[index] *= max(1 / outcome.progress, LEAST_OVERRUN)
+    stopped = sum(not outcome.complete for outcome in outcomes)
+    warnings.warn(
+        f"{stopped} of {len(outcomes)} rounds reached the limit of {limit:g} s. Each counts as the estimated time of "
+        "all its pods, and as at least twice the limit. Raise limit= to measure them in full.",
+        GangschedWarning,
+        stacklevel=4,
+    )
 
 
 def _workload(name: str) -> Workload:

@@ -30,6 +30,7 @@ class Outcome:
     """``seconds`` and ``cpu_seconds`` per pod (per operation of a queue case). ``complete``: not stopped by the limit.
 
     ``bindings``: pod -> node, what two forms of one engine are compared by.
+    ``progress``: the part of its pods that the run had finished with when it was stopped.
     """
 
     pods: int
@@ -37,6 +38,7 @@ class Outcome:
     cpu_seconds: float
     complete: bool = True
     bindings: Mapping[str, str] = {}
+    progress: float = 1.0
 
 
 class Trial(Protocol):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import time
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from itertools import takewhile
 from typing import Literal
 
@@ -79,7 +79,14 @@ class PhasedTrial:
         if not attempted:
             raise GangschedError("nothing to measure: no pod was attempted while the clock ran")
         pods = len(attempted)
-        return Outcome(pods, watch.wall / pods, watch.cpu / pods, complete, self.engine.bindings)
+        finished = pods if complete else max(1, pods - self._nominated(attempted))
+        progress = 1.0 if complete else finished / len(self._measured)
+        return Outcome(pods, watch.wall / finished, watch.cpu / finished, complete, self.engine.bindings, progress)
+
+    def _nominated(self, keys: Iterable[str]) -> int:
+        """How many of these pods have preempted others, and still need the cycle that binds them."""
+        pods = map(self.engine.core.pod, keys)
+        return sum(pod is not None and not pod.node_name and bool(pod.status.nominated_node_name) for pod in pods)
 
     def _play(self, phase: Phase) -> None:
         for obj in phase.delete:

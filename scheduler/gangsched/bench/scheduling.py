@@ -51,14 +51,22 @@ class SchedulingTrial:
                 complete = self._cycles(end)
             if not complete:
                 break
-        handled = added if complete else max(1, self._handled)
+        handled = added if complete else max(1, self._finished(added))
         return Outcome(
             pods=handled,
             seconds=adding.wall / added + cycling.wall / handled,
             cpu_seconds=adding.cpu / added + cycling.cpu / handled,
             complete=complete,
             bindings=self.host.bindings,
+            progress=handled / self._workload.pods,
         )
+
+    def _finished(self, added: int) -> int:
+        """The pods that a stopped run is done with. Counting every attempt would make retries look like progress."""
+        if not self._patient:
+            return min(self._handled, added)
+        pods = (self.core.pod(pod.key) for step in self._workload.steps for pod in step.add)
+        return added - sum(pod is not None and not pod.node_name for pod in pods)
 
     def _deliver(self, step: Step) -> None:
         core, bindings = self.core, self.host.bindings

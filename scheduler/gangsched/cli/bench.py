@@ -51,7 +51,7 @@ _MORE_ORACLE = 10
     type=click.FloatRange(min=0, min_open=True),
     default=10.0,
     show_default=True,
-    help="Seconds after which a run is stopped.",
+    help="Seconds after which a run is stopped, with a warning.",
 )
 @click.option("-o", "--output", type=Words(_OUTPUTS), default="table", show_default=True)
 @plugin_option
@@ -101,6 +101,11 @@ def bench(
         return
     work = ORACLE_WORK * (_MORE_ORACLE if oracle else 1)
     measured = [figures for case in cases if (figures := _measured(case, rounds, limit, work))]
+    for stopped in (figures for figures in measured if not figures.complete):
+        _tell(
+            f"warning: {stopped.case} reached the limit of {limit:g} s, so its figures cover only its first pods and "
+            "may be too good; raise --limit before you compare them"
+        )
     if not measured:
         context.exit(2)
     if output == "json":
@@ -140,12 +145,13 @@ def _table(measured: Sequence[Figures]) -> str:
 
 
 def _row(figures: Figures) -> tuple[str, ...]:
+    about = "" if figures.complete else "~"
     return (
         figures.case,
         f"{figures.pods:,}{'' if figures.complete else ' (stopped)'}",
-        f"{figures.pods_per_second:,.0f}",
-        f"{figures.us_per_pod:,.1f}",
-        f"{figures.cpu_us_per_pod:,.1f}",
+        f"{about}{figures.pods_per_second:,.0f}",
+        f"{about}{figures.us_per_pod:,.1f}",
+        f"{about}{figures.cpu_us_per_pod:,.1f}",
         f"{figures.peak_memory_mb:,.0f}",
         "-" if figures.oracle_ratio is None else f"{figures.oracle_ratio:,.1f}",
     )

@@ -82,6 +82,13 @@ def test_a_run_that_takes_too_long_is_stopped_and_counts_what_it_handled() -> No
     assert outcome.pods == 1
 
 
+def test_a_stopped_run_does_not_count_a_pod_that_only_preempted(monkeypatch: pytest.MonkeyPatch) -> None:
+    case = next(case for case in CASES if case.family.startswith("Preemption")).scaled(0.02)
+    trial = case.trial()
+    monkeypatch.setattr(trial, "_handled", 10**6)  # as after many retries
+    assert trial.run(0.0).pods == 1
+
+
 # --- names and sizes --------------------------------------------------------------------------------------------------
 
 

@@ -1,11 +1,18 @@
 """The pytest fixture that users benchmark their plugins and manifests with."""
 
+import os
 import runpy
+import subprocess
+import sys
+from types import SimpleNamespace
 
 import pytest
 
 from gangsched import GangschedError
-from gangsched_framework.testing import make_node, make_pod
+from gangsched.bench.fixture import benchmark_trials
+from gangsched.bench.outcome import Outcome
+from gangsched_framework.errors import GangschedWarning
+from gangsched_framework.testing import make_node, make_pod, make_pods
 from tests.docs.pages import follow
 
 
@@ -52,3 +59,54 @@ def test_the_plugin_takes_part_in_the_decisions(gangsched_benchmark):
 def test_nothing_to_measure_is_an_error(gangsched_benchmark, sources, case, says):
     with pytest.raises(GangschedError, match=says):
         gangsched_benchmark(*sources, case=case)
+
+
+def test_a_stopped_round_warns_and_knows_how_far_it_came(gangsched_benchmark):
+    node = make_node("n").capacity(cpu=4, pods=9).obj()
+    with pytest.warns(GangschedWarning, match="1 of 1 rounds reached the limit of 1e-09 s"):
+        result = gangsched_benchmark(node, *make_pods(8).obj(), limit=1e-9)
+    assert (result.complete, result.pods, result.progress) == (False, 1, 1 / 8)
+
+
+def test_a_stopped_round_counts_in_full_and_as_at_least_twice_its_time():
+    rounds = [Outcome(8, 1, 1), Outcome(1, 1, 1, False, progress=1 / 8), Outcome(8, 1, 1, False, progress=1)]
+    trials = (SimpleNamespace(run=lambda _, outcome=outcome: outcome) for outcome in rounds)
+    times = []
+
+    def pedantic(target, setup, rounds):
+        for _ in range(rounds):
+            target(*setup()[0])
+            times.append(10)
+
+    benchmark = SimpleNamespace(pedantic=pedantic, stats=SimpleNamespace(stats=SimpleNamespace(data=times)))
+    benchmark.extra_info = {}
+    with pytest.warns(GangschedWarning, match="2 of 3 rounds"):
+        benchmark_trials(benchmark, trials.__next__, 3, 10)
+    assert times == [10, 80, 20]
+
+
+SLEEPY = """
+import os, time
+from gangsched_framework.testing import make_node, make_pods
+
+class Sleeps:
+    def filter(self, state, pod, node):
+        time.sleep(float(os.environ["NAP"]))
+
+def test_it(gangsched_benchmark):
+    node = make_node("n").capacity(pods=99).obj()
+    gangsched_benchmark(node, *make_pods(40).obj(), plugins=[Sleeps], rounds=2, limit=0.2)
+"""
+
+
+@pytest.mark.slow
+def test_a_slower_plugin_fails_the_comparison_although_both_runs_reach_the_limit(tmp_path):
+    def run(nap, *flags):
+        command = [sys.executable, "-m", "pytest", "test_it.py", *flags]
+        return subprocess.run(command, cwd=tmp_path, env={**os.environ, "NAP": nap}, capture_output=True, text=True)
+
+    (tmp_path / "test_it.py").write_text(SLEEPY)
+    assert run("0.01", "--benchmark-autosave").returncode == 0
+    slower = run("0.08", "--benchmark-compare", "--benchmark-compare-fail=median:25%")
+    assert slower.returncode != 0
+    assert "Performance has regressed" in slower.stdout + slower.stderr
