@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import time
+from collections import deque
 from collections.abc import Iterable, Sequence
 from itertools import takewhile
 from typing import Literal
@@ -11,15 +12,25 @@ from typing import Literal
 from attrs import frozen
 
 from gangsched.api import Engine
+from gangsched.bench.background import Background, Ticker
 from gangsched.bench.outcome import Outcome, Stopwatch
 from gangsched.engine.model.report import CycleReport
+from gangsched.engine.model.settings import SECOND
 from gangsched_framework.errors import GangschedError
-from gangsched_framework.objects import ClusterObject
+from gangsched_framework.objects import ClusterObject, Pod
+
+ATTEMPT_TIME = SECOND // 200
+"""The virtual time that one pod's attempt takes while a ticker runs. Without it, no tick would fall between attempts.
+
+It is fixed, so that slow and fast code get the same work.
+"""
+PATIENCE = 600 * SECOND
+"""While a ticker runs, a phase gives up after this much virtual time in which none of its pods got a node."""
 
 
 @frozen
 class Phase:
-    """Delete and add objects, move the virtual clock by ``sleep`` seconds, then schedule.
+    """Delete and add objects, ``start`` a ticker, move the virtual clock by ``sleep`` nanoseconds, then schedule.
 
     ``until``: ``attempted`` tries each ready pod; ``settled`` also waits out backoffs, until nothing changes any more.
     ``required``: the keys of the pods that must have a node afterwards.
@@ -27,6 +38,7 @@ class Phase:
 
     add: Sequence[ClusterObject] = ()
     delete: Sequence[ClusterObject] = ()
+    start: Ticker | None = None
     sleep: int = 0
     until: Literal["attempted", "settled"] | None = None
     required: Sequence[str] = ()
@@ -46,6 +58,9 @@ class PhasedTrial:
     def __init__(self, engine: Engine, phases: Sequence[Phase], measured: frozenset[str]) -> None:
         self.engine = engine
         self._measured = measured
+        self._background = Background()
+        self._decoding = Stopwatch()
+        """The time that tickers took to make their objects. It is no part of the figures."""
         setup = list(takewhile(lambda phase: not phase.timed, phases))
         self._phases = phases[len(setup) :]
         for phase in setup:
@@ -68,12 +83,17 @@ class PhasedTrial:
         self.engine.on_report.append(count)
         for phase in self._phases:
             timed = phase.timed
+            self._decoding = Stopwatch()
             with (watch if timed else Stopwatch()).running():
                 try:
                     self._play(phase)
                 except _TimeIsUp:
                     complete = False
-                    break
+            if timed:
+                watch.wall -= self._decoding.wall
+                watch.cpu -= self._decoding.cpu
+            if not complete:
+                break
             self._check(phase)
         self.engine.on_report.remove(count)
         if not attempted:
@@ -85,25 +105,65 @@ class PhasedTrial:
 
     def _nominated(self, keys: Iterable[str]) -> int:
         """How many of these pods have preempted others, and still need the cycle that binds them."""
-        pods = map(self.engine.core.pod, keys)
-        return sum(pod is not None and not pod.node_name and bool(pod.status.nominated_node_name) for pod in pods)
+        return sum(pod is not None and bool(pod.status.nominated_node_name) for pod in map(self._pending, keys))
 
     def _play(self, phase: Phase) -> None:
-        for obj in phase.delete:
-            self.engine.delete(obj)
-        self.engine.apply(*phase.add)
+        self._change(phase.add, phase.delete)
+        if phase.start is not None:
+            self._background.start(phase.start, self.engine.now)
         if phase.sleep:
-            self.engine.advance(phase.sleep)
-        if phase.until == "settled":
-            self.engine.run()
-        elif phase.until == "attempted":
+            self._sleep_until(self.engine.now + phase.sleep)
+        if phase.until == "attempted":
             self.engine.run_ready()
+        elif phase.until == "settled" and self._background.next_due() is None:
+            self.engine.run()
+        elif phase.until == "settled":
+            self._schedule_between_ticks(phase.required)
+
+    def _change(self, add: Sequence[ClusterObject], delete: Sequence[ClusterObject]) -> None:
+        for obj in delete:
+            self.engine.delete(obj)
+        self.engine.apply(*add)
+
+    def _sleep_until(self, end: int) -> None:
+        while (tick := self._background.next_due()) is not None and tick <= end:
+            self.engine.run_ready()
+            self._advance_to(tick)
+        self._advance_to(end)
+
+    def _advance_to(self, end: int) -> None:
+        """Move the clock, and make the changes that are due on the way. No cycle runs."""
+        core = self.engine.core
+        while (tick := self._background.next_due()) is not None and tick <= end:
+            core.advance(tick - core.now)
+            with self._decoding.running():
+                change = self._background.pop()
+            self._change(change.add, change.delete)
+        core.advance(end - core.now)
+
+    def _schedule_between_ticks(self, required: Sequence[str]) -> None:
+        """Run cycles until the ``required`` pods have nodes. ``Engine.run`` would wait for churn that never ends."""
+        engine = self.engine
+        waiting = deque(required)
+        give_up_at = engine.now + PATIENCE
+        while waiting and engine.now < give_up_at:
+            if self._pending(waiting[0]) is None:
+                waiting.popleft()
+                give_up_at = engine.now + PATIENCE
+            elif (report := engine.step()) is not None:
+                self._advance_to(engine.now + ATTEMPT_TIME * max(1, len(report.pods)))
+            else:
+                timers = (engine.next_due(), self._background.next_due(), give_up_at)
+                self._advance_to(min(due for due in timers if due is not None))
+
+    def _pending(self, key: str) -> Pod | None:
+        pod = self.engine.core.pod(key)
+        return None if pod is None or pod.node_name else pod
 
     def _check(self, phase: Phase) -> None:
-        pods = map(self.engine.core.pod, phase.required)
-        pending = [pod for pod in pods if pod is not None and not pod.node_name]
+        pending = [key for key in phase.required if self._pending(key) is not None]
         if pending:
             raise GangschedError(
-                f"{len(pending)} of {len(phase.required)} pods cannot be scheduled, such as {pending[0].key}; "
+                f"{len(pending)} of {len(phase.required)} pods cannot be scheduled, such as {pending[0]}; "
                 "check their requests and groups, or set skipWaitToCompletion"
             )

@@ -98,13 +98,16 @@ def test_the_command_lists_runs_and_stops_at_the_limit(file):
     for limit, expected in (("99", (6, True)), ("1e-9", (3, False))):
         (figures,) = gangsched_json("bench", "-f", file, "Racks/*", "--rounds", "2", "--limit", limit)
         assert (figures["pods"], figures["complete"]) == expected
+    stopped = gangsched("bench", "-f", file, "Racks/*", "--limit", "1e-9")
+    assert "warning: Racks/Small reached the limit" in stopped.stderr
+    assert re.search(r"3 \(stopped\) +~", stopped.stdout)
 
 
 def test_an_unsupported_opcode_is_named_and_the_other_cases_run(file):
-    Path(file).write_text(CONFIG.replace("createNamespaces", "churn"))
+    Path(file).write_text(CONFIG.replace("createNamespaces", "updateAny"))
     result = gangsched("bench", "-f", file, "--rounds", "1", "-o", "json")
     assert result.exit_code == 2
-    assert 'perf.yaml:6: opcode "churn" is not supported' in result.stderr
+    assert 'perf.yaml:6: opcode "updateAny" is not supported' in result.stderr
     assert "OfAnotherVersion is unknown" in result.stderr
     assert [figures["case"] for figures in json.loads(result.stdout)] == ["Plain/Full"]
 

@@ -12,7 +12,7 @@ from attrs import frozen
 from gangsched.api import Engine
 from gangsched.bench.phases import PhasedTrial
 from gangsched.bench.scheduler_perf.document import TEST_CASE, WORKLOAD, Document
-from gangsched.bench.scheduler_perf.operation import Operation
+from gangsched.bench.scheduler_perf.operation import read_operations
 from gangsched.bench.scheduler_perf.plan import Plan
 from gangsched.config import FeatureGates
 from gangsched_framework.errors import GangschedError, did_you_mean
@@ -57,12 +57,8 @@ class FileCase:
 
     def load(self) -> LoadedCase:
         """Raises GangschedError for a bad or unsupported operation, template, gate or configuration."""
-        test_case, params = self.test_case, self.workload.get("params", {})
-        operations = []
-        for index, raw in enumerate(test_case["workloadTemplate"]):
-            if raw.get("opcode") == "createPods":
-                raw = {"podTemplatePath": test_case.get("defaultPodTemplatePath"), **raw}
-            operations.append(Operation(self.document, (self.position, "workloadTemplate", index), raw, params))
+        test_case = self.test_case
+        operations = read_operations(self.document, self.position, test_case, self.workload.get("params", {}))
         # The files also set gates of the API server and of other Kubernetes versions.
         gates = {**test_case.get("featureGates", {}), **self.workload.get("featureGates", {})}
         known = {name: on for name, on in gates.items() if name in FeatureGates.UPSTREAM}

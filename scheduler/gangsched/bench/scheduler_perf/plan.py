@@ -3,15 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from fnmatch import fnmatchcase
 
 from attrs import evolve
 
 from gangsched.bench.phases import Phase
+from gangsched.bench.scheduler_perf.dependents import MOST_DEVICES, resource_slice
 from gangsched.bench.scheduler_perf.operation import Operation
+from gangsched.bench.scheduler_perf.tickers import churn, deletion
+from gangsched.bench.sizes import MAX_PODS
 from gangsched.config.durations import nanoseconds
 from gangsched.engine.model.settings import SECOND
 from gangsched.manifests import Decoder
-from gangsched_framework.objects import ClusterObject, Pod
+from gangsched_framework.objects import ClusterObject, Node, Pod
 
 
 class Plan:
@@ -46,16 +50,49 @@ class Plan:
                     return Phase(until="attempted")
                 return Phase(until="settled", required=[pod.key for pod in self._selected(operation)])
             case "sleep":
-                duration = nanoseconds(str(operation.value("duration", "0")))
-                if duration is None or duration < 0:
-                    raise operation.error("sleep needs a duration such as 5s")
-                return Phase(sleep=-(-duration // SECOND), until="attempted")
+                return self._sleep(operation)
             case "deletePods":
-                return Phase(delete=[self._objects.pop(_identity(pod)) for pod in self._selected(operation)])
-        return self._create(operation)
+                return self._delete(operation)
+            case "churn":
+                return Phase(start=churn(operation, self._decoder))
+            case "createResourceDriver":
+                return self._create(operation, self._resource_slices(operation))
+        return self._create(operation, operation.objects(self._decoder, self.warnings))
 
-    def _create(self, operation: Operation) -> Phase:
-        objects = operation.objects(self._decoder, self.warnings)
+    def _sleep(self, operation: Operation) -> Phase:
+        duration = nanoseconds(str(operation.value("duration", "0")))
+        if duration is None or duration < 0:
+            raise operation.error("sleep needs a duration such as 5s")
+        tickers = [phase.start for phase in self.phases if phase.start is not None]
+        if any(min(duration // ticker.interval, ticker.ticks) > MAX_PODS for ticker in tickers):
+            raise operation.error(f"churn would act over {MAX_PODS:,} times during this sleep; shorten it")
+        whole_seconds = -(-duration // SECOND)
+        return Phase(sleep=whole_seconds * SECOND, until="attempted")
+
+    def _delete(self, operation: Operation) -> Phase:
+        pods = self._selected(operation)
+        for pod in pods:
+            del self._objects[_identity(pod)]
+        per_second = operation.whole("deletePodsPerSecond")
+        if not per_second:
+            return Phase(delete=pods)
+        ticker = deletion(pods, per_second)
+        if operation.fields.get("skipWaitToCompletion"):
+            return Phase(start=ticker)
+        return Phase(start=ticker, sleep=ticker.interval * len(pods), until="attempted")
+
+    def _resource_slices(self, operation: Operation) -> list[ClusterObject]:
+        driver = operation.required("driverName")
+        pattern = operation.required("nodes")
+        devices = operation.whole("maxClaimsPerNode")
+        if devices > MOST_DEVICES:
+            raise operation.error(f"maxClaimsPerNode: found {devices:,}, but expected at most {MOST_DEVICES}")
+        nodes = [obj.name for obj in self._objects.values() if isinstance(obj, Node) and fnmatchcase(obj.name, pattern)]
+        if not nodes:
+            self.warnings[f"createResourceDriver: no node matches {pattern}, so {driver} has no device"] = None
+        return [obj for node in nodes for obj in operation.decode(resource_slice(driver, node, devices), self._decoder)]
+
+    def _create(self, operation: Operation, objects: list[ClusterObject]) -> Phase:
         for obj in objects:
             if self._objects.setdefault(_identity(obj), obj) is not obj:
                 raise operation.error(f"{_identity(obj)} already exists; use generateName or {{{{.Index}}}}")
