@@ -58,9 +58,7 @@ def count_answers(monkeypatch, cls, name, seen):
     monkeypatch.setattr(cls, name, counted)
 
 
-@pytest.mark.parametrize(
-    "seeds", [range(2, 6), pytest.param(range(6, 80), marks=pytest.mark.slow)], ids=["few", "many"]
-)
+@pytest.mark.parametrize("seeds", [range(6), pytest.param(range(6, 80), marks=pytest.mark.slow)], ids=["few", "many"])
 def test_the_kept_tree_and_skipped_turns_change_no_decision(seeds, tmp_path, monkeypatch):
     seen = Counter()
     count_answers(monkeypatch, HierarchicalTurns, "_anybody_hopeful", seen)
