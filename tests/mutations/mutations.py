@@ -625,8 +625,8 @@ MUTATIONS: tuple[Mutation, ...] = (
     _engine(
         "accel/retries/memo",
         "a remembered refusal outlives a change of the world",
-        "            if kept.grounds is None or not self.holds(kept.grounds, key):\n",
-        "            if kept.grounds is not None and not self.holds(kept.grounds, key):\n",
+        "            if kept.dependencies is None or not self.holds(kept.dependencies, key):\n",
+        "            if kept.dependencies is not None and not self.holds(kept.dependencies, key):\n",
     ),
     _engine(
         "accel/retries/memo",

@@ -1,4 +1,4 @@
-"""DefaultPreemption: evict what is less important."""
+"""DefaultPreemption: evicts pods of lower priority to make room."""
 
 from gangsched_plugins.default_preemption.plugin import DefaultPreemption
 

@@ -1,4 +1,4 @@
-"""Which node to empty: the order among candidate nodes."""
+"""The order in which pod preemption prefers its candidate nodes."""
 
 from __future__ import annotations
 
@@ -35,6 +35,6 @@ class Candidate:
 
     @property
     def text(self) -> str:
-        """What the rank looks at first, for a trace."""
+        """The leading parts of ``rank``, for a trace."""
         violations, top, _, count, _ = self.rank
         return f"budget violations {violations}, highest priority {top}, victims {count}"

@@ -1,4 +1,4 @@
-"""Disruption budgets: which units cannot go without breaking one."""
+"""Disruption budgets: which victims would violate one."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from gangsched_plugins.default_preemption.units import Unit
 
 
 class Budgets:
-    """The budgets by label, compiled. Nothing in it changes.
+    """The budgets, compiled and indexed by label. Immutable.
 
     kube-scheduler ignores an empty selector and a pod without labels. The eviction API does not, nor does ``strict``.
     """
@@ -36,9 +36,9 @@ class Budgets:
         return bool(self._budgets)
 
     def split(self, units: Sequence[Unit]) -> tuple[dict[Unit, int], list[Unit]]:
-        """(units that violate a budget -> how many of their pods do, the others), each in the given order.
+        """The units that violate a budget, each with its number of violating pods, and the other units.
 
-        The most important draws first.
+        Both keep the given order. Earlier units use up the allowed disruptions first.
         """
         if not self._budgets:
             return {}, list(units)
@@ -54,9 +54,9 @@ class Budgets:
         return violating, others
 
     def _draw(self, pod: Pod, left: dict[int, int]) -> bool:
-        """Take one disruption from each budget of the pod, up to one that has none left: True if there is one.
+        """Take one disruption from each budget that selects the pod. True at the first budget that has none left.
 
-        A budget has no say about a pod it knows to be gone, and none at all about one without labels [1.37].
+        A budget ignores a pod that it lists as disrupted, and a pod without labels [1.37].
         """
         if not pod.labels and not self._strict:
             return False

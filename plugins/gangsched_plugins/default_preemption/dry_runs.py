@@ -1,8 +1,7 @@
-"""What emptying a node for a kind of preemptor came to, kept while the node is untouched.
+"""The cached result of a dry run on one node, for one kind of preemptor.
 
-While every plugin that filters the preemptor looks at one node alone, a dry run depends on the node, on the pods and
-nominations on it, and on the priorities of their groups. Of the nodes looked at for one preemptor few have changed when
-the next one comes.
+If every Filter reads only one node, a dry run depends on that node, on its pods and nominations, and on the priorities
+of their groups. Few nodes change between two preemptors, so most results can be used again.
 """
 
 from __future__ import annotations
@@ -18,33 +17,33 @@ from gangsched_plugins.default_preemption.units import Unit, UnitFinder
 
 Answer = Candidate | Status
 
-Climbs = tuple[tuple[EntityKey, int | None], ...]
-"""Group of pods -> the priority that counts for them (None = their own); each pod goes alone."""
+GroupPriorities = tuple[tuple[EntityKey, int | None], ...]
+"""Pod groups whose pods are evicted one by one, each with its priority. None means that each pod's own counts."""
 
 
 @frozen(eq=False)
 class DryRun:
-    """The answer, and what the groups of the pods on the node were then."""
+    """The answer, and the priorities that the groups on the node had at that time."""
 
     answer: Answer
-    climbs: Climbs
+    priorities: GroupPriorities
 
     @classmethod
     def of(cls, answer: Answer, pods: Iterable[Pod], units: Sequence[Unit], finder: UnitFinder) -> DryRun | None:
-        """None when a unit may reach beyond the node. ``pods``: all those on it."""
-        climbs = climbs_of(pods, finder)
-        return None if climbs is None or any(unit.key.kind != POD for unit in units) else cls(answer, climbs)
+        """None if a unit may have pods on other nodes. ``pods`` are all the pods on this one."""
+        priorities = group_priorities(pods, finder)
+        return None if priorities is None or any(unit.key.kind != POD for unit in units) else cls(answer, priorities)
 
 
-def climbs_of(pods: Iterable[Pod], finder: UnitFinder) -> Climbs | None:
-    """What the groups of ``pods`` are; None when one of them goes as a whole."""
+def group_priorities(pods: Iterable[Pod], finder: UnitFinder) -> GroupPriorities | None:
+    """Each pod group's priority; None if a group must be evicted whole."""
     leaves = dict.fromkeys(pod.group_key for pod in pods if pod.group_key is not None)
-    climbed = [(leaf, *finder.climb(leaf)) for leaf in leaves]
-    if any(group is not None for _, group, _ in climbed):
+    ancestry = [(leaf, *finder.climb(leaf)) for leaf in leaves]
+    if any(group is not None for _, group, _ in ancestry):
         return None
-    return tuple((leaf, priority) for leaf, _, priority in climbed)
+    return tuple((leaf, priority) for leaf, _, priority in ancestry)
 
 
-def still(climbs: Climbs, finder: UnitFinder) -> bool:
-    """Whether the groups are what they were."""
-    return all(finder.climb(leaf) == (None, priority) for leaf, priority in climbs)
+def priorities_unchanged(priorities: GroupPriorities, finder: UnitFinder) -> bool:
+    """Whether each group has the same priority, and its pods can still be evicted one by one."""
+    return all(finder.climb(leaf) == (None, priority) for leaf, priority in priorities)

@@ -27,7 +27,7 @@ class EvictionGate:
         return next((node.name for node in nodes if pod.key in node.pods), "")
 
     def holds(self, preemptor: EntityKey) -> bool:
-        """Whether no victim is seen leaving yet: when one is, the evictions have all been asked for."""
+        """True until a victim is terminating or gone. By then all evictions have been requested."""
         victims = self._victims.get(preemptor)
         if victims is None:
             return False

@@ -1,4 +1,4 @@
-"""Preemption for a whole tree: empty the cluster in thought, place the tree, spare who may stay."""
+"""Preemption for a whole tree: remove all potential victims from the snapshot, place the tree, then reprieve."""
 
 from __future__ import annotations
 
@@ -11,9 +11,9 @@ from gangsched_framework.interface import PodGroupPostFilterResult, RootAttempt,
 from gangsched_framework.objects import KUBE_GROUP_API
 from gangsched_framework.status import Code, Status, error, unresolvable, unschedulable
 from gangsched_plugins.default_preemption.disruption import compile_budgets
-from gangsched_plugins.default_preemption.emptied import Emptied, LesserUnits, UnitByUnit
 from gangsched_plugins.default_preemption.guard import NOT_CACHED, VictimRules
-from gangsched_plugins.default_preemption.trial import SUBJECT, Seat, Trial, is_local
+from gangsched_plugins.default_preemption.potential_victims import LowerPriorityUnits, PotentialVictims, UnitByUnit
+from gangsched_plugins.default_preemption.trial import SUBJECT, PreemptorPod, Trial, is_local
 from gangsched_plugins.default_preemption.units import Unit, UnitFinder, pods_of, terminating_by_preemption
 
 PREFIX = "pod group preemption: "
@@ -31,7 +31,7 @@ class GroupPreemption:
         handle: Handle,
         framework: PluginRunner,
         root: PoppedPodGroupInfo,
-        lesser: LesserUnits,
+        lower: LowerPriorityUnits,
         *,
         policy_gate: bool,
     ) -> None:
@@ -39,64 +39,64 @@ class GroupPreemption:
         self._snapshot = handle.snapshot
         self._framework = framework
         self._root = root
-        self._lesser = lesser
+        self._lower = lower
         self._policy_gate = policy_gate
         self._guarded = False
         self._trial = Trial(framework, handle)
         self._units = UnitFinder(handle.forest, handle.snapshot)
 
     def run(self, schedule: SchedulingFunction, rules: VictimRules | None = None) -> Answer:
-        """Nominations of every pod of the found assignment, and the victims that cannot stay beside it."""
+        """A nomination for each pod that found a node, and the victims that must make room for them."""
         self._guarded = rules is not None
-        lost = self._units.lost(self._snapshot.all_nodes)
-        if lost is not None:
-            return None, error(f"{PREFIX}failed to create domain: {lost.message}")
+        unknown_node = self._units.unknown_node_error(self._snapshot.all_nodes)
+        if unknown_node is not None:
+            return None, error(f"{PREFIX}failed to create domain: {unknown_node.message}")
         if self._never():
             return None, unschedulable(f"{PREFIX}not eligible due to preemptionPolicy=Never.")
         if self._ongoing():
             return self._keep_nominations()
-        emptied = self._lesser.below(self._root.priority, self._units, self._trial)
-        if emptied is None:
+        potential = self._lower.below(self._root.priority, self._units, self._trial)
+        if potential is None:
             return None, _NO_VICTIMS
-        answer = self._attempt(emptied, schedule)
+        answer = self._attempt(potential, schedule)
         return answer if rules is None or answer[0] is None else self._cheapest(rules, schedule)
 
     def _cheapest(self, rules: VictimRules, schedule: SchedulingFunction) -> Answer:
-        """Upstream places the tree on the emptied cluster with no regard to who ran where, even beside free nodes.
+        """Upstream places the tree without regard to where the victims ran, so it may evict although nodes are free.
 
         This removes only as many of the cheapest units as give the same number of pods a node.
         """
         units = rules.cheapest_first(self._units.everywhere(self._root.priority))
 
-        def first(count: int) -> Emptied:
+        def first(count: int) -> PotentialVictims:
             return UnitByUnit(self._trial, sorted(units[:count], key=lambda unit: unit.rank))
 
         def placed(count: int) -> int:
-            emptied = first(count)
+            potential = first(count)
             try:
-                attempt = schedule() if emptied.take_off() is None else None
+                attempt = schedule() if potential.remove_all() is None else None
                 return len(attempt.assignments) if attempt is not None and attempt.status.ok else 0
             finally:
-                emptied.put_back()
+                potential.restore()
 
         most = placed(len(units))
         if not most:
             return NOT_CACHED, unresolvable(f"{PREFIX}it needs a victim that cannot be evicted")
         return self._attempt(first(bisect_left(range(len(units)), most, key=placed)), schedule)
 
-    def _attempt(self, emptied: Emptied, schedule: SchedulingFunction) -> Answer:
+    def _attempt(self, potential: PotentialVictims, schedule: SchedulingFunction) -> Answer:
         if self._handle.tracing:
-            self._tell_units("taken off in thought", emptied.units())
+            self._trace_units("taken off in thought", potential.units())
         try:
-            broken = emptied.take_off()
-            if broken is not None:
-                return None, error(PREFIX + broken.message)
+            failure = potential.remove_all()
+            if failure is not None:
+                return None, error(PREFIX + failure.message)
             attempt = schedule()
             if not attempt.status.ok:
                 return None, Status(attempt.status.code, (PREFIX + attempt.status.message,))
-            victims = self._reprieve(emptied, self._seats(attempt))
+            victims = self._reprieve(potential, self._preemptor_pods(attempt))
         finally:
-            emptied.put_back()
+            potential.restore()
         if isinstance(victims, Status):
             return None, error(PREFIX + victims.message)
         nominations = {assignment.pod.key: assignment.node_name for assignment in attempt.assignments}
@@ -115,7 +115,7 @@ class GroupPreemption:
         return by_group if self._policy_gate else by_pods
 
     def _ongoing(self) -> bool:
-        """Whether a nominated node of a member is still being emptied."""
+        """Whether a victim is still terminating on a member's nominated node."""
         names = dict.fromkeys(info.pod.status.nominated_node_name for info in self._root.members())
         nodes = (self._snapshot.node(name) for name in names if name)
         return any(
@@ -133,44 +133,46 @@ class GroupPreemption:
 
     # --- reprieve -----------------------------------------------------------------------------------
 
-    def _seats(self, attempt: RootAttempt) -> list[Seat]:
-        """The found assignment, which stays fixed, in its order."""
-        seats: list[Seat] = []
+    def _preemptor_pods(self, attempt: RootAttempt) -> list[PreemptorPod]:
+        """The pods that found a node, in order. They keep these nodes during the reprieve."""
+        preemptors: list[PreemptorPod] = []
         for assignment, state in zip(attempt.assignments, attempt.states, strict=True):
             node = self._snapshot.node(assignment.node_name)
             assert node is not None
-            seats.append(Seat(assignment.pod, node, state.clone()))
-        return seats
+            preemptors.append(PreemptorPod(assignment.pod, node, state.clone()))
+        return preemptors
 
-    def _reprieve(self, emptied: Emptied, seats: Sequence[Seat]) -> list[Unit] | Status:
-        """The units the assignment cannot live with, after all others got their places back."""
+    def _reprieve(self, potential: PotentialVictims, preemptors: Sequence[PreemptorPod]) -> list[Unit] | Status:
+        """Add back every unit that leaves room for the preemptor's pods. Returns the others, which are the victims."""
         budgets = compile_budgets(tuple(self._handle.disruption_budgets), self._guarded)
-        self._trial.checks_queue = bool(seats) and not self._framework.judges_clear(seats[0].pod)
-        if self._trial.checks_queue and self._trial.refusal(seats) is not None:
-            self._trial.checks_queue = False  # the seats of failed leaves exceed the limit whoever is evicted
-        local = not self._trial.checks_queue and all(is_local(self._framework, seat.state) for seat in seats)
-        if local and self._trial.refusal(seats) is not None:
-            # pods of a leaf that failed may have been promised the same room: beside them nobody fits
-            return list(emptied.units())
-        beside = emptied.on(seat.node.row for seat in seats)
-        # where nobody looks further than one node, units beside no seat may stay for sure
-        units = beside if local and not self._handle.oracle else emptied.units()
+        self._trial.checks_queue = bool(preemptors) and not self._framework.judges_clear(preemptors[0].pod)
+        if self._trial.checks_queue and self._trial.refusal(preemptors) is not None:
+            self._trial.checks_queue = False  # pods of failed leaves exceed the limit even without any victim
+        local = not self._trial.checks_queue and all(
+            is_local(self._framework, preemptor.state) for preemptor in preemptors
+        )
+        if local and self._trial.refusal(preemptors) is not None:
+            # Pods of a failed leaf may have been assigned the same room, so no unit can be reprieved.
+            return list(potential.units())
+        beside = potential.on(preemptor.node.row for preemptor in preemptors)
+        # If every Filter reads only one node, the units on other nodes than the preemptor's are sure to stay.
+        units = beside if local and not self._handle.oracle else potential.units()
         if budgets.any:
             looked_at = {unit.key: None for unit in units}
-            parts = budgets.split(emptied.units())
+            parts = budgets.split(potential.units())
             violating, others = ([unit for unit in part if unit.key in looked_at] for part in parts)
             units = (*violating, *others)
             near = {unit.key: None for unit in beside}
-            self._tell_units("given back first, as a budget would be broken", [u for u in violating if u.key in near])
-        victims = self._trial.reprieve(units, seats, anywhere=True)
+            self._trace_units("given back first, as a budget would be broken", [u for u in violating if u.key in near])
+        victims = self._trial.reprieve(units, preemptors, anywhere=True)
         if self._handle.tracing and not isinstance(victims, Status):
             known = {unit.key: None for unit in (*beside, *victims)}
-            count = sum(unit.key not in known for unit in emptied.units())
+            count = sum(unit.key not in known for unit in potential.units())
             self._handle.trace(SUBJECT, f"units that stay, on no node of the assignment: {count}")
         return victims
 
-    def _tell_units(self, what: str, units: Sequence[Unit]) -> None:
-        """Name units in the trace, the first ones of many."""
+    def _trace_units(self, what: str, units: Sequence[Unit]) -> None:
+        """Name the first few units in the trace."""
         if self._handle.tracing and units:
             more = f" and {len(units) - _MOST_NAMES} more" if len(units) > _MOST_NAMES else ""
             self._handle.trace(SUBJECT, f"{what}: {', '.join(unit.text for unit in units[:_MOST_NAMES])}{more}")

@@ -34,7 +34,7 @@ class Guard(Protocol):
 
 
 class VictimRules:
-    """Lives for one attempt. Prefers pods that leave anyway, then low priorities, then pods that break no gang."""
+    """For one attempt. Prefers terminating pods, then low priorities, then pods that break no gang."""
 
     def __init__(self, guard: Guard, handle: Handle) -> None:
         self._handle = handle
@@ -55,7 +55,14 @@ class VictimRules:
 
         def cost(unit: Unit) -> tuple[object, ...]:
             row = unit.pods[0][1].row
-            return self._stays([unit]), unit in violating, unit.priority, gangs.get(unit, ()), on_node[row], row
+            return (
+                self._termination_rank([unit]),
+                unit in violating,
+                unit.priority,
+                gangs.get(unit, ()),
+                on_node[row],
+                row,
+            )
 
         ordered, taken = sorted(self.allowed(reversed(units)), key=cost), Counter[str]()
         for unit in ordered:  # the cheapest members of a gang are its surplus
@@ -67,9 +74,9 @@ class VictimRules:
         taken = Counter[str]()
         sizes = {root: size for size, root in sorted(self._gang(pod, taken) for pod in pods_of(candidate.victims))}
         broken = sum(sizes.values())
-        return self._stays(candidate.victims), violations, priority, broken, *rest
+        return self._termination_rank(candidate.victims), violations, priority, broken, *rest
 
-    def _stays(self, units: Sequence[Unit]) -> int:
+    def _termination_rank(self, units: Sequence[Unit]) -> int:
         """0 if all their pods are terminating, 1 if one runs, 2 if one is stuck terminating."""
         deadlines, now = (pod.deletion_timestamp for pod in pods_of(units)), self._handle.clock.time
         return max(1 if deadline is None else 2 * (now > deadline + _OVERDUE) for deadline in deadlines)

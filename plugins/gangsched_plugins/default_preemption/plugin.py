@@ -17,11 +17,11 @@ from gangsched_framework.saved_state import State
 from gangsched_framework.status import Status, error, unresolvable
 from gangsched_plugins import names
 from gangsched_plugins.default_preemption.dry_runs import DryRun
-from gangsched_plugins.default_preemption.emptied import LesserUnits
 from gangsched_plugins.default_preemption.gate import EvictionGate
 from gangsched_plugins.default_preemption.group_preemption import GroupPreemption
 from gangsched_plugins.default_preemption.guard import NOT_CACHED, Guard, VictimRules
 from gangsched_plugins.default_preemption.pod_preemption import PREFIX, PodPreemption
+from gangsched_plugins.default_preemption.potential_victims import LowerPriorityUnits
 from gangsched_plugins.default_preemption.row_memo import RowMemo
 from gangsched_plugins.default_preemption.units import UnitFinder
 
@@ -46,7 +46,7 @@ class DefaultPreemption:
         self.inert = () if self._asynchronous else ("preEnqueue",)
         self._gate = EvictionGate(handle)
         self._dry_runs: RowMemo[DryRun] | None = None if handle.oracle else RowMemo(handle)
-        self._lesser = LesserUnits(handle)
+        self._lower = LowerPriorityUnits(handle)
 
     def export_state(self) -> State:
         return self._gate.export_state()
@@ -67,7 +67,7 @@ class DefaultPreemption:
         return pod.entity_key if leaf is None else self._handle.forest.root(leaf) or leaf
 
     def events_to_register(self) -> Iterable[ClusterEventWithHint]:
-        """Deletions wake the preemptor through the plugins that rejected it; this registration un-gates only."""
+        """Deletions wake the preemptor through the plugins that rejected it; this registration only lifts the gate."""
         yield ClusterEventWithHint(ClusterEvent(Resource.ASSIGNED_POD, Action.DELETE), _never)
 
     # --- post-filters -----------------------------------------------------------------------------------------------
@@ -75,7 +75,7 @@ class DefaultPreemption:
     def post_filter(
         self, state: CycleState, pod: Pod, statuses: Mapping[str, Status]
     ) -> tuple[PostFilterResult | None, Status | None]:
-        """Empty the node where it costs least, for the pod as it is by now. O(candidate nodes × their lesser pods)."""
+        """Choose the node with the cheapest victims. O(candidate nodes × their lower-priority pods)."""
         newest = self._handle.newest(pod)
         if newest is None:
             return None, error(f'{PREFIX}pod "{pod.name}" not found')
@@ -87,7 +87,7 @@ class DefaultPreemption:
             return PostFilterResult(nominated_node=""), refusal
         if self._asynchronous and result is not None and result.victims:
             if all(victim.deleting for victim in result.victims):
-                result = evolve(result, cleared=())  # nothing is done in the background then, nor this [1.37]
+                result = evolve(result, cleared=())  # upstream then skips clearing nominations too [1.37]
             elif not self._handle.rehearsal:
                 self._gate.close(pod.entity_key, result.victims)
         return result, status
@@ -95,9 +95,9 @@ class DefaultPreemption:
     def pod_group_post_filter(
         self, state: PodGroupCycleState, root: PoppedPodGroupInfo, schedule: SchedulingFunction
     ) -> tuple[PodGroupPostFilterResult | None, Status | None]:
-        """Make room for the whole tree, or for nobody. Costs a second run of the root's algorithm."""
+        """Make room for the whole tree, or evict nothing. Costs a second run of the root's algorithm."""
         framework = self._framework(root.members()[0].pod)
-        attempt = GroupPreemption(self._handle, framework, root, self._lesser, policy_gate=self._policy_gate)
+        attempt = GroupPreemption(self._handle, framework, root, self._lower, policy_gate=self._policy_gate)
         result, status = attempt.run(schedule, self._rules())
         if result is not None and (refusal := self._refusal(root.tree.group.uid, result.victims)) is not None:
             return NOT_CACHED, refusal
@@ -106,9 +106,9 @@ class DefaultPreemption:
         return result, status
 
     def powerless(self, priority: int) -> bool:
-        """Whether nobody of less priority runs, and no unit can be broken. O(1)"""
+        """True if no pod or group has a lower priority, and no pod is on an unknown node. O(1)."""
         units = UnitFinder(self._handle.forest, self._handle.snapshot)
-        return not units.any_below(priority) and not units.any_lost()
+        return not units.any_below(priority) and not units.any_on_unknown_node()
 
     def _rules(self) -> VictimRules | None:
         return None if self._guard is None else VictimRules(self._guard, self._handle)

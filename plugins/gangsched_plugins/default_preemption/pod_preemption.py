@@ -15,10 +15,10 @@ from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.status import Code, FitError, GroupedRefusals, Status, error, unresolvable, unschedulable
 from gangsched_plugins.default_preemption.candidates import Candidate
 from gangsched_plugins.default_preemption.disruption import compile_budgets
-from gangsched_plugins.default_preemption.dry_runs import DryRun, still
+from gangsched_plugins.default_preemption.dry_runs import DryRun, priorities_unchanged
 from gangsched_plugins.default_preemption.guard import VictimRules
 from gangsched_plugins.default_preemption.row_memo import RowMemo
-from gangsched_plugins.default_preemption.trial import SUBJECT, Seat, Trial, is_local
+from gangsched_plugins.default_preemption.trial import SUBJECT, PreemptorPod, Trial, is_local
 from gangsched_plugins.default_preemption.units import Unit, UnitFinder, pods_of, terminating_by_preemption
 
 PREFIX = "preemption: "
@@ -27,9 +27,10 @@ _NOT_HELPFUL = unresolvable("Preemption is not helpful for scheduling")
 
 
 class PodPreemption:
-    """One attempt for one pod. ``statuses``: why each node refused it; absent nodes were excluded.
+    """One attempt for one pod. ``statuses`` says why each node refused it; a node without a status was excluded.
 
-    ``state`` is that of the ``popped`` pod. ``dry_runs``: those of earlier preemptors, None = nothing is remembered.
+    ``state`` belongs to the ``popped`` pod, and ``pod`` is its newest version. ``dry_runs`` caches the results of
+    earlier preemptors; None switches that cache off.
     """
 
     def __init__(
@@ -54,30 +55,30 @@ class PodPreemption:
         self._budgets = compile_budgets(tuple(handle.disruption_budgets), rules is not None)
         self._rules = rules
         self._dry_runs = None if rules and rules.protected else dry_runs
-        self._kept: dict[int, DryRun] = {}
-        self._keeps = False
+        self._cached: dict[int, DryRun] = {}
+        self._may_cache = False
 
     def run(self, percentage: int, absolute: int) -> tuple[PostFilterResult | None, Status]:
         """Find the best node. The search ends when max(``percentage`` of the nodes, ``absolute``) candidates are found.
 
-        Not eligible: the nomination stays. No candidate: it is cleared.
+        A pod that is not eligible keeps its nomination. A pod without a candidate loses it.
         """
         refused = self._not_eligible()
         if refused:
             return None, unschedulable(PREFIX + refused)
-        helpful = self._helpful()
-        if helpful:
+        potential = self._potential_rows()
+        if potential:
             self._framework.prepare(self._state, self._popped, self._snapshot.all_nodes)
-            self._remember()
-        wanted = max(len(helpful) * percentage // 100, absolute)
+            self._load_dry_runs()
+        wanted = max(len(potential) * percentage // 100, absolute)
         found: list[Candidate] = []
         statuses: list[Status] = []
         harmless = False
-        for row in helpful:
-            known = self._kept.get(row)
-            answer = known.answer if known is not None and not known.climbs else self._try_node(row)
+        for row in potential:
+            known = self._cached.get(row)
+            answer = known.answer if known is not None and not known.priorities else self._try_node(row)
             if self._handle.tracing:
-                self._tell(self._snapshot.table.names[row], answer)
+                self._trace(self._snapshot.table.names[row], answer)
             if isinstance(answer, Status):
                 statuses.append(answer)
                 continue
@@ -85,42 +86,42 @@ class PodPreemption:
             harmless = harmless or not answer.violations
             if harmless and len(found) >= wanted:
                 break
-        return self._choose(found) if found else self._none_found(helpful, statuses)
+        return self._choose(found) if found else self._none_found(potential, statuses)
 
     @cached_property
     def _local(self) -> bool:
         """Whether a dry run reads the node alone."""
         return is_local(self._framework, self._state) and self._framework.judges_clear(self._pod)
 
-    def _remember(self) -> None:
-        """Take up what earlier dry runs came to; these are kept for later ones."""
+    def _load_dry_runs(self) -> None:
+        """Fetch the cached dry runs for this kind of pod, and decide whether this attempt may add to them."""
         handle, pod, dry_runs = self._handle, self._pod, self._dry_runs
-        if dry_runs is None or handle.tracing or not self._local:  # a trace tells of each dry run
+        if dry_runs is None or handle.tracing or not self._local:  # a trace must show each dry run
             return
         if pod.spec.has_claims:  # they differ between the pods of one spec, and change while the node does not
             return
-        self._kept, self._keeps = dry_runs.of((pod.scheduler_name, pod.spec, pod.priority)), True
+        self._cached, self._may_cache = dry_runs.of((pod.scheduler_name, pod.spec, pod.priority)), True
         own = self._snapshot.node(handle.nominations.nominated_node(pod))
-        if own is not None:  # its own nomination does not count for it there
-            self._kept = {row: run for row, run in self._kept.items() if row != own.row}
-            self._keeps = False
+        if own is not None:  # the pod's own nomination takes no room from it
+            self._cached = {row: run for row, run in self._cached.items() if row != own.row}
+            self._may_cache = False
 
-    def _none_found(self, helpful: list[int], statuses: list[Status]) -> tuple[PostFilterResult | None, Status]:
-        broken = dict.fromkeys(status.message for status in statuses if not status.rejected)
-        if broken:
-            texts = ", ".join(broken)
-            return None, error(f"{PREFIX}[{texts}]" if len(broken) > 1 else PREFIX + texts)
+    def _none_found(self, potential: list[int], statuses: list[Status]) -> tuple[PostFilterResult | None, Status]:
+        failure = dict.fromkeys(status.message for status in statuses if not status.rejected)
+        if failure:
+            texts = ", ".join(failure)
+            return None, error(f"{PREFIX}[{texts}]" if len(failure) > 1 else PREFIX + texts)
         failed: dict[Status, list[int]] = {}
-        for row, status in zip(helpful, statuses, strict=True):
+        for row, status in zip(potential, statuses, strict=True):
             failed.setdefault(status, []).append(row)
         count = len(self._snapshot.nodes)
         groups = [(status, np.array(rows, np.intp)) for status, rows in failed.items()]
         refusals = GroupedRefusals(self._snapshot.table.names, groups)
-        fit_error = FitError(count, refusals, excluded=_NOT_HELPFUL, excluded_count=count - len(helpful))
+        fit_error = FitError(count, refusals, excluded=_NOT_HELPFUL, excluded_count=count - len(potential))
         return PostFilterResult(nominated_node=""), unschedulable(PREFIX + fit_error.message)
 
-    def _helpful(self) -> list[int]:
-        """Rows of the nodes that evicting pods may open, in the order of nodes."""
+    def _potential_rows(self) -> list[int]:
+        """The rows of the nodes where evictions might help, in node order."""
         if isinstance(self._statuses, GroupedRefusals):
             rows: list[int] = self._statuses.rows_where(lambda status: status.code is Code.UNSCHEDULABLE).tolist()
             return rows
@@ -136,7 +137,7 @@ class PodPreemption:
         if pod.preemption_policy == "Never":
             return "not eligible due to preemptionPolicy=Never."
         node = self._snapshot.node(pod.status.nominated_node_name)
-        # A nominated node that is out of question by now need not be waited for.
+        # A nominated node that no eviction can open is not worth waiting for.
         if node is None or self._status_code(node) is Code.UNSCHEDULABLE_AND_UNRESOLVABLE:
             return ""
         for other in node.pods.values():
@@ -145,50 +146,52 @@ class PodPreemption:
         return ""
 
     def _try_node(self, row: int) -> Candidate | Status:
-        """A dry run on the node, or what an earlier one for such a pod came to."""
-        known = self._kept.get(row)
-        if known is not None and still(known.climbs, self._units):
+        """The result of a dry run on the node, from the cache if possible."""
+        known = self._cached.get(row)
+        if known is not None and priorities_unchanged(known.priorities, self._units):
             return known.answer
         node = self._snapshot.table.infos[row]
-        lost = self._units.lost((node,))
-        if lost is not None:
-            return lost
+        unknown_node = self._units.unknown_node_error((node,))
+        if unknown_node is not None:
+            return unknown_node
         units = self._units.on_node(node, self._pod.priority)
         answer = self._dry_run(node, self._rules.allowed(units) if self._rules else units)
-        run = DryRun.of(answer, node.pods.values(), units, self._units) if self._keeps else None
+        run = DryRun.of(answer, node.pods.values(), units, self._units) if self._may_cache else None
         if run is not None:
-            self._kept[row] = run
+            self._cached[row] = run
         return answer
 
     def _dry_run(self, node: NodeInfo, units: list[Unit]) -> Candidate | Status:
-        """Take every lesser unit off the node, then give back what may stay, the most important first."""
+        """Remove every lower-priority unit from the node, then reprieve as many as fit, most important first."""
         if not units:
             return _NO_VICTIMS
-        seats = [Seat(self._pod, node, self._state.clone())]
+        preemptors = [PreemptorPod(self._pod, node, self._state.clone())]
         trial = Trial(self._framework, self._handle)
         trial.checks_queue = not self._framework.judges_clear(self._pod)
         begun = self._snapshot.begin_trial()
         try:
-            return self._empty(trial, node, units, seats)
+            return self._select_victims(trial, node, units, preemptors)
         finally:
             self._snapshot.end_trial(begun, unseen=self._local)
 
-    def _empty(self, trial: Trial, node: NodeInfo, units: list[Unit], seats: list[Seat]) -> Candidate | Status:
+    def _select_victims(
+        self, trial: Trial, node: NodeInfo, units: list[Unit], preemptors: list[PreemptorPod]
+    ) -> Candidate | Status:
         for unit in units:
-            broken = trial.take(unit, seats)
-            if broken is not None:
-                return broken
-        refusal = trial.refusal(seats)
+            failure = trial.remove(unit, preemptors)
+            if failure is not None:
+                return failure
+        refusal = trial.refusal(preemptors)
         if refusal is not None:
             return refusal.status
         violating, others = self._budgets.split(units)
         if violating and self._handle.tracing:
             names = ", ".join(unit.text for unit in violating)
             self._handle.trace(SUBJECT, f"given back first, as a budget would be broken: {names}")
-        protected = trial.reprieve(list(violating), seats)
+        protected = trial.reprieve(list(violating), preemptors)
         if isinstance(protected, Status):
             return protected
-        victims = trial.reprieve(others, seats)
+        victims = trial.reprieve(others, preemptors)
         if isinstance(victims, Status):
             return victims
         if not protected and not victims:
@@ -196,7 +199,7 @@ class PodPreemption:
         ranked = sorted((*protected, *victims), key=lambda unit: unit.rank)
         return Candidate(node, tuple(ranked), sum(violating[unit] for unit in protected))
 
-    def _tell(self, node: str, answer: Candidate | Status) -> None:
+    def _trace(self, node: str, answer: Candidate | Status) -> None:
         if isinstance(answer, Status):
             self._handle.trace(SUBJECT, f"{node} is no candidate: {answer.message}")
         else:
@@ -207,7 +210,7 @@ class PodPreemption:
         best = min(found, key=self._rules.rank if self._rules else lambda candidate: candidate.rank)
         name, victims = best.node.name, pods_of(best.victims)
         nominated = self._handle.nominations.nominated_pods(name)
-        lesser = (other for other in nominated if other.priority < self._pod.priority)
-        cleared = tuple(other for other in lesser if other.status.nominated_node_name)
+        lower = (other for other in nominated if other.priority < self._pod.priority)
+        cleared = tuple(other for other in lower if other.status.nominated_node_name)
         text = f"found a potential placement for pod on node {name}, preempting {len(victims)} victims"
         return PostFilterResult(name, victims, cleared), Status(Code.SUCCESS, (PREFIX + text,))

@@ -1,4 +1,4 @@
-"""What was found about single nodes, kept while they are untouched: forgotten row by row through the table's logs."""
+"""A cache of values by node. The node table's change logs invalidate it row by row."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from gangsched_framework.state.node_table import Move
 
 MAX_KINDS = 64
 MAX_STALE = 256
-"""Changed rows up to which they are forgotten one by one."""
+"""If more rows than this have changed, the whole cache is dropped."""
 
 V = TypeVar("V")
 
@@ -32,7 +32,7 @@ class RowMemo(Generic[V]):
         self._cursors: tuple[Cursor[int], Cursor[Move]] | None = None
 
     def of(self, kind: Hashable) -> dict[int, V]:
-        """The values by row, those of changed rows left out; to be filled by the caller."""
+        """The valid values of one kind, by row. The caller adds the missing ones."""
         self._sync()
         known = self._kinds.get(kind)
         if known is None:

@@ -1,4 +1,4 @@
-"""Units taken off their nodes in thought and given back, with the cycle states of the preemptor's pods in step."""
+"""Removes units from the snapshot and adds them back, and updates the cycle states of the preemptor's pods."""
 
 from __future__ import annotations
 
@@ -14,13 +14,13 @@ from gangsched_framework.status import Status, error, unschedulable
 from gangsched_plugins.default_preemption.units import Unit
 
 SUBJECT = "preemption"
-"""Of the steps told to a trace."""
+"""The subject of preemption's steps in a trace."""
 
 _OVER_LIMIT = unschedulable("the queue would exceed its limit")
 
 
 @frozen(eq=False)
-class Seat:
+class PreemptorPod:
     """A pod of the preemptor, the node it is to run on, and the state PreFilter left for it."""
 
     pod: Pod
@@ -30,15 +30,15 @@ class Seat:
 
 @frozen(eq=False)
 class Refused:
-    """A seat that cannot be had, and why."""
+    """A pod of the preemptor that does not fit on its node, and why."""
 
-    seat: Seat
+    preemptor: PreemptorPod
     status: Status
 
     @property
     def text(self) -> str:
         """For a trace."""
-        return f"{self.seat.pod.key} on {self.seat.node.name}: {self.status.message}"
+        return f"{self.preemptor.pod.key} on {self.preemptor.node.name}: {self.status.message}"
 
 
 def is_local(framework: PluginRunner, state: CycleState) -> bool:
@@ -51,7 +51,7 @@ def is_local(framework: PluginRunner, state: CycleState) -> bool:
 
 
 class Trial:
-    """Changes the snapshot only; the caller rolls it back, to where it was when the trial was made."""
+    """Changes only the snapshot. The caller must roll it back afterwards."""
 
     def __init__(self, framework: PluginRunner, handle: Handle) -> None:
         self._framework = framework
@@ -59,7 +59,7 @@ class Trial:
         self.snapshot = handle.snapshot
         self.checks_queue = False
         """Whether the preemptor's queue is at its limit, so that victims on any node may be needed to get below it."""
-        self._kept: dict[str, None] = {}  # nodes whose order of pods the undo log has
+        self._kept: dict[str, None] = {}  # the nodes whose order of pods is already saved in the undo log
 
     def mark(self) -> int:
         """A point to roll back to."""
@@ -70,73 +70,81 @@ class Trial:
         self.snapshot.rollback(mark)
         self._kept.clear()
 
-    def take(self, unit: Unit, seats: Sequence[Seat]) -> Status | None:
-        """Remove the unit's pods; an Error of a plugin that cannot follow, or when one has been removed already."""
+    def remove(self, unit: Unit, preemptors: Sequence[PreemptorPod]) -> Status | None:
+        """Remove the unit's pods. Returns an Error if a plugin's RemovePod fails, or a pod was already removed."""
         for pod, node in unit.pods:
-            if pod.key not in node.pods:  # another unit took it: of trees too deep, units may overlap
+            if pod.key not in node.pods:  # the units of a tree that is too deep may overlap
                 return error(f"no corresponding pod {pod.name} in pods of node {node.name}")
             self.snapshot.remove(pod, node.name, keep=node.name not in self._kept)
             self._kept[node.name] = None
-            for seat in seats:
-                status = self._framework.run_remove_pod(seat.state, seat.pod, pod, node)
+            for preemptor in preemptors:
+                status = self._framework.run_remove_pod(preemptor.state, preemptor.pod, pod, node)
                 if status is not None:
                     return status
         return None
 
-    def give_back(self, unit: Unit, seats: Sequence[Seat]) -> Status | None:
+    def add_back(self, unit: Unit, preemptors: Sequence[PreemptorPod]) -> Status | None:
         """Put the unit's pods back where they were."""
         for pod, node in unit.pods:
             self.snapshot.assume(pod, node.name)
-            for seat in seats:
-                status = self._framework.run_add_pod(seat.state, seat.pod, pod, node)
+            for preemptor in preemptors:
+                status = self._framework.run_add_pod(preemptor.state, preemptor.pod, pod, node)
                 if status is not None:
                     return status
         return None
 
-    def reprieve(self, units: Iterable[Unit], seats: Sequence[Seat], *, anywhere: bool = False) -> list[Unit] | Status:
-        """Give units back one by one; those that do not go with the seats are taken again: the victims.
+    def reprieve(
+        self, units: Iterable[Unit], preemptors: Sequence[PreemptorPod], *, anywhere: bool = False
+    ) -> list[Unit] | Status:
+        """Add the units back one by one. One that displaces a preemptor pod is removed again, and is a victim.
 
-        ``anywhere``: some of them may be on the node of no seat.
+        ``anywhere``: some units may be on nodes that no preemptor pod is assigned to.
         """
-        local = anywhere and not self.checks_queue and all(is_local(self._framework, seat.state) for seat in seats)
+        local = (
+            anywhere
+            and not self.checks_queue
+            and all(is_local(self._framework, preemptor.state) for preemptor in preemptors)
+        )
         victims: list[Unit] = []
         for unit in units:
-            concerned = _beside(unit, seats) if local else seats
-            broken = self.give_back(unit, concerned)
-            refused = self.refusal(concerned) if broken is None else None
-            if self._handle.tracing and broken is None:
-                self._tell(unit, seats, refused)
+            concerned = _on_nodes_of(unit, preemptors) if local else preemptors
+            failure = self.add_back(unit, concerned)
+            refused = self.refusal(concerned) if failure is None else None
+            if self._handle.tracing and failure is None:
+                self._trace(unit, preemptors, refused)
             if refused is not None:
-                broken = self.take(unit, concerned)
+                failure = self.remove(unit, concerned)
                 victims.append(unit)
-            if broken is not None:
-                return broken
+            if failure is not None:
+                return failure
         return victims
 
-    def _tell(self, unit: Unit, seats: Sequence[Seat], refused: Refused | None) -> None:
-        """Of units that stay, those beside a seat only."""
+    def _trace(self, unit: Unit, preemptors: Sequence[PreemptorPod], refused: Refused | None) -> None:
+        """Trace each victim, and each reprieved unit that shares a node with the preemptor."""
         if refused is not None:
             self._handle.trace(SUBJECT, f"{unit.text} goes: {refused.text}")
-        elif _beside(unit, seats):
+        elif _on_nodes_of(unit, preemptors):
             self._handle.trace(SUBJECT, f"{unit.text} stays")
 
-    def refusal(self, seats: Sequence[Seat]) -> Refused | None:
-        """Why the first seat that fails does so, earlier ones taken and later ones free; None when all fit."""
+    def refusal(self, preemptors: Sequence[PreemptorPod]) -> Refused | None:
+        """Filter and assume the pods in order. Returns the first that fails, or None if all fit."""
         mark = self.snapshot.mark()
         try:
-            for seat in seats:
-                if self.checks_queue and self._framework.judges_refuse(seat.state, seat.pod, (seat.node,)):
-                    return Refused(seat, _OVER_LIMIT)
-                status = self._framework.run_filter_with_nominated_pods(seat.state, seat.pod, seat.node)
+            for preemptor in preemptors:
+                if self.checks_queue and self._framework.judges_refuse(
+                    preemptor.state, preemptor.pod, (preemptor.node,)
+                ):
+                    return Refused(preemptor, _OVER_LIMIT)
+                status = self._framework.run_filter_with_nominated_pods(preemptor.state, preemptor.pod, preemptor.node)
                 if status is not None:
-                    return Refused(seat, status)
-                self.snapshot.assume(seat.pod, seat.node.name)
+                    return Refused(preemptor, status)
+                self.snapshot.assume(preemptor.pod, preemptor.node.name)
         finally:
             self.snapshot.rollback(mark)
         return None
 
 
-def _beside(unit: Unit, seats: Sequence[Seat]) -> list[Seat]:
-    """The seats on a node of the unit."""
+def _on_nodes_of(unit: Unit, preemptors: Sequence[PreemptorPod]) -> list[PreemptorPod]:
+    """The preemptor pods that share a node with the unit."""
     rows = {node.row for _, node in unit.pods}
-    return [seat for seat in seats if seat.node.row in rows]
+    return [preemptor for preemptor in preemptors if preemptor.node.row in rows]

@@ -21,7 +21,7 @@ _KIND_RANK = {COMPOSITE_POD_GROUP: 0, POD_GROUP: 1, POD: 2}
 
 @frozen(eq=False)
 class Unit:
-    """Running pods that go together: one pod, or all scheduled pods below a group of disruption mode ``all``.
+    """Running pods that are evicted together: one pod, or all scheduled pods below a group of disruption mode ``all``.
 
     ``pods`` are the objects the node table counts, each with its node.
     """
@@ -34,7 +34,7 @@ class Unit:
     def rank(self) -> tuple[int, int, int, int, str]:
         """Sort key, most important first: priority, composite group before group before pod, size, age, name.
 
-        A member that goes alone counts as a group of one (v1.37.2).
+        A member that is evicted alone counts as a group of one (v1.37.2).
         """
         member = self.key.kind == POD and self.pods[0][0].group_key is not None
         kind = _KIND_RANK[POD_GROUP if member else self.key.kind]
@@ -73,13 +73,13 @@ def terminating_by_preemption(pod: Pod) -> bool:
 
 
 class UnitFinder:
-    """Finds the units of running pods. Lives for one preemption attempt and remembers the groups it has climbed."""
+    """Finds the units of running pods. It serves one preemption attempt and caches each group's ancestry."""
 
     def __init__(self, forest: Forest, snapshot: Snapshot) -> None:
         self._forest = forest
         self._snapshot = snapshot
         self._pods = snapshot.table.pods
-        self._climbed: dict[EntityKey, tuple[Group | None, int | None]] = {}
+        self._ancestry: dict[EntityKey, tuple[Group | None, int | None]] = {}
         self._whole: dict[EntityKey, Unit] = {}
 
     def keep_pods(self) -> None:
@@ -100,7 +100,7 @@ class UnitFinder:
         return sorted(self._units(self._snapshot.all_nodes, below), key=lambda unit: unit.rank)
 
     def any_below(self, priority: int) -> bool:
-        """Whether any unit can be of less priority: a unit has that of a running pod or of a group."""
+        """False if no unit can have a lower priority. A unit takes its priority from a running pod or a group."""
         lowest = (self._snapshot.table.priorities.lowest, self._forest.priorities.lowest)
         return any(each is not None and each < priority for each in lowest)
 
@@ -124,26 +124,26 @@ class UnitFinder:
         return (None, None) if pod.group_key is None else self.climb(pod.group_key)
 
     def climb(self, leaf: EntityKey) -> tuple[Group | None, int | None]:
-        """The highest ancestor of mode ``all`` (None = pods go alone) and the priority that counts for a leaf's pods.
+        """The leaf's highest ancestor with disruption mode ``all``, and the priority that counts for its pods.
 
-        That is the root's, or what the climb comes to when a link is missing; None without an observed
-        group. v1.37.2 looks at four groups of a chain only.
+        Without such an ancestor, the pods are evicted one by one. The priority is that of the highest observed
+        ancestor, or None if the leaf is not observed. v1.37.2 looks at only four groups of a chain.
         """
-        if leaf not in self._climbed:
+        if leaf not in self._ancestry:
             chain = self._forest.climb(leaf, MAX_PARENT_LINKS)
             whole = next((group for group in reversed(chain) if group.disruption_mode == "all"), None)
-            self._climbed[leaf] = (whole, chain[-1].effective_priority if chain else None)
-        return self._climbed[leaf]
+            self._ancestry[leaf] = (whole, chain[-1].effective_priority if chain else None)
+        return self._ancestry[leaf]
 
-    def any_lost(self) -> bool:
-        """Whether pods stand on nodes that have gone."""
+    def any_on_unknown_node(self) -> bool:
+        """Whether some pod is bound to a node that does not exist."""
         return bool(self._snapshot.table.homeless.pods)
 
-    def lost(self, nodes: Sequence[NodeInfo]) -> Status | None:
-        """An Error when a unit with a pod on one of ``nodes`` has another on a node that has gone (v1.37.2)."""
-        if not self.any_lost():
+    def unknown_node_error(self, nodes: Sequence[NodeInfo]) -> Status | None:
+        """An Error when a unit with a pod on one of ``nodes`` has another on an unknown node (v1.37.2)."""
+        if not self.any_on_unknown_node():
             return None
-        homeless = self._snapshot.table.homeless  # not the forest: a pod that came since is in it already
+        homeless = self._snapshot.table.homeless  # the forest may already hold a pod that came during this cycle
         groups = dict.fromkeys(self._climb(pod)[0] for node in nodes for pod in node.pods.values())
         members = (pod for group in groups if group is not None for pod in self._members(group))
         name = next((pod.node_name for pod in members if pod.key in homeless.of(pod.node_name)), None)
@@ -159,7 +159,7 @@ class UnitFinder:
         return unit
 
     def _pods_below(self, group: Group) -> Iterator[tuple[Pod, NodeInfo]]:
-        """Scheduled pods of the subtree that stand on a node, as the table holds them (any node)."""
+        """The subtree's scheduled pods that are on a known node, as the node table holds them."""
         for pod in self._members(group):
             node = self._snapshot.node(pod.node_name)
             counted = self._pods[node.row].get(pod.key) if node is not None else None
@@ -167,7 +167,9 @@ class UnitFinder:
                 yield counted, node
 
     def _members(self, group: Group) -> Iterator[Pod]:
-        """Scheduled pods of the subtree, leaf by leaf. v1.37.2 looks at four levels downwards as upwards: in deeper
-        trees a pod may be of two units, or of none but its own."""
+        """The subtree's scheduled pods, leaf by leaf.
+
+        v1.37.2 looks four levels down, as it does up. In a deeper tree, a pod may belong to two units or to none.
+        """
         for leaf in self._forest.leaves_below(group.key, MAX_PARENT_LINKS):
             yield from sorted(self._forest.scheduled_pods(leaf).values(), key=lambda pod: pod.name)

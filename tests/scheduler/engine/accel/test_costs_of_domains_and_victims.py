@@ -104,7 +104,7 @@ def test_nominated_pods_cost_filters_on_their_own_nodes_only(count: Callable[[An
 
 
 def test_a_preempting_gang_gives_back_only_what_stands_beside_it(count: Callable[[Any, str], list[int]]) -> None:
-    given_back = count(Trial, "give_back")
+    given_back = count(Trial, "add_back")
     gangs, members, beside = 5, 4, 4
     run(workloads.gang_preemption, Sizes(40, gangs, 0, members), patient=True)
     assert len(given_back) <= gangs * members * beside

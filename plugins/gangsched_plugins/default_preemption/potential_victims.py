@@ -1,4 +1,4 @@
-"""The cluster without its lower-priority units, on which gang preemption tries the preemptor.
+"""The lower-priority units, which gang preemption removes from the snapshot before it tries the preemptor.
 
 ``UnitByUnit`` is the plain way: it removes each pod. ``AllAtOnce`` swaps in a ``Vacancy`` that is kept between
 attempts, so an attempt visits only the nodes that changed since the last one and the nodes that the preemptor takes.
@@ -27,15 +27,15 @@ MAX_PRIORITIES = 16
 """The number of preemptor priorities for which a vacancy is kept."""
 
 
-class Emptied(Protocol):
-    """Lesser units that can be taken off and put back together."""
+class PotentialVictims(Protocol):
+    """Lower-priority units that are removed and restored together."""
 
-    def take_off(self) -> Status | None:
-        """Take every unit off its nodes; an Error when that is not possible."""
+    def remove_all(self) -> Status | None:
+        """Remove every unit from its nodes; an Error when that is not possible."""
         ...
 
-    def put_back(self) -> None:
-        """Undo ``take_off`` and every tentative step since."""
+    def restore(self) -> None:
+        """Undo ``remove_all`` and every tentative step since."""
         ...
 
     def units(self) -> Sequence[Unit]:
@@ -49,18 +49,18 @@ class Emptied(Protocol):
 
 @define(eq=False)
 class UnitByUnit:
-    """Any units."""
+    """The plain form, which works for any units."""
 
     trial: Trial
     _units: Sequence[Unit]
     _mark: int = 0
 
-    def take_off(self) -> Status | None:
+    def remove_all(self) -> Status | None:
         self._mark = self.trial.mark()
-        broken = (self.trial.take(unit, ()) for unit in self._units)
-        return next((status for status in broken if status is not None), None)
+        failure = (self.trial.remove(unit, ()) for unit in self._units)
+        return next((status for status in failure if status is not None), None)
 
-    def put_back(self) -> None:
+    def restore(self) -> None:
         self.trial.rollback(self._mark)
 
     def units(self) -> Sequence[Unit]:
@@ -72,8 +72,8 @@ class UnitByUnit:
 
 
 @define(eq=False)
-class _Lesser:
-    """The pods below one priority. ``stale``: rows to redo. ``units``: of rows whose units are all single pods."""
+class _LowerPods:
+    """The pods below one priority. ``stale`` rows must be read again. ``units`` caches the rows of single pods."""
 
     vacancy: Vacancy
     stale: dict[int, None]
@@ -87,57 +87,57 @@ class AllAtOnce:
     _snapshot: snapshots.Snapshot
     _finder: UnitFinder
     _priority: int
-    _lesser: _Lesser
+    _lower: _LowerPods
     _cursor: Cursor[Move]
     _vacated: tuple[snapshots.Trial, int] = field(init=False)
 
-    def take_off(self) -> Status | None:
+    def remove_all(self) -> Status | None:
         self._finder.keep_pods()
-        self._vacated = self._snapshot.vacate(self._lesser.vacancy)
+        self._vacated = self._snapshot.vacate(self._lower.vacancy)
         return None
 
-    def put_back(self) -> None:
-        self._snapshot.reoccupy(self._lesser.vacancy, self._vacated)
-        self._cursor.skip()  # every move since ``take_off`` is undone
+    def restore(self) -> None:
+        self._snapshot.reoccupy(self._lower.vacancy, self._vacated)
+        self._cursor.skip()  # every move since ``remove_all`` is undone
 
     def units(self) -> Sequence[Unit]:
-        return self.on(self._lesser.vacancy.leaving)
+        return self.on(self._lower.vacancy.leaving)
 
     def on(self, rows: Iterable[int]) -> Sequence[Unit]:
         found = dict.fromkeys(unit for row in sorted(set(rows)) for unit in self._on(row))
         return sorted(found, key=lambda unit: unit.rank)
 
     def _on(self, row: int) -> list[Unit]:
-        units = self._lesser.units.get(row)
+        units = self._lower.units.get(row)
         if units is None:
             units = self._finder.on_node(self._snapshot.all_nodes[row], self._priority)
             if all(unit.key.kind == POD for unit in units):  # a group's unit also changes with other rows
-                self._lesser.units[row] = units
+                self._lower.units[row] = units
         return units
 
 
 @define(eq=False)
 class _Leaf:
-    """A PodGroup with running pods: their nodes by UID, and (unit, priority) as the last attempt found them."""
+    """A PodGroup with running pods: their nodes by UID, and what ``UnitFinder.climb`` last said of the group."""
 
     nodes: dict[str, str] = field(factory=dict)
-    climbed: tuple[EntityKey | None, int | None] | None = None
+    ancestry: tuple[EntityKey | None, int | None] | None = None
 
 
-class LesserUnits:
+class LowerPriorityUnits:
     """Finds the units of lower priority in the whole cluster, and keeps a vacancy for each recent priority."""
 
     def __init__(self, handle: Handle) -> None:
         self._handle = handle
         self._cursor: Cursor[Move] | None = None
         self._classes: NodeClasses | None = None
-        self._by_priority: dict[int, _Lesser] = {}
+        self._by_priority: dict[int, _LowerPods] = {}
         self._leaves: dict[EntityKey, _Leaf] = {}
         self._members: dict[int, list[tuple[EntityKey, str]]] = {}  # by row: leaf and UID of its pods in groups
         self._unchecked: dict[EntityKey, None] = {}  # the leaves that changed since their units were found disjoint
         self._regrouped = -1
 
-    def below(self, priority: int, finder: UnitFinder, trial: Trial) -> Emptied | None:
+    def below(self, priority: int, finder: UnitFinder, trial: Trial) -> PotentialVictims | None:
         """The units below a priority; None when there are none. O(pods of changed nodes)."""
         if not finder.any_below(priority):
             return None
@@ -147,8 +147,8 @@ class LesserUnits:
             self._follow_groups(finder)
             if self._units_are_disjoint():
                 self._unchecked = {}
-                lesser = self._lesser(priority, finder)
-                return AllAtOnce(trial.snapshot, finder, priority, lesser, cursor) if lesser.vacancy.leaving else None
+                lower = self._lower(priority, finder)
+                return AllAtOnce(trial.snapshot, finder, priority, lower, cursor) if lower.vacancy.leaving else None
         units = finder.everywhere(priority)
         return UnitByUnit(trial, units) if units else None
 
@@ -171,17 +171,17 @@ class LesserUnits:
                     self._unchecked[pod.group_key] = None
         for key in [key for key in self._unchecked if not self._leaves[key].nodes]:
             del self._leaves[key], self._unchecked[key]
-        for lesser in self._by_priority.values():
-            lesser.stale.update(rows)
+        for lower in self._by_priority.values():
+            lower.stale.update(rows)
             if self._classes is not table.classes:  # units refer to node objects
-                lesser.units.clear()
+                lower.units.clear()
         self._classes = table.classes
         return cursor
 
     def _follow_forest(self, finder: UnitFinder) -> None:
         """Check every leaf again if the forest may have changed in a way that the node table does not show."""
         regrouped = self._handle.forest.regrouped
-        if regrouped != self._regrouped or self._handle.events_held or finder.any_lost():
+        if regrouped != self._regrouped or self._handle.events_held or finder.any_on_unknown_node():
             self._regrouped = regrouped
             self._unchecked = dict.fromkeys(self._leaves)
 
@@ -191,21 +191,21 @@ class LesserUnits:
         for key in self._unchecked:
             leaf = self._leaves[key]
             whole, priority = finder.climb(key)
-            climbed = (None if whole is None else whole.key, priority)
-            if climbed != leaf.climbed:
-                leaf.climbed = climbed
-                for lesser in self._by_priority.values():
-                    lesser.stale.update((row_of[name], None) for name in leaf.nodes.values())
+            ancestry = (None if whole is None else whole.key, priority)
+            if ancestry != leaf.ancestry:
+                leaf.ancestry = ancestry
+                for lower in self._by_priority.values():
+                    lower.stale.update((row_of[name], None) for name in leaf.nodes.values())
 
     def _units_are_disjoint(self) -> bool:
         """True if every running pod is in exactly one unit.
 
-        That fails for a group that is evicted as a whole if its tree is deeper than upstream climbs, or if a member
+        That fails for a group that is evicted as a whole if its tree is deeper than upstream priorities, or if a member
         came or went during this cycle: the forest knows of that before the node table does.
         """
         forest, none = self._handle.forest, _Leaf()
         leaves = [self._leaves[key] for key in self._unchecked]
-        wholes = dict.fromkeys(leaf.climbed[0] for leaf in leaves if leaf.climbed and leaf.climbed[0])
+        wholes = dict.fromkeys(leaf.ancestry[0] for leaf in leaves if leaf.ancestry and leaf.ancestry[0])
         for whole in wholes:
             for key in (whole,) if whole in self._leaves else forest.leaves_below(whole):
                 if forest.scheduled_nodes(key) != self._leaves.get(key, none).nodes:
@@ -214,15 +214,15 @@ class LesserUnits:
                     return False
         return True
 
-    def _lesser(self, priority: int, finder: UnitFinder) -> _Lesser:
+    def _lower(self, priority: int, finder: UnitFinder) -> _LowerPods:
         rows = self._handle.snapshot.table.counted()
         size = len(rows.pods)
-        lesser = self._by_priority.pop(priority, None) or _Lesser(Vacancy(size), dict.fromkeys(range(size)))
+        lower = self._by_priority.pop(priority, None) or _LowerPods(Vacancy(size), dict.fromkeys(range(size)))
         if len(self._by_priority) >= MAX_PRIORITIES:
             del self._by_priority[next(iter(self._by_priority))]
-        self._by_priority[priority] = lesser  # the most recently used comes last
-        for row in lesser.stale:
-            lesser.vacancy.set_row(rows, row, [p for p in rows.pods[row].values() if finder.priority(p) < priority])
-            lesser.units.pop(row, None)
-        lesser.stale.clear()
-        return lesser
+        self._by_priority[priority] = lower  # the most recently used comes last
+        for row in lower.stale:
+            lower.vacancy.set_row(rows, row, [p for p in rows.pods[row].values() if finder.priority(p) < priority])
+            lower.units.pop(row, None)
+        lower.stale.clear()
+        return lower
