@@ -1,4 +1,4 @@
-"""Who is next: the scheduling queue of pods and whole PodGroup trees.
+"""The scheduling queue. It holds the waiting pods and PodGroup trees, and says which one is tried next.
 
-``scheduling_queue.SchedulingQueue`` is the one door. Behind it stands one file per container.
+Start with ``scheduling_queue.SchedulingQueue``, which has every operation that the engine calls.
 """

@@ -1,7 +1,7 @@
 """The queue's records as plain data, for a fork or a checkpoint.
 
-Between cycles no pod is in flight or pending. Restoring asks no plugin: each entity returns to the store it was in,
-with the gate and the sort key it had there.
+Between cycles no pod is in flight or pending. Restoring calls no plugin. Each entity returns to its store with the
+gating plugin and the sort key that it had.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ def restore_queue(queue: SchedulingQueue, state: State) -> None:
     """Fill an empty queue whose forest is already restored."""
     queue.arrivals = state["arrivals"]
     for record, name, sort_key in state["entities"]:
-        entity = restore_pod(record) if "pod" in record else _restore_tree(record)
+        entity = restore_pod(record) if "pod" in record else _restore_tree(queue.waiting, record)
         _put_back(queue.waiting, entity, Place[name], sort_key)
     for leaf, record in state["incomplete"]:
         queue.incomplete.add(leaf, restore_pod(record))
@@ -61,7 +61,7 @@ def _put_back(waiting: WaitingEntities, entity: Entity, place: Place, sort_key: 
 def _sort_key(waiting: WaitingEntities, entity: Entity, place: Place) -> SortKey | None:
     """The key that a static QueueSort gave the entity. The plugin might not give it again."""
     if waiting.key_watch is not None and waiting.key_watch.timed:
-        return None  # the copy has to ask, or it would not learn that the keys read the clock
+        return None  # the copy must call the plugin itself, to find out that its keys read the clock
     if place is ACTIVE and waiting.backlog is not None:
         return waiting.backlog.static_key(entity.key)
     if not isinstance(waiting.active, EntityHeap):
@@ -82,21 +82,16 @@ def restore_pod(record: State) -> QueuedPodInfo:
 
 
 def _export_tree(entity: QueuedPodGroupInfo) -> State:
-    """PreEnqueue's cached answers are left out, so each member's record names the plugin that gates it."""
+    """The PreEnqueue cache is not saved. Each member's record names its gating plugin instead."""
     members = {info.pod.key: export_pod(info) for info in entity.members()}
-    if entity.alike is not None:
-        for member in members.values():
-            member["gating_plugin"] = entity.gating_plugin
-    elif not entity.unasked:
-        for cohort in entity.gates.cohorts.values():
-            for key in cohort.members:
-                members[key]["gating_plugin"] = cohort.plugin
+    for key, plugin in entity.gating_plugins().items():
+        members[key]["gating_plugin"] = plugin
     params = {name: getattr(entity, name) for name in _TREE_FIELDS}
     return {"group": entity.group, "params": params, "members": list(members.values())}
 
 
-def _restore_tree(record: State) -> QueuedPodGroupInfo:
-    entity = QueuedPodGroupInfo(record["group"].key, record["group"], 0)
+def _restore_tree(waiting: WaitingEntities, record: State) -> QueuedPodGroupInfo:
+    entity = waiting.pre_enqueue.tree_class(record["group"].key, record["group"], 0)
     for name, value in record["params"].items():
         setattr(entity, name, value)
     for member in record["members"]:

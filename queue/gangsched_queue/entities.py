@@ -1,4 +1,4 @@
-"""What the queue holds: plain pods and whole trees of groups."""
+"""What the queue holds. An *entity* is a plain pod (one without a group), or a whole tree of groups."""
 
 from __future__ import annotations
 
@@ -11,7 +11,16 @@ from gangsched_framework.infos import PodGroupInfo, PoppedPodGroupInfo, QueuedPo
 from gangsched_framework.objects import EntityKey, Group, Pod
 from gangsched_framework.state.hierarchy import Forest
 from gangsched_framework.task_minimums import missing_by_task, task_of
-from gangsched_queue.member_gates import Kind, MemberGates, member_order
+
+Members = dict[EntityKey, dict[str, QueuedPodInfo]]
+"""Waiting pods by leaf, then by pod key. A leaf without any is left out."""
+
+MemberOrder = tuple[int, int, int, str]
+
+
+def member_order(info: QueuedPodInfo) -> MemberOrder:
+    """Within a leaf, higher priority goes first, then more attempts, then the earlier timestamp, then the name."""
+    return (-info.pod.priority, -info.attempts, info.timestamp, info.pod.name)
 
 
 def rejectors(info: QueuedPodInfo) -> list[str]:
@@ -23,11 +32,12 @@ def rejectors(info: QueuedPodInfo) -> list[str]:
 
 @define(eq=False)
 class RejectedMembers:
-    """Which members carry which rejectors, so that an event finds those it may concern."""
+    """A tree's members, indexed by the plugins that rejected them, so that an event visits only the relevant ones."""
 
     unrejected: dict[str, QueuedPodInfo] = field(factory=dict)
     by_plugin: dict[str, OrderedDict[str, QueuedPodInfo]] = field(factory=dict)
     pending: dict[str, QueuedPodInfo] = field(factory=dict)
+    """The members that a plugin rejected with the code Pending."""
 
     def add(self, info: QueuedPodInfo) -> None:
         key = info.pod.key
@@ -50,7 +60,7 @@ class RejectedMembers:
                 del self.by_plugin[plugin]
 
     def reject(self, info: QueuedPodInfo, plugin: str) -> None:
-        """A plugin gates the member: it joins the member's rejectors."""
+        """Add the plugin to the member's rejectors."""
         key = info.pod.key
         info.unschedulable_plugins |= {plugin}
         self.unrejected.pop(key, None)
@@ -62,22 +72,16 @@ class RejectedMembers:
 
 @define(eq=False, init=False)
 class QueuedPodGroupInfo(QueueingParams):
-    """A tree in the queue, under the key of its root: the waiting members of each leaf that has any.
-
-    The structure itself is the Forest's. ``ordered`` gives the members in order, as a pop hands them out.
-    """
+    """A tree in the queue, under the key of its root. It holds the waiting members; the Forest holds the groups."""
 
     key: EntityKey
     group: Group
+    """The root."""
     size: int
-    fresh: dict[str, QueuedPodInfo]
-    """Members that were never in the active queue, in a tree that was; no list is kept before."""
-    by_leaf: dict[EntityKey, dict[str, QueuedPodInfo]]
-    """The members of each leaf that has any."""
-    alike: Kind | None
-    """Of all members, while each of them was told by PreEnqueue what the entity was; None = they are told apart, or
-    nobody was asked yet."""
-    _gates: MemberGates | None
+    """The number of members."""
+    by_leaf: Members
+    never_active: dict[str, QueuedPodInfo]
+    """The members that still need an ``initial_attempt_timestamp``. It stays empty until the tree itself has one."""
     _rejected: RejectedMembers | None
 
     def __init__(self, key: EntityKey, group: Group, timestamp: int, sequence: int = 0) -> None:
@@ -91,68 +95,54 @@ class QueuedPodGroupInfo(QueueingParams):
         self.group = group
         self.priority = group.effective_priority
         self.size = 0
-        self.fresh = {}
         self.by_leaf = {}
-        self.alike = self._gates = self._rejected = None
+        self.never_active = {}
+        self._rejected = None
 
-    def come_back(self, group: Group, leaves: dict[EntityKey, dict[str, QueuedPodInfo]]) -> None:
-        """A cycle ends that left these members: what is counted stays, all else begins anew."""
+    def reset_after_cycle(self, group: Group, members: Members, forest: Forest, *, changed: bool) -> None:
+        """Take the members that a cycle left unbound. The attempt and failure counts stay, and the timers start anew.
+
+        ``changed`` is True if some member arrived or was updated during the cycle.
+        """
         self.renew(group)
-        self.by_leaf = leaves
-        self.size = sum(map(len, leaves.values()))
-        self.fresh = {}
+        self.by_leaf = members
+        self.size = sum(map(len, members.values()))
+        self.never_active = {}
+        if changed:
+            self.never_active = {i.pod.key: i for i in self.members() if i.initial_attempt_timestamp is None}
         self.backoff_expiration = None
         self.was_flushed = False
         self.flush_timestamp = 0
-        self.alike = self._gates = self._rejected = None
+        self._rejected = None
 
     def renew(self, group: Group) -> None:
-        """The root group's object changed."""
+        """Replace the root group's object."""
         self.group = group
         self.priority = group.effective_priority
 
     @property
     def source(self) -> Group:
-        """Whose annotations and age are the entity's."""
+        """The object that gives the entity its annotations and creation time."""
         return self.group
 
     @property
     def rejected(self) -> RejectedMembers:
-        """Worked out when it is first asked for: most trees are tried before anybody does. O(members) then."""
+        """Built on first use, in O(members). Most trees are scheduled before anything needs it."""
         if self._rejected is None:
             self._rejected = RejectedMembers()
             for info in self.members():
                 self._rejected.add(info)
         return self._rejected
 
-    @property
-    def gates(self) -> MemberGates:
-        """What PreEnqueue said to whom: from now on members are told apart. O(members) the first time."""
-        if self._gates is None:
-            if self.alike is not None:
-                self._gates = MemberGates.of_alike(self.alike, self.members(), self.refusal)
-                self.alike = None
-            else:
-                self._gates = MemberGates(unseen={info.pod.key: info for info in self.members()})
-        return self._gates
+    def has_unrejected_member(self) -> bool:
+        return bool(self.rejected.unrejected)
 
-    @property
-    def unasked(self) -> bool:
-        """Whether PreEnqueue has not been asked about any member yet."""
-        return self.alike is None and self._gates is None
-
-    def is_open(self) -> bool:
-        """Whether it has a member that nobody rejected; a gate that is shut for all alike has rejected everybody."""
-        return not (self.alike is not None and self.gating_plugin) and bool(self.rejected.unrejected)
+    def gating_plugins(self) -> dict[str, str]:
+        """The plugin that gated each member last, by pod key; ``''`` for a member that passed."""
+        return {info.pod.key: info.gating_plugin for info in self.members()}
 
     def insert(self, leaf: EntityKey, info: QueuedPodInfo) -> None:
-        """Add a member, of whom PreEnqueue has not been asked. O(rejectors of the member)."""
-        if not self.unasked:
-            self.gates.unseen[info.pod.key] = info
-        self.insert_alike(leaf, info)
-
-    def insert_alike(self, leaf: EntityKey, info: QueuedPodInfo) -> None:
-        """Add a member that was told what the other ones were."""
+        """Add a member. PreEnqueue does not run."""
         key = info.pod.key
         members = self.by_leaf.get(leaf)
         if members is None:
@@ -161,19 +151,19 @@ class QueuedPodGroupInfo(QueueingParams):
         members[key] = info
         self.size += 1
         if self.initial_attempt_timestamp is not None and info.initial_attempt_timestamp is None:
-            self.fresh[key] = info
+            self.never_active[key] = info
         if self._rejected is not None:
             self._rejected.add(info)
 
     def reject(self, info: QueuedPodInfo, plugin: str) -> None:
-        """A plugin gates the member: it joins the member's rejectors."""
+        """Add the plugin to the member's rejectors."""
         if self._rejected is not None:
             self._rejected.reject(info, plugin)
         else:
             info.unschedulable_plugins |= {plugin}
 
     def set_rejectors(self, plugins: Mapping[str, frozenset[str]]) -> None:
-        """Give each member of a suspended tree, by its key, the rejectors of a retry that was skipped."""
+        """Replace every member's rejectors with those of a skipped retry. ``plugins`` has them by pod key."""
         for info in self.members():
             info.unschedulable_plugins = plugins[info.pod.key]
         self._rejected = None
@@ -187,29 +177,14 @@ class QueuedPodGroupInfo(QueueingParams):
         if not members:
             del self.by_leaf[leaf]
         self.size -= 1
-        self.fresh.pop(pod_key, None)
+        self.never_active.pop(pod_key, None)
         if self._rejected is not None:
             self._rejected.remove(info)
-        if self.alike is not None:
-            info.gating_plugin = self.gating_plugin
-        elif self._gates is not None:
-            self._gates.leave(info)
         return info
 
     def replace(self, info: QueuedPodInfo, pod: Pod) -> None:
-        """A member's object changed: PreEnqueue must see it anew when it next runs."""
-        if not self.unasked:
-            self.gates.leave(info)
-            self.gates.unseen[pod.key] = info
+        """Replace a member's pod object. PreEnqueue does not run."""
         info.renew(pod)
-
-    def some_member(self) -> QueuedPodInfo:
-        """Any member. Amortised O(1): to look for the first one passes over all that stood before it and have left."""
-        leaf, members = self.by_leaf.popitem()
-        self.by_leaf[leaf] = members
-        key, info = members.popitem()
-        members[key] = info
-        return info
 
     def members(self) -> Iterator[QueuedPodInfo]:
         """Every member, in no particular order."""
@@ -219,13 +194,10 @@ class QueuedPodGroupInfo(QueueingParams):
         return list(self.by_leaf.get(leaf, {}).values())
 
     def ordered(self, tree: PodGroupInfo) -> dict[EntityKey, list[QueuedPodInfo]]:
-        """Leaves in the order of their evaluation, each with its members in the order they are tried.
-
-        ``tree``: of the forest, as it is now.
-        """
-        by_leaf, leaves = self.by_leaf, {}
+        """The leaves of ``tree`` in depth-first order, each with its members in the order they are tried."""
+        leaves = {}
         for leaf in tree.leaves():
-            members = by_leaf.get(leaf.key)
+            members = self.by_leaf.get(leaf.key)
             if members is not None:
                 leaves[leaf.key] = sorted(members.values(), key=member_order)
                 if leaf.group.min_task_member:
@@ -252,29 +224,17 @@ class QueuedPodGroupInfo(QueueingParams):
                 count += 1
         assert count == self.size > 0
         never = {i.pod.key: i for i in self.members() if i.initial_attempt_timestamp is None}
-        assert self.fresh == ({} if self.initial_attempt_timestamp is None else never)
+        assert self.never_active == ({} if self.initial_attempt_timestamp is None else never)
         if self._rejected is not None:
             assert rejected.unrejected == self._rejected.unrejected
             assert rejected.pending == self._rejected.pending
             assert {p: dict(infos) for p, infos in rejected.by_plugin.items()} == {
                 p: dict(infos) for p, infos in self._rejected.by_plugin.items()
             }
-        if self._gates is not None:
-            assert self.alike is None
-            self._gates._check()
-            assert sorted(self._gates.everywhere()) == sorted(i.pod.key for i in self.members())
-        if self.alike is not None:
-            gate = self.gating_plugin
-            assert (self.refusal.plugin if self.refusal is not None else "") == gate
-            assert gate in self.alike.keepers.telling
-            for info in self.members():
-                assert info.pod.scheduler_name == self.alike.profile
-                assert not gate or gate in info.unschedulable_plugins
-            assert all(forest.depth(leaf) == self.alike.depth for leaf in self.by_leaf)
 
 
 Entity = QueuedPodInfo | QueuedPodGroupInfo
-"""A waiting entity: what the containers hold."""
+"""What activeQ, backoffQ and the unschedulable entities hold."""
 
 
 def _minimums_first(group: Group, members: list[QueuedPodInfo]) -> list[QueuedPodInfo]:

@@ -1,4 +1,4 @@
-"""What the queue tells the nominator, which the engine owns (PodNominator upstream)."""
+"""The queue's view of the nominator, which the engine owns. Upstream: ``PodNominator``."""
 
 from __future__ import annotations
 

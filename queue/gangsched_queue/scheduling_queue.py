@@ -15,7 +15,6 @@ from gangsched_framework.state.hierarchy import Forest
 from gangsched_framework.status import Code, Status
 from gangsched_queue import views
 from gangsched_queue.entities import Entity, QueuedPodGroupInfo
-from gangsched_queue.member_gates import Kind
 from gangsched_queue.nominations import PodNominator
 from gangsched_queue.settings import QueueSettings
 from gangsched_queue.stores.in_flight import InFlight
@@ -35,9 +34,10 @@ from gangsched_queue.wakeup.wake import Waker
 class SchedulingQueue:
     """Waiting pods and trees, from their arrival to the end of their attempts.
 
-    ``frameworks``: scheduler name -> framework; at least one, and pods of other schedulers are not to be handed in.
-    Costs are O(log n + depth) per pod operation, pop and requeue (a popped tree costs its members, once); an event
-    costs what the entities cost whose rejectors registered it.
+    ``frameworks`` holds at least one profile, by scheduler name. The caller must not add pods of other schedulers.
+
+    A waiting pod is in exactly one of three stores. ``waiting`` has activeQ, backoffQ and the unschedulable entities.
+    ``incomplete`` has the members that lack a group above them. ``pending`` has the members whose tree is in its cycle.
     """
 
     def __init__(
@@ -59,15 +59,17 @@ class SchedulingQueue:
         """How many pods have entered the queue."""
         self.last_popped: EntityKey | None = None
         """The tree whose cycle is open. Its members wait in ``pending`` until the cycle ends."""
-        self.popped_alike: Kind | None = None
-        """Set if one PreEnqueue answer holds for all members of that tree while they do not change."""
-        self.popped_at = 0
-        """The position of their in-flight marks."""
+        self._popped_at = 0
+        """The position of that tree's marks in ``in_flight``."""
 
     # --- pods: the forest is updated before add and update, and after delete ------------------------------------------
 
     def add(self, pod: Pod, announce: bool = True) -> None:
-        """A waiting pod appears. A member's arrival is also an event, unless an update brought it (``announce``)."""
+        """Queue a new pod. Upstream: ``Add``.
+
+        For a member this also sends the event UnscheduledPod/Add, which can ungate its tree. ``update`` passes
+        ``announce=False``, because upstream sends that event only for a pod that was created.
+        """
         self.nominator.add(pod)  # even a gated pod's nomination counts for others
         leaf = pod.group_key
         self.arrivals += 1
@@ -76,13 +78,19 @@ class SchedulingQueue:
             self.waiting.enter(info)
             return
         tree = self._place_member(leaf, info, announce)
-        # Only its own tree, a pod in flight, or a parked entity that listens to arrivals can use the event.
-        if announce and (tree or self.in_flight.marks or self.waiting.parked.open or self.registrations.all_hear):
+        if not announce:
+            return
+        # Usually nothing can react to the event, and then it is not sent.
+        if tree or self.in_flight.marks or self.waiting.parked.ignore_hints or self.registrations.arrival_is_global:
             self._waker.member_added(pod, tree)
 
     def update(self, old: Pod, new: Pod, status_only: bool = False) -> None:
-        """A waiting pod changes, ``status_only``: in nothing else; one that is nowhere is added."""
-        uid, leaf = new.uid, new.group_key
+        """Update a waiting pod, or add it if the queue does not have it. Upstream: ``Update``.
+
+        ``status_only`` promises that only the pod's status has changed.
+        """
+        uid = new.uid
+        leaf = new.group_key
         if old.uid != uid or old.group_name != new.group_name:
             self.delete(old)
             self.add(new, announce=False)
@@ -93,25 +101,7 @@ class SchedulingQueue:
         elif leaf is None:
             self._update_plain(old, new)
         else:
-            found = self._find_member(leaf, new.key, status_only)
-            if found is None:
-                self.add(new, announce=False)
-                return
-            self.nominator.update(old, new)
-            info, entity, place = found
-            if status_only:
-                info.pod = new  # which PreEnqueue does not look at, and no order
-            elif entity is not None:
-                entity.replace(info, new)
-            else:
-                info.renew(new)
-                self.pending.changed(leaf, new.key)
-            if entity is None or place is BACKOFF:
-                return
-            if place is PARKED:
-                self._waker.pod_updated(entity, info, old, new)
-            else:
-                self.waiting.active.touch(entity)
+            self._update_member(leaf, old, new, status_only)
 
     def _update_plain(self, old: Pod, new: Pod) -> None:
         found = self.waiting.find_pod(key_of_pod(new.key))
@@ -126,8 +116,29 @@ class SchedulingQueue:
         else:
             self.waiting.reorder(entity, place, new)
 
+    def _update_member(self, leaf: EntityKey, old: Pod, new: Pod, status_only: bool) -> None:
+        found = self._find_member(leaf, new.key, status_only)
+        if found is None:
+            self.add(new, announce=False)
+            return
+        self.nominator.update(old, new)
+        info, entity, place = found
+        if status_only:
+            info.pod = new  # neither PreEnqueue nor a sort key reads the status
+        elif entity is not None:
+            entity.replace(info, new)
+        else:
+            info.renew(new)
+            self.pending.mark_changed(leaf, new.key)
+        if entity is None or place is BACKOFF:
+            return
+        if place is PARKED:
+            self._waker.pod_updated(entity, info, old, new)
+        else:
+            self.waiting.active.touch(entity)
+
     def delete(self, pod: Pod) -> None:
-        """A waiting pod goes away or is assigned. A mark of its attempt stays until ``done``."""
+        """Remove a pod that was deleted or assigned. If it is in flight, it stays so until ``done``."""
         self.nominator.delete(pod)
         leaf = pod.group_key
         if leaf is None:
@@ -143,12 +154,12 @@ class SchedulingQueue:
         assert place is not None
         entity.remove(leaf, pod.key)
         if entity.size:
-            self.waiting.requeue(entity, place.way_back, place)
+            self.waiting.requeue(entity, place.strategy, place)
         else:
             self.waiting.take(entity.key)
 
     def activate(self, pods: Iterable[Pod]) -> None:
-        """Call the entities of some pods into the active queue, whatever they wait for; gates still hold."""
+        """Move the entities of these pods to activeQ, unless PreEnqueue gates them. Upstream: ``Activate``."""
         for pod in pods:
             if pod.uid in self.in_flight:
                 self.in_flight.record(WILDCARD_EVENT, None, pod, only=pod.uid)
@@ -164,48 +175,51 @@ class SchedulingQueue:
                 self.waiting.activate(entity, place)
 
     def _place_member(self, leaf: EntityKey, info: QueuedPodInfo, arrives: bool = False) -> EntityKey | None:
-        """Put a member that is nowhere to where its root is.
+        """Put a member in the store that its tree's state calls for. Upstream: ``addPodGroupMember``.
 
-        ``arrives``: the event of its arrival follows; a gated tree that was never tried and hears it is woken here.
-        Returns the tree that is still to be woken, None when there is none.
+        ``arrives`` is True if the caller will send UnscheduledPod/Add. Returns the root of the tree that has to get
+        that event, or None if it would change nothing for the member's own tree.
         """
         root = self.forest.roots.get(leaf)
         if root is None:
             self.incomplete.add(leaf, info)
             return None
-        found = self.waiting.trees.get(root)
-        if found is None:
-            if root == self.last_popped:
-                self.pending.add(leaf, info, False, False)
-                return None
-            found = self.waiting.find_tree(root)
-        if found is None:
-            group = self.forest.group(root)
-            assert group is not None
-            entity = QueuedPodGroupInfo(root, group, info.timestamp, info.sequence)
-            if arrives:
-                self.waiting.join(entity, None, leaf, info)
-            else:
-                entity.insert_alike(leaf, info)
-                self.waiting.requeue(entity, IMMEDIATELY)
+        if root == self.last_popped:
+            self.pending.add(leaf, info, attempted=False, unchanged=False)
             return None
+        found = self.waiting.trees.get(root) or self.waiting.find_tree(root)
+        if found is None:
+            self._start_tree(root, leaf, info, arrives)
+            return None
+
         entity, place = found
-        if arrives:
-            if place is ACTIVE:
-                self.waiting.join(entity, place, leaf, info)
-                return root
-            heard = entity.gating_plugin in self.registrations.arrival_gates
-            if place is PARKED and heard and not entity.attempts:
-                self.waiting.join(entity, place, leaf, info)
-                return None
+        if arrives and place is ACTIVE:
+            self.waiting.join(entity, place, leaf, info)
+            return root
+        gate_gets_event = entity.gating_plugin in self.registrations.arrival_gates
+        if arrives and place is PARKED and gate_gets_event and not entity.attempts:
+            # The usual way in which a gang fills up. The event would only run PreEnqueue again, so run it right here.
+            self.waiting.join(entity, place, leaf, info)
+            return None
         entity.insert(leaf, info)
-        self.waiting.requeue(entity, place.way_back, place)
+        self.waiting.requeue(entity, place.strategy, place)
         return root
+
+    def _start_tree(self, root: EntityKey, leaf: EntityKey, info: QueuedPodInfo, arrives: bool) -> None:
+        """Create a tree's entity for its first waiting member."""
+        group = self.forest.group(root)
+        assert group is not None
+        entity = self.waiting.pre_enqueue.tree_class(root, group, info.timestamp, info.sequence)
+        if arrives:
+            self.waiting.join(entity, None, leaf, info)
+        else:  # the pod has waited before, so it may have rejectors, which ``join`` does not expect
+            entity.insert(leaf, info)
+            self.waiting.requeue(entity, IMMEDIATELY)
 
     def _find_member(
         self, leaf: EntityKey, pod_key: str, status_only: bool = False
     ) -> tuple[QueuedPodInfo, QueuedPodGroupInfo | None, Place | None] | None:
-        """A member that waits, the tree that holds it and where that is (None, None: incomplete or pending)."""
+        """A waiting member, its tree and the tree's place. The last two are None for an incomplete or pending pod."""
         root = self.forest.roots.get(leaf)
         if root is None or root == self.last_popped:
             info = (self.incomplete if root is None else self.pending).get(leaf, pod_key)
@@ -221,7 +235,7 @@ class SchedulingQueue:
     # --- groups: the forest is updated before all three ---------------------------------------------------------------
 
     def add_group(self, group: Group) -> None:
-        """A group appears: members that waited for it join the entity of their root, oldest first."""
+        """Add a group. The incomplete pods that lacked only this group join their tree, oldest first."""
         root = self.forest.root(group.key)
         if root is None:
             return
@@ -232,7 +246,7 @@ class SchedulingQueue:
             self._place_member(leaf, info)
 
     def update_group(self, group: Group, status_only: bool = False) -> None:
-        """A group changes. One whose parent changed is to be deleted and added instead."""
+        """Update a group. If its parent changed, the caller must delete and add it instead."""
         root = self.forest.root(group.key) if group.parent_name else group.key
         found = self.waiting.find_tree(root, status_only) if root is not None else None
         if found is None:
@@ -241,11 +255,11 @@ class SchedulingQueue:
         if root == group.key:
             entity.renew(group)
         if place is ACTIVE:
-            self.waiting.active.touch(entity)  # whoever counts what is ready looks at every group of the tree
+            self.waiting.active.touch(entity)  # a dynamic sort key may read any group of the tree
 
     def delete_group(self, key: EntityKey, root: EntityKey | None) -> None:
-        """A group goes away; ``root`` is what ``forest.root(key)`` said before."""
-        if root is None:  # the chain was broken before: the pods are incomplete already
+        """Delete a group, and make the pods below it incomplete. ``root`` is the root that it had before."""
+        if root is None:  # an ancestor was missing, so the pods are incomplete already
             return
         leaves = list(self.forest.leaves_below(key)) or [key]
         if root == self.last_popped:
@@ -263,16 +277,16 @@ class SchedulingQueue:
         if not entity.size:
             self.waiting.take(root)
             return
-        self.waiting.requeue(entity, place.value, place)  # a waiting tree may become gated
+        self.waiting.requeue(entity, place.strategy, place)  # a waiting tree may become gated
 
     # --- events and time ----------------------------------------------------------------------------------------------
 
     def flush_backoff(self) -> None:
-        """Activate every entity whose backoff has expired; due every whole second."""
+        """Activate every entity whose backoff has expired. Call it every whole second."""
         self.waiting.flush_backoff()
 
     def flush_leftovers(self) -> None:
-        """Requeue every entity that has been parked for longer than the timeout; due every 30 s."""
+        """Requeue every entity that has been parked for longer than the timeout. Call it every 30 seconds."""
         self._waker.flush_leftovers()
 
     def next_due(self) -> int | None:
@@ -282,11 +296,11 @@ class SchedulingQueue:
     # --- cycle --------------------------------------------------------------------------------------------------------
 
     def pop(self) -> QueuedPodInfo | PoppedPodGroupInfo | None:
-        """The next entity, its pods marked as in flight; None when nothing may be popped now."""
-        waiting, in_flight = self.waiting, self.in_flight
+        """Take the next entity and mark its pods as in flight; None if nothing is ready. Upstream: ``Pop``."""
+        waiting = self.waiting
         while (entity := waiting.active.pop() or waiting.backoff.pop_early()) is not None:
             if isinstance(entity, QueuedPodInfo):
-                if in_flight.mark(entity.pod):  # else it is dropped, and the next is popped
+                if self.in_flight.mark(entity.pod):  # as upstream, drop a pod that is in flight already
                     entity.attempts += 1
                     return entity
                 continue
@@ -304,40 +318,44 @@ class SchedulingQueue:
         return self._begin(found[0])
 
     def _begin(self, entity: QueuedPodGroupInfo) -> PoppedPodGroupInfo | None:
-        key, position = entity.key, self.in_flight.position
+        """Begin a tree's attempt. Returns None if all its members are in flight already."""
+        key = entity.key
+        position = self.in_flight.position
         tree = self.forest.tree(key)
         leaves = self.in_flight.begin(entity.ordered(tree))
         if not leaves:
             return None
-        self.last_popped, self.popped_alike, self.popped_at = key, entity.alike, position
+        self.last_popped = key
+        self._popped_at = position
         entity.attempts += 1
         return PoppedPodGroupInfo(key, tree, leaves, entity.attempts, entity)
 
     def add_unschedulable(self, info: QueuedPodInfo) -> None:
-        """Give back a pod whose attempt or binding failed, its rejector sets filled anew. Ends its attempt.
+        """Requeue a pod whose attempt or binding failed. Upstream: ``AddUnschedulablePodIfNotPresent``.
 
-        Raises InvariantError when the pod is queued already.
+        The caller has set the pod's rejectors. Raises InvariantError when the pod is queued already.
         """
-        pod, in_flight = info.pod, self.in_flight
+        pod = info.pod
         leaf = pod.group_key
         if leaf is None:
-            self._give_plain_back(info)
+            self._requeue_plain(info)
             return
-        # a member is pending until the cycle of its tree ends; what it has missed is not replayed
-        mark = in_flight.done(pod.uid)
+        # As upstream, a member's in-flight events are dropped: a failed tree retries after its backoff in any case.
+        mark = self.in_flight.done(pod.uid)
         root = self.forest.roots.get(leaf)
-        if root is None or root != self.last_popped:
+        if root is None or root != self.last_popped:  # its binding failed after the cycle, or its group was deleted
             if self._find_member(leaf, pod.key) is not None:
                 raise _queued_already(info)
             info.timestamp = self.clock.time
             self._place_member(leaf, info)
             return
-        unchanged = mark is not None and mark[1] is pod and mark[0] == self.popped_at
-        if not self.pending.add(leaf, info, True, unchanged):
+        unchanged = mark is not None and mark[1] is pod and mark[0] == self._popped_at
+        if not self.pending.add(leaf, info, attempted=True, unchanged=unchanged):
             raise _queued_already(info)
         info.timestamp = self.clock.time
 
-    def _give_plain_back(self, info: QueuedPodInfo) -> None:
+    def _requeue_plain(self, info: QueuedPodInfo) -> None:
+        """The events that arrived during the attempt decide whether the pod backs off or is parked."""
         uid = info.pod.uid
         try:
             if self.waiting.find_pod(info.key) is not None:
@@ -352,40 +370,37 @@ class SchedulingQueue:
             self.in_flight.done(uid)
 
     def add_attempted(self, popped: PoppedPodGroupInfo, root_status: Status) -> None:
-        """End the cycle of a tree; ``root_status`` decides its penalty. Every popped tree must come back through here.
+        """End a tree's cycle, and requeue its unbound members. Upstream: ``AddAttemptedPodGroupIfNeeded``.
 
-        Raises InvariantError when the tree is queued already.
+        The tree goes to activeQ if ``root_status`` is Success, and to backoffQ otherwise. Call this for every popped
+        tree. Raises InvariantError when the tree is queued already.
         """
         if self.waiting.find_tree(popped.key) is not None:
             raise InvariantError(f"{popped.key} ends its cycle, but is queued already")
         self.last_popped = None
         if not self.pending:
-            return  # the entity leaves for good
-        leaves, unasked = self.pending.drain()
+            return  # no member is left waiting
+        members, changed = self.pending.drain()
         group = self.forest.group(popped.key)
         assert group is not None, "pending pods of a root that is gone"
         entity = popped.params
         assert isinstance(entity, QueuedPodGroupInfo), "a rehearsed tree ends no cycle"
-        entity.come_back(group, leaves)
-        if unasked:
-            entity.fresh = {i.pod.key: i for i in entity.members() if i.initial_attempt_timestamp is None}
-        elif self.popped_alike is not None:
-            depth, depth_of = self.popped_alike.depth, self.forest.depth
-            if all(depth_of(leaf) == depth for leaf in leaves):
-                entity.alike = self.popped_alike
-        if root_status.ok:  # decided by the root alone
+        entity.reset_after_cycle(group, members, self.forest, changed=bool(changed))
+        if root_status.ok:
             entity.unschedulable_count = entity.consecutive_errors = 0
-            if entity.size == sum(not attempted for attempted in unasked.values()):
+            # A tree with leftover members keeps its timestamp, so that it can preempt for them in the next cycle.
+            new_members = sum(not attempted for attempted in changed.values())
+            if entity.size == new_members:
                 entity.timestamp = self.clock.time
             self.waiting.requeue(entity, IMMEDIATELY)
             return
         self.waiting.requeue_failed(entity, AFTER_BACKOFF, root_status.code is Code.ERROR)
 
     def done(self, uid: str) -> None:
-        """The attempt of one pod is over; unknown UIDs do nothing."""
+        """End a pod's attempt without requeuing it. An unknown UID is ignored. Upstream: ``Done``."""
         self.in_flight.done(uid)
 
-    # --- suspended trees ----------------------------------------------------------------------------------------------
+    # --- suspended trees, for the accelerator that skips retries ------------------------------------------------------
 
     def suspend(self, root: EntityKey) -> QueuedPodGroupInfo | None:
         """Hand the backoff timer of a rejected tree to the caller. Returns its record, or None if it has to stay.
@@ -405,7 +420,7 @@ class SchedulingQueue:
     # --- views --------------------------------------------------------------------------------------------------------
 
     def rehearsed(self, key: EntityKey) -> QueuedPodInfo | PoppedPodGroupInfo | None:
-        """A waiting entity as a pop would give it, left where it is; None when it is not waiting, or gated."""
+        """What ``pop`` would return for this entity, without popping it. None if it is gated or not waiting."""
         found = self.waiting.find_tree(key) or self.waiting.find_pod(key)
         if found is None or found[0].gating_plugin:
             return None
@@ -413,7 +428,7 @@ class SchedulingQueue:
         return entity if isinstance(entity, QueuedPodInfo) else entity.as_popped(self.forest)
 
     def has_ready(self) -> bool:
-        """Whether the active queue has anybody to pop; under a dynamic QueueSort all may be passed over."""
+        """Whether activeQ can pop an entity. Under fair sharing it may hold only entities that are over their limit."""
         return self.waiting.active.head() is not None
 
     def peek(self) -> EntityKey | None:
@@ -422,7 +437,7 @@ class SchedulingQueue:
         return head[1].key if head is not None else None
 
     def in_order(self) -> list[EntityKey]:
-        """The active entities in the order of their turns, with those that wait for a release of resources."""
+        """The keys in activeQ, in pop order. Under ``retry: on-release`` this includes the rejected entities."""
         self.resume_all()
         return [entity.key for entity in self.waiting.active.in_order()]
 

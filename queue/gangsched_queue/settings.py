@@ -1,4 +1,4 @@
-"""What can be set at the queue. Durations in nanoseconds."""
+"""The queue's settings. Durations are in nanoseconds."""
 
 from __future__ import annotations
 
@@ -20,11 +20,13 @@ class QueueSettings:
     """A rejected entity waits for resources to be released, not for a timer. Errors still back off."""
     lane_tree: bool = True
     """With ``on_release``: False looks at every lane to find the next job."""
+    pre_enqueue_cache: bool = True
+    """False runs PreEnqueue for every member at every move, as upstream does."""
 
     def next_flush(self, parked_at: int, now: int) -> int:
-        """When the flush takes an entity that has been unschedulable since ``parked_at``.
+        """The time of the flush that requeues an entity that has been unschedulable since ``parked_at``.
 
-        Never in the past: an entity may have been parked with an old timestamp after it was due.
+        The result is never in the past, although an entity with an old timestamp can be overdue when it is parked.
         """
         overdue = max(parked_at + self.unschedulable_timeout, now)
         return overdue - overdue % self.leftover_period + self.leftover_period

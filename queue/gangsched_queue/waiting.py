@@ -1,4 +1,7 @@
-"""The three containers of entities, and the moves between them."""
+"""activeQ, backoffQ and the unschedulable entities, and the moves between them.
+
+*Parked* is this package's short word for "in upstream's ``unschedulableEntities``".
+"""
 
 from __future__ import annotations
 
@@ -11,6 +14,7 @@ from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.objects import EntityKey, Pod
 from gangsched_framework.runtime.key_watch import KeyWatch
 from gangsched_framework.state.hierarchy import Forest
+from gangsched_queue.accel.cached_pre_enqueue import CachedPreEnqueue
 from gangsched_queue.entities import Entity, QueuedPodGroupInfo
 from gangsched_queue.fair.fair_backoff import FairBackoffQueue
 from gangsched_queue.fair.fair_tenants import FairTenants, Shares
@@ -26,20 +30,20 @@ from gangsched_queue.wakeup.requeue import AFTER_BACKOFF, IMMEDIATELY, SKIP, Str
 
 
 class Place(Enum):
-    """A container, and the strategy that leads back to it."""
+    """Where an entity waits. Requeuing it with the place's ``strategy`` keeps it there, unless PreEnqueue gates it."""
 
     ACTIVE = IMMEDIATELY
     BACKOFF = AFTER_BACKOFF
     PARKED = SKIP
 
-    __hash__ = object.__hash__  # that of Enum is a function of Python
+    __hash__ = object.__hash__  # faster than the one of Enum, which is written in Python
 
-    def __init__(self, way_back: Strategy) -> None:
-        self.way_back = way_back
+    def __init__(self, strategy: Strategy) -> None:
+        self.strategy = strategy
 
 
 ACTIVE, BACKOFF, PARKED = Place.ACTIVE, Place.BACKOFF, Place.PARKED
-"""By names of their own, which are found faster than on the class (before Python 3.12)."""
+"""Before Python 3.12, a module constant is much faster to look up than an enum member."""
 
 
 class _Container(Protocol):
@@ -55,18 +59,22 @@ class WaitingEntities:
         self._clock = clock
         self._forest = forest
         self._settings = settings
-        self._pre_enqueue = PreEnqueue(frameworks, forest)
-        order = getattr(sort, "fair_order", None)
+        self.pre_enqueue = (CachedPreEnqueue if settings.pre_enqueue_cache else PreEnqueue)(frameworks, forest)
+        fair_order = getattr(sort, "fair_order", None)
         self.backlog = Backlog(forest, frameworks, settings.lane_tree) if settings.on_release else None
         """The active queue under ``retry: on-release``."""
-        if self.backlog is not None or order is None:
-            self.active: ReadyEntities = ActiveQueue(sort.sort_key) if self.backlog is None else self.backlog
+        if self.backlog is not None:
+            self.active: ReadyEntities = self.backlog
             self.backoff = BackoffQueue(settings, sort.sort_key)
-        else:
-            shares = Shares(order)
+        elif fair_order is None:  # as upstream: an entity keeps the sort key that it entered with
+            self.active = ActiveQueue(sort.sort_key)
+            self.backoff = BackoffQueue(settings, sort.sort_key)
+        else:  # DRF or proportion: the order changes with every binding
+            shares = Shares(fair_order)
             self.active = FairTenants(shares, forest)
             self.backoff = FairBackoffQueue(settings, sort.sort_key, shares, forest)
         self.key_watch: KeyWatch | None = getattr(sort, "key_watch", None)
+        """Set for a third-party QueueSort. If its keys read the clock, they expire when time passes."""
         if self.key_watch is not None and isinstance(self.active, ActiveQueue):
             self.key_watch.on_expiry += self.active.rekey, self.backoff.entity_heap.rekey
         self.parked = UnschedulableEntities()
@@ -80,7 +88,7 @@ class WaitingEntities:
             PARKED: self.parked,
         }
         self.trees: dict[EntityKey, tuple[QueuedPodGroupInfo, Place]] = {}
-        """Where each tree is."""
+        """Each waiting tree and its place, by the key of its root."""
 
     def find_pod(self, key: EntityKey) -> tuple[QueuedPodInfo, Place] | None:
         """A plain pod and where it is; None when it is not waiting."""
@@ -93,7 +101,8 @@ class WaitingEntities:
     def find_tree(self, root: EntityKey, status_only: bool = False) -> tuple[QueuedPodGroupInfo, Place] | None:
         """The waiting tree of a root and where it is.
 
-        A suspended tree resumes, unless the caller only records the status that the tree's attempt has just written.
+        This resumes a suspended tree. The exception is a ``status_only`` update at the instant of the tree's attempt,
+        which only echoes the condition that the attempt wrote.
         """
         if root in self.suspended:
             if status_only and self.suspended[root].timestamp == self._clock.time:
@@ -102,7 +111,10 @@ class WaitingEntities:
         return self.trees.get(root)
 
     def suspend(self, root: EntityKey) -> QueuedPodGroupInfo | None:
-        """Take a rejected tree out of backoff, if all its pods wait in it and PreEnqueue will not run on its return."""
+        """Take a rejected tree out of backoffQ, so that the caller can skip its retries.
+
+        Returns None if the tree has a pod that is not waiting, or if PreEnqueue would run when its backoff ends.
+        """
         entity = self.backoff.error_heap.get(root)
         if not isinstance(entity, QueuedPodGroupInfo) or entity.consecutive_errors:
             return None
@@ -126,7 +138,7 @@ class WaitingEntities:
         _ = self.active.remove(key) or self.parked.remove(key) or self.backoff.remove(key)
 
     def popped(self, root: EntityKey) -> None:
-        """A tree was taken out of the active queue, or served early."""
+        """Forget the place of a tree that was just popped."""
         del self.trees[root]
 
     def pop_overdue(self, before: int) -> Entity | None:
@@ -137,44 +149,43 @@ class WaitingEntities:
         return entity
 
     def enter(self, info: QueuedPodInfo) -> None:
-        """Take in a plain pod that is new: active, or parked when PreEnqueue holds it back."""
-        if self._pre_enqueue.passes(info):
+        """Put a new plain pod in activeQ, or park it if PreEnqueue gates it. Upstream: ``moveToActiveQ``."""
+        if self.pre_enqueue.passes(info):
             info.initial_attempt_timestamp = info.timestamp
             self.active.enter(info)
         else:
             self.parked.add(info)
 
     def join(self, entity: QueuedPodGroupInfo, place: Place | None, leaf: EntityKey, info: QueuedPodInfo) -> None:
-        """A newcomer joins an active tree, or a parked one that serves no penalty and that its arrival wakes.
+        """Add a new pod to a tree that has no backoff to wait for. The tree goes to activeQ, unless it is gated.
 
-        Or he is the first of one that is nowhere yet.
-
-        The long way is ``insert``, ``requeue`` to where it is, and for a parked one ``requeue``
-        anew, as the event is worth ``AFTER_BACKOFF`` at least: nobody has rejected the newcomer.
+        ``place`` is None for the first pod of a new tree.
         """
-        gate = entity.gating_plugin
-        if self._pre_enqueue.passes_with(entity, leaf, info):
-            self._move(entity, place, ACTIVE)
-        elif entity.alike is None or entity.gating_plugin != gate:  # else all is as it was
-            self._move(entity, place, PARKED)
+        if self.pre_enqueue.add_member(entity, leaf, info):
+            self._move(entity, place, PARKED if entity.gating_plugin else ACTIVE)
 
     def requeue(self, entity: Entity, strategy: Strategy, origin: Place | None = None) -> Place:
-        """Move an entity from ``origin`` (None = it is nowhere) to where the strategy leads.
+        """Move an entity as the strategy says. Upstream: ``requeueEntityWithQueueingStrategy``.
 
-        PreEnqueue runs unless the entity is skipped, a gated one is parked.
+        ``origin`` is its current place, or None if it has none. Unless the strategy is ``SKIP``, PreEnqueue runs, and
+        an entity that it gates is parked.
         """
         if strategy is SKIP:
             place = PARKED
         elif strategy is AFTER_BACKOFF and self.backoff.is_backing_off(entity, self._clock.time):
-            passes = not self._settings.pop_from_backoff or self._pre_enqueue.passes(entity)
+            # Without early pops, PreEnqueue runs only when the backoff ends.
+            passes = not self._settings.pop_from_backoff or self.pre_enqueue.passes(entity)
             place = BACKOFF if passes else PARKED
         else:
-            place = ACTIVE if self._pre_enqueue.passes(entity) else PARKED
+            place = ACTIVE if self.pre_enqueue.passes(entity) else PARKED
         self._move(entity, origin, place)
         return place
 
     def requeue_failed(self, entity: Entity, strategy: Strategy, error: bool) -> None:
-        """Take back an entity whose attempt failed. One that waits for a release keeps its place in the order."""
+        """Count a failed attempt and requeue the entity.
+
+        Under ``retry: on-release``, a rejected entity keeps its timestamp, and so its position in the queue.
+        """
         count_failure(entity, error)
         if self.backlog is None or error:
             entity.timestamp = self._clock.time
@@ -183,7 +194,7 @@ class WaitingEntities:
             self.backlog.reject(entity)
 
     def activate(self, entity: Entity, place: Place | None) -> None:
-        """Make an entity ready to be popped, whatever it waits for, unless it is gated."""
+        """Move an entity to activeQ at once, unless PreEnqueue gates it."""
         if place is not ACTIVE:
             self.requeue(entity, IMMEDIATELY, place)
         elif self.backlog is not None:
@@ -196,7 +207,7 @@ class WaitingEntities:
             elif place is ACTIVE:
                 self.active.refresh(entity)
                 self._note_first_attempt(entity)
-            # the order of the backoff queue is fixed by the expiration, which is not computed anew
+            # backoffQ needs no refresh: it sorts by the expiration, which stays the same
             return
         if origin is not None:
             self._containers[origin].remove(entity.key)
@@ -214,7 +225,7 @@ class WaitingEntities:
             self.backoff.add(entity)
 
     def reorder(self, info: QueuedPodInfo, place: Place, pod: Pod) -> None:
-        """Replace the object of a plain pod, whose sort key may change by it; it stays where it is."""
+        """Update a plain pod in activeQ or backoffQ. It stays in that queue, but its sort key may change."""
         info.renew(pod)
         if place is ACTIVE:
             self.active.refresh(info)
@@ -223,16 +234,16 @@ class WaitingEntities:
             self.backoff.add(info)
 
     def flush_backoff(self) -> None:
-        """Release everybody whose penalty is over."""
+        """Move each entity whose backoff has expired to activeQ. Upstream: ``flushBackoffQCompleted``."""
         now = self._clock.time
-        while (entity := self.backoff.pop_served(now)) is not None:
+        while (entity := self.backoff.pop_expired(now)) is not None:
             if self._settings.pop_from_backoff:
                 self._put(entity, ACTIVE)  # PreEnqueue ran on the way into the backoff queue
             else:
                 self.requeue(entity, IMMEDIATELY)
 
     def _note_first_attempt(self, entity: Entity) -> None:
-        """The entity, and each of its members, are ready for the first time."""
+        """Set ``initial_attempt_timestamp`` on the entity and on each member that does not have one yet."""
         if entity.initial_attempt_timestamp is None:
             now = entity.initial_attempt_timestamp = self._clock.time
             if not isinstance(entity, QueuedPodInfo):
@@ -240,11 +251,11 @@ class WaitingEntities:
                     for info in members.values():
                         if info.initial_attempt_timestamp is None:
                             info.initial_attempt_timestamp = now
-        elif not isinstance(entity, QueuedPodInfo) and entity.fresh:
+        elif not isinstance(entity, QueuedPodInfo) and entity.never_active:
             now = self._clock.time
-            for info in entity.fresh.values():
+            for info in entity.never_active.values():
                 info.initial_attempt_timestamp = now
-            entity.fresh = {}
+            entity.never_active = {}
 
     def entities(self) -> list[tuple[Entity, Place]]:
         """Every entity that is not suspended, and where it is."""

@@ -75,12 +75,15 @@ class Cluster:
         scoped: bool = True,
         reverse: bool = False,
         composite: bool = True,
+        extra_gate: object = None,
     ) -> None:
         self.forest = Forest(composite=composite)
         self.clock = FakeClock()
         self.known: dict[str, Pod] = {}
         self.binding: dict[str, QueuedPodInfo] = {}
         self.framework = FakeFramework(self.forest, scoped, reverse)
+        if extra_gate is not None:
+            self.framework.pre_enqueue_plugins.insert(1, extra_gate)
         self.nominator = Nominator(self.known.get)
         frameworks = {"default-scheduler": self.framework}
         self.queue = SchedulingQueue(self.forest, frameworks, self.clock, self.nominator, settings or QueueSettings())

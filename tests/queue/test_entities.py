@@ -7,8 +7,7 @@ from hypothesis import strategies as st
 
 from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.state.hierarchy import Forest
-from gangsched_queue.entities import QueuedPodGroupInfo
-from gangsched_queue.member_gates import member_order
+from gangsched_queue.entities import QueuedPodGroupInfo, member_order
 from tests.queue.cluster import group, key, pod
 
 REJECTORS = st.sets(st.sampled_from(["A", "B"]))

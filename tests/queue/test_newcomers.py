@@ -55,7 +55,7 @@ def test_what_the_gate_says_to_a_newcomer_is_shown_though_it_was_said_otherwise_
     cluster.update_group(group("g", 5))  # no event for the gate
     assert cluster.entity("p").reason == "no quorum of 3"
     cluster.add_pod(pod("r", "g"))
-    assert tree(cluster, "g").alike is not None
+    assert tree(cluster, "g").uniform is not None
     assert cluster.entity("p").reason == "no quorum of 5"
 
 
@@ -69,20 +69,20 @@ def test_of_plugins_without_scope_each_is_asked_once_about_each_member() -> None
 
 def test_a_newcomer_of_another_profile_is_not_held_back_with_the_others() -> None:
     cluster = told(group("g", 4), pod("p", "g"), pod("q", "g"), evolve(pod("r", "g"), scheduler_name="unknown"))
-    assert tree(cluster, "g").alike is None
+    assert tree(cluster, "g").uniform is None
     assert cluster.entity("r").rejected_by == {"default/p": (GANG,), "default/q": (GANG,)}
 
 
 def test_a_newcomer_of_a_leaf_of_another_depth_is_told_apart_but_waits_with_the_others() -> None:
     cluster = told(group("R", 3), group("a", 1, "R"), group("M", 1, "R"), group("b", 1, "M"), pod("p", "a"))
     cluster.add_pod(pod("q", "b"))
-    assert tree(cluster, "R").alike is None
+    assert tree(cluster, "R").uniform is None
     assert cluster.entity("q").rejected_by == {"default/p": (GANG,), "default/q": (GANG,)}
 
 
 def test_a_newcomer_of_another_leaf_as_deep_is_like_the_others() -> None:
     cluster = told(group("R", 3), group("a", 1, "R"), group("b", 1, "R"), pod("p", "a"), pod("q", "b"))
-    assert tree(cluster, "R").alike is not None
+    assert tree(cluster, "R").uniform is not None
     assert cluster.entity("q").rejected_by == {"default/p": (GANG,), "default/q": (GANG,)}
 
 
@@ -168,7 +168,7 @@ def test_of_a_tree_that_failed(change: Callable[[Cluster], None], times: int) ->
 def test_a_changed_member_is_asked_anew(change: Callable[[Cluster], None], alike: bool) -> None:
     cluster = failed(three())
     change(cluster)
-    assert (tree(cluster, "g").alike is not None) is alike
+    assert (tree(cluster, "g").uniform is not None) is alike
 
 
 def test_a_gate_put_up_during_the_attempt_holds_the_tree_back_when_it_ends() -> None:
@@ -222,4 +222,4 @@ def test_members_whose_leaf_moved_during_the_attempt_are_told_apart() -> None:
     cluster.update_group(group("a", 1, "M"))
     cluster.finish(rejected(FIT), NO)
     assert cluster.where == {"p": "backoff", "q": "backoff"}
-    assert tree(cluster, "R").alike is None
+    assert tree(cluster, "R").uniform is None

@@ -1,4 +1,4 @@
-"""The backoff queue under a dynamic QueueSort: it too offers entities in the order of shares."""
+"""backoffQ under a fair-share QueueSort."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from gangsched_queue.stores.entity_heap import SortKey
 
 
 class FairBackoffQueue(BackoffQueue):
-    """Its early pops follow shares too; inside a tenant, who is nearest to the end of the penalty comes first."""
+    """An early pop takes the first tenant by share, and within it the pod whose backoff ends first."""
 
     def __init__(
         self, settings: QueueSettings, sort_key: Callable[[Entity], SortKey], shares: Shares, forest: Forest
@@ -40,8 +40,8 @@ class FairBackoffQueue(BackoffQueue):
         head = self.early_head()
         return self.remove(head[1].key) if head is not None else None
 
-    def pop_served(self, now: int) -> Entity | None:
-        entity = super().pop_served(now)
+    def pop_expired(self, now: int) -> Entity | None:
+        entity = super().pop_expired(now)
         if entity is not None:
             self._early.remove(entity.key)
         return entity

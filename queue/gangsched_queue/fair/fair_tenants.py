@@ -1,8 +1,10 @@
-"""Waiting entities on two levels, tenant then job, re-keyed only where something changed.
+"""activeQ under a fair-share QueueSort. It sorts by tenant, then by job, and recomputes only the keys that changed.
 
-Inside a tenant, entities stand in classes by priority and the request of their next pod: whether the tenant could take
-a pod is asked once a class, not once an entity. A class that is passed over is put aside until there may be
-more room. So the head costs O(log n) beside what changed since it was last looked at, whatever the number of entities.
+A tenant that is at its limit is skipped, but only for the pods that would exceed that limit. So each tenant's entities
+are grouped into *classes* by priority and by the request of their next pod, and the limit is checked once per class. A
+class that fails the check is *held back* until its tenant may have room again.
+
+A pop costs O(log n), plus the work for what has changed since the last one.
 """
 
 from __future__ import annotations
@@ -18,9 +20,8 @@ from gangsched_framework.fair_order import FairOrder, Key
 from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.objects import EntityKey
 from gangsched_framework.state.hierarchy import Forest
-from gangsched_queue.entities import Entity
-from gangsched_queue.fair.standing import standing_of
-from gangsched_queue.member_gates import member_order
+from gangsched_queue.entities import Entity, member_order
+from gangsched_queue.fair.tenant_order import tenant_order_for
 from gangsched_queue.stores.entity_heap import EntityHeap, HeapEntry
 
 _Request = tuple[Vector, int]
@@ -31,14 +32,14 @@ _Request = tuple[Vector, int]
 class _Class:
     """Entities of one tenant and priority whose next pods request the same.
 
-    ``head``: its first entity as it stands among the tenant's heads; None when the class is ``refused``.
+    ``head`` is the class's item in its tenant's ``heads``. It is None while the class is held back.
     """
 
     tenant: _Tenant
     requested: _Request
     entities: EntityHeap
     head: _Head | None = None
-    refused: bool = False
+    held_back: bool = False
 
 
 _Head = tuple[HeapEntry, _Class]
@@ -46,52 +47,52 @@ _Head = tuple[HeapEntry, _Class]
 
 @define(eq=False)
 class _Tenant:
-    """``heads``: the first entity of each class that is not put aside, in order; ``refused``: the classes that are."""
+    """A tenant's classes. ``heads`` lists the first entity of each class that is not held back, in pop order."""
 
     name: str
     classes: dict[_Request, _Class] = field(factory=dict)
     heads: list[_Head] = field(factory=list)
-    refused: dict[_Request, _Class] = field(factory=dict)
+    held_back: dict[_Request, _Class] = field(factory=dict)
 
     def sync(self, cls: _Class) -> None:
-        """The first entity of a class may be another, or the class be refused now."""
-        entry, old = cls.entities.first(), cls.head
+        """Update ``heads`` after a class's first entity changed, or the class was held back or released."""
+        entry = cls.entities.first()
+        old = cls.head
         if old is not None:
-            if entry is old[0] and not cls.refused:
+            if entry is old[0] and not cls.held_back:
                 return
             heads = self.heads
             del heads[0 if heads[0] is old else bisect_left(heads, old)]
             cls.head = None
         if entry is None:
             del self.classes[cls.requested]
-            self.refused.pop(cls.requested, None)
-        elif not cls.refused:
+            self.held_back.pop(cls.requested, None)
+        elif not cls.held_back:
             cls.head = new = (entry, cls)
             insort(self.heads, new)
 
-    def refuse(self, cls: _Class) -> None:
-        """A class is put aside."""
-        cls.refused = True
-        self.refused[cls.requested] = cls
+    def hold_back(self, cls: _Class) -> None:
+        cls.held_back = True
+        self.held_back[cls.requested] = cls
         self.sync(cls)
 
-    def recall(self) -> None:
-        """There may be more room: whoever was put aside may be asked again."""
-        refused, self.refused = self.refused, {}
-        for cls in refused.values():
-            cls.refused = False
+    def release_held_back(self) -> None:
+        """The tenant may have more room, so its classes are checked again at the next pop."""
+        held_back, self.held_back = self.held_back, {}
+        for cls in held_back.values():
+            cls.held_back = False
             self.sync(cls)
 
 
 class Shares:
-    """Hands what changed in the shares to everybody who keeps entities in their order."""
+    """Passes the changes of the shares to each store that sorts by them: activeQ and backoffQ."""
 
     def __init__(self, order: FairOrder) -> None:
         self.order = order
         self.readers: list[FairTenants] = []
 
     def pull(self) -> None:
-        """Before each look at an order."""
+        """Bring the shares up to date. A store calls this before each read."""
         for settle in self.order.settling:
             settle()
         moved = self.order.accounts.take_moved()
@@ -102,9 +103,9 @@ class Shares:
 
 
 class FairTenants:
-    """Entities by the order of shares, passed over or not: the active queue of tenants.
+    """Implements ``ReadyEntities`` in the order of the shares.
 
-    ``prefix`` comes before the job's key in the order inside a tenant.
+    Within a tenant, entities sort by ``prefix``, if it is given, and then by the job key of the QueueSort plugin.
     """
 
     def __init__(self, shares: Shares, forest: Forest, prefix: Callable[[Entity], Key] | None = None) -> None:
@@ -119,7 +120,7 @@ class FairTenants:
         self._class_of: dict[EntityKey, _Class] = {}
         self._stale: dict[EntityKey, None] = {}
         self._tenants: dict[str, _Tenant] = {}
-        self._standing = standing_of(shares.order)
+        self._tenant_order = tenant_order_for(shares.order)
         shares.readers.append(self)
         if shares.order.watch is not None:
             shares.order.watch.on_expiry.append(self._expire_keys)
@@ -137,16 +138,16 @@ class FairTenants:
     def get(self, key: EntityKey) -> Entity | None:
         return self.entities.get(key)
 
-    # --- changes: of entities noted now, carried out at the next look -------------------------------------------------
+    # --- changes: an entity is marked now, and sorted at the next read ------------------------------------------------
 
     def enter(self, entity: Entity) -> None:
-        """Enter an entity that is not here."""
+        """Add an entity."""
         assert entity.key not in self.entities, f"{entity.key} is queued twice"
         self.entities[entity.key] = entity
         self._stale[entity.key] = None
 
     def refresh(self, entity: Entity) -> None:
-        """An entity that is here may have another tenant, key or next pod."""
+        """Note that the entity's tenant, sort key or next pod may have changed."""
         self._stale[entity.key] = None
 
     touch = refresh
@@ -162,29 +163,29 @@ class FairTenants:
         return entity
 
     def note(self, moved: Moved) -> None:
-        """Keys or room changed."""
+        """Take note of the jobs and tenants whose shares or limits have changed."""
         for key in moved.jobs:
             if key in self.entities:
                 self._stale[key] = None
         for name, grew in moved.tenants.items():
             tenant = self._tenants.get(name)
             if tenant is not None:
-                if grew and tenant.refused:
-                    tenant.recall()
+                if grew and tenant.held_back:
+                    tenant.release_held_back()
                 if tenant.heads:
-                    self._standing.put(name)
+                    self._tenant_order.put(name)
         for branch in moved.branches:
-            self._standing.shift(branch)
+            self._tenant_order.shift(branch)
 
     def _expire_keys(self) -> None:
         self._stale.update(dict.fromkeys(self.entities))
         for name in self._tenants:
             self._order.accounts.moved.note(name, grew=False)
 
-    # --- looking ------------------------------------------------------------------------------------------------------
+    # --- reading ------------------------------------------------------------------------------------------------------
 
     def head(self) -> tuple[Key, Entity] | None:
-        """The entity to be popped next and its order; None when all are passed over."""
+        """The sort key and the entity that ``pop`` would take; None when every class is held back."""
         found = self._first()
         return None if found is None else (found[0][0], found[0][2])
 
@@ -200,34 +201,36 @@ class FairTenants:
         return entity
 
     def why_not(self, entity: Entity) -> str:
-        """Why an entity that is here is passed over; '' = it is not."""
-        self._settle()
+        """Why the entity is held back, or ``''`` if it is not."""
+        self._apply_changes()
         order = self._order
         tenant = order.account(order.tenant_of(entity))
         return order.holds_back(tenant, self._requested(entity), entity.priority)
 
     def in_order(self) -> list[Entity]:
-        """As pops would come if shares stayed as they are, passed over ones in their places."""
-        self._settle()
+        """The pop order if the shares stayed as they are. It includes the entities that are held back."""
+        self._apply_changes()
         tenants = sorted(self._tenants.values(), key=lambda tenant: self._order.tenant_key(tenant.name))
         return [entity for tenant in tenants for entity in _in_tenant_order(tenant)]
 
     def _first(self) -> _Head | None:
-        self._settle()
-        order, standing = self._order, self._standing
-        while (name := standing.first) is not None:
-            tenant, account = self._tenants[name], order.account(name)
+        self._apply_changes()
+        order = self._order
+        tenant_order = self._tenant_order
+        while (name := tenant_order.first) is not None:
+            tenant = self._tenants[name]
+            account = order.account(name)
             while heads := tenant.heads:
                 head = heads[0]
                 if not order.holds_back(account, *head[1].requested):
                     return head
-                tenant.refuse(head[1])
-            standing.take(name)
+                tenant.hold_back(head[1])
+            tenant_order.take(name)
         return None
 
-    # --- carrying out -------------------------------------------------------------------------------------------------
+    # --- sorting ------------------------------------------------------------------------------------------------------
 
-    def _settle(self) -> None:
+    def _apply_changes(self) -> None:
         self._shares.pull()
         if self._stale:
             stale, self._stale = self._stale, {}
@@ -235,7 +238,10 @@ class FairTenants:
                 self._place(self.entities[key])
 
     def _place(self, entity: Entity) -> None:
-        key, name, requested = entity.key, self._order.tenant_of(entity), (self._requested(entity), entity.priority)
+        """Put the entity in its class, under its current sort key."""
+        key = entity.key
+        name = self._order.tenant_of(entity)
+        requested = (self._requested(entity), entity.priority)
         cls = self._class_of.get(key)
         if cls is not None:
             stays = cls.requested == requested and cls.tenant.name == name
@@ -252,8 +258,8 @@ class FairTenants:
         cls.entities.enter(entity)
         if cls.head is None or (cls.entities.order_of(key), key) < cls.head[0]:
             tenant.sync(cls)
-            if tenant.heads and name not in self._standing:
-                self._standing.put(name)
+            if tenant.heads and name not in self._tenant_order:
+                self._tenant_order.put(name)
 
     def _leave(self, key: EntityKey, cls: _Class) -> None:
         cls.entities.remove(key)
@@ -263,12 +269,12 @@ class FairTenants:
         tenant = cls.tenant
         tenant.sync(cls)
         if not tenant.heads:
-            self._standing.take(tenant.name)
+            self._tenant_order.take(tenant.name)
             if not tenant.classes:
                 del self._tenants[tenant.name]
 
     def _requested(self, entity: Entity) -> Vector:
-        """The request of the next pod: of a tree, the first one that will be tried."""
+        """The request of the entity's next pod. For a tree, that is the first pod that its cycle would try."""
         if isinstance(entity, QueuedPodInfo):
             return self._order.accounts.vector(entity.pod)
         leaf = min(entity.by_leaf, key=self._forest.position) if len(entity.by_leaf) > 1 else next(iter(entity.by_leaf))
@@ -276,14 +282,14 @@ class FairTenants:
         pod = next(iter(members)).pod
         spec = pod.spec
         for info in members:
-            if info.pod.spec is not spec:  # else it is all one which is first
+            if info.pod.spec is not spec:  # the members differ, so their order matters
                 pod = min(members, key=member_order).pod
                 break
         return self._order.accounts.vector(pod)
 
     def _check(self) -> None:
-        """Assert that every key, class and place is what looking anew would give (tests only)."""
-        self._settle()
+        """Assert that every cached key, class and position is up to date (tests only)."""
+        self._apply_changes()
         assert self._class_of.keys() == self.entities.keys()
         for key, cls in self._class_of.items():
             entity = self.entities[key]
@@ -292,25 +298,25 @@ class FairTenants:
             assert cls.entities.order_of(key) == self._job_key(entity), f"{key}: order"
         for tenant in self._tenants.values():
             self._check_tenant(tenant)
-        self._standing._check()
-        assert len(self._standing) == sum(name in self._standing for name in self._tenants)
+        self._tenant_order._check()
+        assert len(self._tenant_order) == sum(name in self._tenant_order for name in self._tenants)
 
     def _check_tenant(self, tenant: _Tenant) -> None:
         account = self._order.account(tenant.name)
-        assert (tenant.name in self._standing) == bool(tenant.heads), tenant.name
+        assert (tenant.name in self._tenant_order) == bool(tenant.heads), tenant.name
         heads = []
         for requested, cls in tenant.classes.items():
             cls.entities._check()
-            assert cls.refused == (requested in tenant.refused)
-            assert not cls.refused or self._order.holds_back(account, *requested), f"{tenant.name}: class put aside"
+            assert cls.held_back == (requested in tenant.held_back)
+            assert not cls.held_back or self._order.holds_back(account, *requested), f"{tenant.name}: class held back"
             entry = cls.entities.first()
             assert entry is not None
             assert cls.requested == requested
-            assert cls.head == (None if cls.refused else (entry, cls)), f"{tenant.name}: head"
+            assert cls.head == (None if cls.held_back else (entry, cls)), f"{tenant.name}: head"
             if cls.head is not None:
                 heads.append(cls.head)
         assert tenant.heads == sorted(heads)
-        assert tenant.refused.keys() <= tenant.classes.keys()
+        assert tenant.held_back.keys() <= tenant.classes.keys()
 
 
 def _in_tenant_order(tenant: _Tenant) -> list[Entity]:

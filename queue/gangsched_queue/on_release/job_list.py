@@ -12,14 +12,14 @@ from gangsched_queue.on_release.lanes import Entry, Traits, missing_of
 
 
 class JobList:
-    """The jobs that do not wait for a release, by their own sort key."""
+    """The jobs that may be tried now, sorted by job key without regard to their tenants."""
 
     def __init__(self, forest: Forest) -> None:
         self._forest = forest
         self._entries: list[Entry] = []
         self._jobs: list[WaitingJob] = []
         self._added: dict[EntityKey, tuple[Traits, Entry]] = {}
-        """They are described at the next read: until then, a job may be in the middle of a change."""
+        """The jobs added since the last read. Their ``WaitingJob`` is built only then, when their pods are all in."""
 
     def add(self, traits: Traits, entry: Entry) -> None:
         if not traits.awaits_release:

@@ -1,8 +1,8 @@
-"""Lanes in a tree, so that finding the next job costs neither the number of sizes nor the number of queues.
+"""Arranges the lanes in a tree, so that the search for the next job need not visit every shape or every tenant.
 
-The levels are: shapes rounded down to powers of two, tenants, shapes rounded down a little, lanes. Each family keeps
-its children in the order of their first jobs. A search visits lanes in queue order, and skips a whole family if its
-rounded shape cannot start.
+From the top, the levels are: shapes rounded down to powers of two, tenants, shapes rounded down a little, and lanes. A
+node of this tree is a ``Family``, which sorts its children by their first jobs. A search visits lanes in queue order.
+It skips a whole family if even the rounded-down shape cannot start.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ _FINE_BITS = 4
 
 @define(eq=False)
 class Family:
-    """A lane, or lanes that have the flags of ``traits`` and need at least its shape."""
+    """A node of the tree. Every job below it has the flags of ``traits``, and needs at least ``traits.shape``."""
 
     traits: Traits
     name: Hashable
@@ -41,7 +41,7 @@ class Family:
     known_shortest: int | None = None
 
     def shortest(self) -> int:
-        """The lowest estimate of its jobs."""
+        """The shortest estimated run time of its jobs."""
         if self.known_shortest is None:
             below = (family.shortest() for _, _, family in self.children)
             self.known_shortest = min(below) if self.lane is None else self.lane.shortest()[0]
@@ -49,7 +49,7 @@ class Family:
 
 
 _Child = tuple[Key, Entry, Family]
-"""A family after the position of its first job. Below the level of tenants the tenant's key is left empty."""
+"""The position of a family's first job, then the family. Below the level of tenants, the tenant's key is empty."""
 
 
 class LaneTree:
@@ -84,7 +84,7 @@ class LaneTree:
             self._relist(leaf)
 
     def move_tenants(self, names: Iterable[str]) -> None:
-        """The keys of these tenants may have changed."""
+        """Compute the keys of these tenants again, and move their families."""
         for name in names:
             if name in self.tenant_keys and (key := self._tenant_key(name)) != self.tenant_keys[name]:
                 self.tenant_keys[name] = key
@@ -132,7 +132,7 @@ class LaneTree:
         return family
 
     def _relist(self, family: Family | None) -> None:
-        """Put a family that changed, and those above it, in their places. Empty ones go."""
+        """Sort a changed family and its ancestors in again, and drop those that are empty."""
         while family is not None:
             siblings = self._top if family.parent is None else family.parent.children
             if family.listed is not None:
@@ -166,7 +166,7 @@ class LaneTree:
 
 
 class PlainLanes(LaneTree):
-    """The plain search, which the tree's must equal. It sorts all lanes by fresh keys and asks about each one."""
+    """The oracle for ``LaneTree.search``. It sorts all lanes by fresh keys and checks each one."""
 
     def search(self, wanted: Callable[[Position, Family], bool]) -> Iterator[tuple[Position, Lane]]:
         for position, lane in self._sorted_lanes():

@@ -1,4 +1,4 @@
-"""Waiting jobs grouped so that one question about a group answers for all its jobs."""
+"""Groups equal waiting jobs into lanes. One check of space or quota then holds for a whole lane."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from gangsched_framework.state.hierarchy import Forest
 from gangsched_queue.entities import Entity
 
 Entry = tuple[Key, int, Entity]
-"""A job after its sort key and its sequence number, which breaks ties."""
+"""A job's sort key, its sequence number to break ties, and the job."""
 
 
 class Traits(NamedTuple):
@@ -27,18 +27,20 @@ class Traits(NamedTuple):
     shape: JobShape
     tenant: str
     minimum_request: Vector
-    """What the tenant has to be allowed for the job to start; empty without fair sharing."""
+    """The quota that the job needs to start; empty without fair sharing."""
     must_try: bool
-    """Even an attempt that fails has an effect: it writes a first condition, clears a nomination, or gets a gang that
-    has lost a pod gated."""
+    """True if the attempt must run even when it is sure to fail. It would write the job's first condition, clear a
+    nomination, or gate a gang that has lost a pod."""
     may_block: bool
-    """It can be the first waiting job for a Backfill plugin: it has not started, and is not set aside."""
+    """True if a Backfill plugin may reserve resources for the job: it has not started, and is not set aside."""
     awaits_release: bool
 
     @staticmethod
     def of(entity: Entity, forest: Forest, fair: FairOrder | None) -> Traits:
-        pods, missing = entity.pods, missing_of(entity, forest)
-        minimum, started = max(1, missing), not missing
+        pods = entity.pods
+        missing = missing_of(entity, forest)
+        minimum = max(1, missing)
+        started = not missing
         request: Vector = ()
         if fair is not None:
             vectors = [fair.accounts.vector(pod) for pod in pods]

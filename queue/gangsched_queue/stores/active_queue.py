@@ -1,4 +1,4 @@
-"""Entities ready to be popped."""
+"""activeQ: the entities that are ready to be popped."""
 
 from __future__ import annotations
 
@@ -11,24 +11,24 @@ from gangsched_queue.stores.entity_heap import EntityHeap
 
 
 class ReadyEntities(Protocol):
-    """What the queue asks of its active part, in whatever order QueueSort keeps it."""
+    """The interface of activeQ. ``ActiveQueue``, ``fair.FairTenants`` and ``on_release.Backlog`` implement it."""
 
     def enter(self, entity: Entity) -> None: ...
     def refresh(self, entity: Entity) -> None: ...
     def remove(self, key: EntityKey) -> Entity | None: ...
     def get(self, key: EntityKey) -> Entity | None: ...
     def head(self) -> tuple[tuple[Any, ...], Entity] | None:
-        """The entity ``pop`` would take and its order, left in place; None when nothing may be popped now."""
+        """The sort key and the entity that ``pop`` would take; None when nothing may be popped now."""
         ...
 
     def pop(self) -> Entity | None: ...
     def in_order(self) -> list[Entity]: ...
     def touch(self, entity: Entity) -> None:
-        """A group or a member of an entity that is here was replaced: only a dynamic order looks at them."""
+        """Note that one of the entity's groups or members was updated. Only a dynamic order depends on them."""
         ...
 
     def why_not(self, entity: Entity) -> str:
-        """Why an entity that is here is passed over; '' = it is not."""
+        """Why ``pop`` skips this entity, or ``''`` if it does not."""
         ...
 
     def __len__(self) -> int: ...
@@ -37,17 +37,17 @@ class ReadyEntities(Protocol):
 
 
 class ActiveQueue(EntityHeap):
-    """``order`` is the QueueSort plugin's sort key."""
+    """Upstream's activeQ: a heap in the order of the QueueSort plugin."""
 
     def refresh(self, entity: Entity) -> None:
-        """An entity that is here may have another sort key."""
+        """Move the entity if its sort key has changed."""
         if self._order(entity) != self.order_of(entity.key):
             self.remove(entity.key)
             self.enter(entity)
 
     def touch(self, entity: Entity) -> None:
-        """Its place in the queue stays."""
+        """Does nothing, because the sort key is static."""
 
     def why_not(self, entity: Entity) -> str:
-        """Nobody is ever passed over."""
+        """This queue skips no entity."""
         return ""

@@ -1,4 +1,4 @@
-"""Entities in an order that is fixed when they enter; removal is lazy."""
+"""The priority queue behind activeQ, backoffQ and the timeout of parked entities."""
 
 from __future__ import annotations
 
@@ -12,29 +12,29 @@ from gangsched_queue.entities import Entity
 SortKey = tuple[int, ...]
 HeapEntry = tuple[SortKey, EntityKey, Entity]
 FEW = 32
-"""So many newcomers are not worth sorting."""
+"""Up to this many new or removed entries never cause a full sort."""
 
 
 class EntityHeap:
     """Entities by (sort key, entity key), smallest first. Each operation is O(log n), amortised.
 
-    ``order`` gives an entity's sort key, which is asked for when it enters and stands until it leaves.
+    ``order`` gives an entity's sort key. It is called once, when the entity enters.
 
-    Newcomers get their places when somebody looks: in a heap while they are few beside those sorted before, else all
-    are sorted at one go. So a long queue is read off the end of a list, where a heap would touch log n entries here
-    and there, and who leaves before anybody looks is never compared.
+    It behaves as a heap, but works lazily. New entries stay unsorted until the next read. If they are few, they then go
+    into a heap. If they are many, everything is sorted into one list, from whose end a pop takes O(1). A removed entry
+    stays in its list until a read meets it.
     """
 
     def __init__(self, order: Callable[[Entity], SortKey]) -> None:
         self._order = order
         self._sorted: list[HeapEntry] = []
-        """The smallest last."""
+        """In descending order."""
         self._heap: list[HeapEntry] = []
-        self._newcomers: list[HeapEntry] = []
-        """Entered since somebody looked."""
+        self._unsorted: list[HeapEntry] = []
+        """The entries added since the last read."""
         self._live: dict[EntityKey, HeapEntry] = {}
         self._dead = 0
-        """Entries in these lists of entities that are not here any more."""
+        """How many entries in the three lists belong to removed entities."""
 
     def __len__(self) -> int:
         return len(self._live)
@@ -47,25 +47,25 @@ class EntityHeap:
         return None if entry is None else entry[2]
 
     def order_of(self, key: EntityKey) -> SortKey:
-        """The sort key under which an entity that is here entered."""
+        """The sort key that the entity entered with."""
         return self._live[key][0]
 
     def enter(self, entity: Entity, order: SortKey | None = None) -> None:
-        """Enter an entity that is not here; ``order`` is its sort key, if that is already known."""
+        """Add an entity. Pass its sort key as ``order`` if that is already known."""
         key = entity.key
         entry = (self._order(entity) if order is None else order, key, entity)
         if self._live.setdefault(key, entry) is not entry:
             raise InvariantError(f"{key} is queued twice")
-        self._newcomers.append(entry)
+        self._unsorted.append(entry)
 
     def remove(self, key: EntityKey) -> Entity | None:
         """Take an entity out; None when it is not here."""
         entry = self._live.pop(key, None)
         if entry is None:
             return None
-        newcomers = self._newcomers
-        if newcomers and newcomers[-1] is entry:
-            del newcomers[-1]
+        unsorted = self._unsorted
+        if unsorted and unsorted[-1] is entry:
+            del unsorted[-1]
             return entry[2]
         self._dead += 1
         if self._dead > len(self._live) + FEW:
@@ -73,21 +73,21 @@ class EntityHeap:
         return entry[2]
 
     def rekey(self) -> None:
-        """Ask for every sort key again."""
+        """Compute every sort key again."""
         for entity in list(self):
             self.remove(entity.key)
             self.enter(entity)
 
-    def _settle(self) -> None:
-        """Give the newcomers their places, and clear away whoever stands first and is not here any more."""
-        newcomers, heap = self._newcomers, self._heap
-        if newcomers:
-            if len(newcomers) + len(heap) > len(self._sorted) + FEW:
+    def _tidy(self) -> None:
+        """Sort the new entries in, and drop removed entries from the front."""
+        unsorted, heap = self._unsorted, self._heap
+        if unsorted:
+            if len(unsorted) + len(heap) > len(self._sorted) + FEW:
                 self._sort()
                 return
-            for entry in newcomers:
+            for entry in unsorted:
                 heappush(heap, entry)
-            newcomers.clear()
+            unsorted.clear()
         if self._dead:
             live, smallest = self._live, self._sorted
             while smallest and live.get(smallest[-1][1]) is not smallest[-1]:
@@ -98,24 +98,24 @@ class EntityHeap:
                 self._dead -= 1
 
     def _sort(self) -> None:
-        entries = self._sorted + self._heap + self._newcomers
+        entries = self._sorted + self._heap + self._unsorted
         if self._dead:
             live = self._live
             entries = [entry for entry in entries if live.get(entry[1]) is entry]
         entries.sort(reverse=True)
         self._sorted, self._dead = entries, 0
         self._heap.clear()
-        self._newcomers.clear()
+        self._unsorted.clear()
 
     def head(self) -> tuple[SortKey, Entity] | None:
-        """The smallest entity and its order, left in place."""
+        """The first entity and its sort key, without removing it."""
         entry = self.first()
         return None if entry is None else (entry[0], entry[2])
 
     def first(self) -> HeapEntry | None:
-        """The smallest entity with all that orders it, left in place."""
-        if self._newcomers or self._dead:
-            self._settle()
+        """The first entry, without removing it."""
+        if self._unsorted or self._dead:
+            self._tidy()
         smallest, heap = self._sorted, self._heap
         if heap and not (smallest and smallest[-1] < heap[0]):
             return heap[0]
@@ -123,8 +123,8 @@ class EntityHeap:
 
     def pop(self) -> Entity | None:
         """Take the smallest entity out."""
-        if self._newcomers or self._dead:
-            self._settle()
+        if self._unsorted or self._dead:
+            self._tidy()
         smallest, heap = self._sorted, self._heap
         if heap and not (smallest and smallest[-1] < heap[0]):
             entry = heappop(heap)
@@ -144,7 +144,7 @@ class EntityHeap:
 
     def _check(self) -> None:
         assert all(entry[1] == key == entry[2].key for key, entry in self._live.items())
-        present = {id(entry) for entry in (*self._sorted, *self._heap, *self._newcomers)}
+        present = {id(entry) for entry in (*self._sorted, *self._heap, *self._unsorted)}
         assert all(id(entry) in present for entry in self._live.values())
         assert len(present) == len(self._live) + self._dead
         assert self._sorted == sorted(self._sorted, key=lambda entry: entry[:2], reverse=True)

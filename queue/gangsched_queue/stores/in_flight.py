@@ -1,4 +1,7 @@
-"""Pods between pop and the end of their attempt, and the events they have missed."""
+"""The pods that are between their pop and the end of their attempt, and the events that arrive meanwhile.
+
+Such an event may be the one that a failing pod needs, so it is kept. Upstream: ``inFlightPods`` and ``inFlightEvents``.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +20,7 @@ Leaves = dict[EntityKey, list[QueuedPodInfo]]
 
 @value(eq=False)
 class MissedEvent:
-    """An event that happened while pods were in flight. ``only``: UID of the one pod it is for, '' = for all."""
+    """An event that happened while pods were in flight. If ``only`` is set, it is for the pod of that UID alone."""
 
     position: int
     event: ClusterEvent
@@ -27,16 +30,16 @@ class MissedEvent:
 
 
 class InFlight:
-    """One ordered list of pod marks and events: positions grow, so a pod has missed what stands behind its mark."""
+    """Pops and events draw positions from one counter. A pod has missed each event with a position after its own."""
 
     def __init__(self) -> None:
         self.marks: dict[str, tuple[int, Pod]] = {}
-        """UID -> position of every pod in flight, and the pod as it was popped."""
+        """The position and the popped object of each pod in flight, by UID."""
         self._events: deque[MissedEvent] = deque()
         self._ended = 0
-        """Attempts that ended since it was last looked which events all have seen."""
+        """How many attempts have ended since old events were last dropped."""
         self.position = 0
-        """Of the next mark or event."""
+        """The position of the next pop or event."""
 
     def __contains__(self, uid: str) -> bool:
         return uid in self.marks
@@ -46,8 +49,9 @@ class InFlight:
         return sorted(pod.key for _, pod in self.marks.values())
 
     def mark(self, pod: Pod) -> bool:
-        """The pod's attempt begins; False when one is under way already."""
-        marks, uid = self.marks, pod.uid
+        """Begin the pod's attempt. Returns False if it is in flight already."""
+        marks = self.marks
+        uid = pod.uid
         if uid in marks:
             return False
         marks[uid] = (self.position, pod)
@@ -55,8 +59,9 @@ class InFlight:
         return True
 
     def begin(self, leaves: Leaves) -> Leaves:
-        """The attempts of members begin, all at one position; those under way already are left out."""
-        marks, position = self.marks, self.position
+        """Begin the attempts of a tree's members, all at one position. Returns those that were not in flight yet."""
+        marks = self.marks
+        position = self.position
         self.position = position + 1
         if marks:
             free = {leaf: [info for info in infos if info.pod.uid not in marks] for leaf, infos in leaves.items()}
@@ -66,7 +71,7 @@ class InFlight:
                 pod = info.pod
                 marks[pod.uid] = (position, pod)
                 info.attempts += 1
-                info.gating_plugin = ""
+                info.gating_plugin = ""  # it passed PreEnqueue, but the cache may not have written that here
         return leaves
 
     def record(self, event: ClusterEvent, old: EventObject, new: EventObject, only: str = "") -> None:
@@ -76,7 +81,7 @@ class InFlight:
             self.position += 1
 
     def missed(self, uid: str) -> list[MissedEvent]:
-        """What happened since the pod's mark, in order, updates of other pods left out. O(what happened)."""
+        """The events since the pod was popped, in order, without those that are for another pod alone."""
         mark = self.marks.get(uid)
         if mark is None:
             return []
@@ -90,19 +95,22 @@ class InFlight:
         return events
 
     def done(self, uid: str) -> tuple[int, Pod] | None:
-        """The attempt is over. Returns the mark it had; unknown UIDs do nothing."""
+        """End the pod's attempt and return its mark. An unknown UID is ignored."""
         mark = self.marks.pop(uid, None)
         if mark is not None and self._events:
-            self._drop_seen(1)
+            self._drop_old_events()
         return mark
 
-    def _drop_seen(self, ended: int) -> None:
-        """Drop events that every pod in flight has seen, once as many attempts ended as go on: O(1)."""
-        self._ended += ended
+    def _drop_old_events(self) -> None:
+        """Drop the events that are older than every pod in flight.
+
+        This copies ``marks``, so it waits until as many attempts have ended as are left. That makes it amortised O(1).
+        """
+        self._ended += 1
         if self._ended < len(self.marks):
             return
         self._ended = 0
-        self.marks = marks = dict(self.marks)  # without the gaps before its first entry, which take time to pass over
+        self.marks = marks = dict(self.marks)  # a dict is slow to find its first key after many deletions
         oldest = next(iter(marks.values()))[0] if marks else self.position
         events = self._events
         while events and events[0].position < oldest:

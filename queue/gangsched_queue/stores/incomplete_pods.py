@@ -1,4 +1,7 @@
-"""Members whose chain of groups is not fully observed, or is a cycle. Never popped, gated or asked."""
+"""Members that have no root: a group above them is missing, or the parent links form a loop.
+
+They are never popped, and neither PreEnqueue nor the queueing hints see them. Upstream: ``incompletePodGroupPods``.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +13,7 @@ from gangsched_framework.state.hierarchy import Forest
 
 
 class IncompletePods:
-    """leaf -> pod key (``namespace/name``) -> pod."""
+    """The pods by leaf, then by ``namespace/name``."""
 
     def __init__(self) -> None:
         self._leaves: dict[EntityKey, dict[str, QueuedPodInfo]] = {}

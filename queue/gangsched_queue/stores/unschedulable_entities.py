@@ -1,4 +1,7 @@
-"""Entities parked until an event, an update or the flush: rejected plain pods, and all gated ones."""
+"""The parked entities: rejected plain pods, and gated pods and trees. Upstream: ``unschedulableEntities``.
+
+They leave after a cluster event, after an update of one of their pods, or with the periodic flush.
+"""
 
 from __future__ import annotations
 
@@ -12,82 +15,83 @@ from gangsched_queue.wakeup.registrations import Audience
 
 
 class UnschedulableEntities:
-    """By key, and indexed by the plugins whose events an entity waits for, so that an event visits those alone.
+    """Indexes the entities by plugin, so that an event visits only those that it can requeue. Upstream visits all.
 
-    A gated entity waits for the events of the plugin that gates it, any other for those of all its
-    rejectors. An entity is *open* when it has a member nobody rejected: then each of these events wakes it, whatever
-    the hints say, and when it is not gated, any event at all.
+    A gated entity waits for the events of its gating plugin. Any other waits for the events of all its rejectors.
+
+    A pod that no plugin has rejected has no hint to consult, so every event counts for it. Its entity *ignores hints*:
+    any event of its gating plugin requeues it, or any event at all if it is not gated.
     """
 
     def __init__(self) -> None:
-        self._stays = EntityHeap(_stay_began)
+        self._by_age = EntityHeap(_parked_since)
         self.waits_for: dict[EntityKey, tuple[str, ...]] = {}
         """Every entity here, and the plugins whose events may help it."""
         self._by_plugin: dict[str, dict[EntityKey, Entity]] = {}
-        self.open: dict[str, dict[EntityKey, Entity]] = {}
-        """The open ones by the plugin that gates them, '' = none."""
-        self._opened: dict[EntityKey, str] = {}
-        """Under which of these each of them stands."""
+        self.ignore_hints: dict[str, dict[EntityKey, Entity]] = {}
+        """The entities that ignore hints, by gating plugin; ``''`` stands for ungated ones."""
+        self._gate_of: dict[EntityKey, str] = {}
+        """The reverse of ``ignore_hints``."""
 
     def __iter__(self) -> Iterator[Entity]:
-        return iter(self._stays)
+        return iter(self._by_age)
 
     def get(self, key: EntityKey) -> Entity | None:
-        return self._stays.get(key)
+        return self._by_age.get(key)
 
     def add(self, entity: Entity) -> None:
         """Park an entity."""
-        self._stays.enter(entity)
+        self._by_age.enter(entity)
         self._index(entity, _waits_for(entity))
 
     def refresh(self, entity: Entity) -> None:
-        """An entity that is here gained or lost a member, a rejector or its gate."""
+        """Update the indexes after an entity's members, rejectors or gating plugin changed."""
         key = entity.key
         plugins = _waits_for(entity)
         if plugins != self.waits_for[key]:
             self._unindex(key)
             self._index(entity, plugins)
-        elif (gate := _open_gate(entity)) != self._opened.get(key):
-            self._close(key)
+        elif (gate := _gate_if_hints_ignored(entity)) != self._gate_of.get(key):
+            self._unlist_from_gate(key)
             if gate is not None:
-                self._open(entity, gate)
+                self._list_under_gate(entity, gate)
 
     def _index(self, entity: Entity, plugins: tuple[str, ...]) -> None:
         key = entity.key
         self.waits_for[key] = plugins
-        gate = _open_gate(entity)
+        gate = _gate_if_hints_ignored(entity)
         if gate is not None:
-            self._open(entity, gate)
+            self._list_under_gate(entity, gate)
         for plugin in plugins:
             self._by_plugin.setdefault(plugin, {})[key] = entity
 
     def _unindex(self, key: EntityKey) -> None:
-        self._close(key)
+        self._unlist_from_gate(key)
         for plugin in self.waits_for.pop(key):
             _take(self._by_plugin, plugin, key)
 
-    def _open(self, entity: Entity, gate: str) -> None:
-        self._opened[entity.key] = gate
-        self.open.setdefault(gate, {})[entity.key] = entity
+    def _list_under_gate(self, entity: Entity, gate: str) -> None:
+        self._gate_of[entity.key] = gate
+        self.ignore_hints.setdefault(gate, {})[entity.key] = entity
 
-    def _close(self, key: EntityKey) -> None:
-        gate = self._opened.pop(key, None)
+    def _unlist_from_gate(self, key: EntityKey) -> None:
+        gate = self._gate_of.pop(key, None)
         if gate is not None:
-            _take(self.open, gate, key)
+            _take(self.ignore_hints, gate, key)
 
     def remove(self, key: EntityKey) -> Entity | None:
         """Take an entity out; None when it is not here."""
-        entity = self._stays.remove(key)
+        entity = self._by_age.remove(key)
         if entity is not None:
             self._unindex(key)
         return entity
 
     def concerned(self, audience: Audience, tree: EntityKey | None) -> Collection[Entity]:
-        """Entities an event may wake; those in its audience who care for one tree alone are asked about ``tree``."""
+        """The entities that an event may requeue. ``tree`` is the tree of the event's object, if it has one."""
         found: dict[EntityKey, Entity] = {}
-        if self.open:
+        if self.ignore_hints:
             for gate in audience.gates:
-                found.update(self.open.get(gate, ()))
+                found.update(self.ignore_hints.get(gate, ()))
         for plugin in audience.everywhere:
             found.update(self._by_plugin.get(plugin, ()))
         if tree is not None and tree in self.waits_for and tree not in found:
@@ -100,28 +104,28 @@ class UnschedulableEntities:
         return plugin in self._by_plugin
 
     def pop_overdue(self, before: int) -> Entity | None:
-        """Take out some entity whose stay began earlier than ``before``."""
-        head = self._stays.head()
+        """Take out some entity that was parked earlier than ``before``."""
+        head = self._by_age.head()
         return self.remove(head[1].key) if head is not None and head[0][0] < before else None
 
-    def oldest_stay(self) -> int | None:
-        """When the longest stay began."""
-        head = self._stays.head()
+    def oldest(self) -> int | None:
+        """The time since which the oldest entity has been parked."""
+        head = self._by_age.head()
         return head[0][0] if head is not None else None
 
     def _check(self) -> None:
-        self._stays._check()
+        self._by_age._check()
         by_plugin: dict[str, dict[EntityKey, Entity]] = {}
-        for entity in self._stays:
+        for entity in self._by_age:
             assert self.waits_for[entity.key] == _waits_for(entity), f"{entity.key}: stale index"
             assert not (entity.gating_plugin and entity.was_flushed)
             for plugin in _waits_for(entity):
                 by_plugin.setdefault(plugin, {})[entity.key] = entity
         assert by_plugin == self._by_plugin
-        opened = {entity.key: gate for entity in self._stays if (gate := _open_gate(entity)) is not None}
-        assert opened == self._opened == {key: gate for gate, entities in self.open.items() for key in entities}
-        assert all(self.open.values())
-        assert len(self.waits_for) == len(self._stays)
+        gates = {entity.key: gate for entity in self._by_age if (gate := _gate_if_hints_ignored(entity)) is not None}
+        assert gates == self._gate_of == {key: gate for gate, entities in self.ignore_hints.items() for key in entities}
+        assert all(self.ignore_hints.values())
+        assert len(self.waits_for) == len(self._by_age)
 
 
 def _take(index: dict[str, dict[EntityKey, Entity]], plugin: str, key: EntityKey) -> None:
@@ -131,9 +135,9 @@ def _take(index: dict[str, dict[EntityKey, Entity]], plugin: str, key: EntityKey
         del index[plugin]
 
 
-def _stay_began(entity: Entity) -> SortKey:
-    began, flushed = entity.timestamp, entity.flush_timestamp
-    return (began if began > flushed else flushed,)
+def _parked_since(entity: Entity) -> SortKey:
+    """A flush restarts the timeout."""
+    return (entity.timestamp if entity.timestamp > entity.flush_timestamp else entity.flush_timestamp,)
 
 
 def _waits_for(entity: Entity) -> tuple[str, ...]:
@@ -142,8 +146,8 @@ def _waits_for(entity: Entity) -> tuple[str, ...]:
     return tuple(rejectors(entity)) if isinstance(entity, QueuedPodInfo) else tuple(entity.rejected.by_plugin)
 
 
-def _open_gate(entity: Entity) -> str | None:
-    """The gate of an open entity, '' = it has none; None for one that is not open."""
+def _gate_if_hints_ignored(entity: Entity) -> str | None:
+    """The entity's key in ``ignore_hints``, or None if its hints decide."""
     if isinstance(entity, QueuedPodInfo):
         return None if entity.gating_plugin or entity.unschedulable_plugins or entity.pending_plugins else ""
-    return entity.gating_plugin if entity.is_open() else None
+    return entity.gating_plugin if entity.has_unrejected_member() else None

@@ -1,4 +1,4 @@
-"""What an update of a pod or node changed, as events (Pod- and NodeSchedulingPropertiesChange upstream)."""
+"""Turns an update into events. Upstream: ``PodSchedulingPropertiesChange``, ``NodeSchedulingPropertiesChange``."""
 
 from __future__ import annotations
 
@@ -46,9 +46,9 @@ def pod_update_events(old: Pod, new: Pod) -> tuple[ClusterEvent, ...]:
 
 
 def _scaled(old: Pod, new: Pod) -> tuple[bool, bool]:
-    """Whether some request went down, and whether some went up; a name that comes or goes counts, too.
+    """Whether some request went down, and whether some went up. Removing or adding a resource counts too.
 
-    What the status shows of a resize in place counts as on the node.
+    During an in-place resize, the amounts include what the pod's status reports, as they do in the node's sums.
     """
     if old.spec is new.spec and not old.status.allocated and not new.status.allocated:
         return False, False

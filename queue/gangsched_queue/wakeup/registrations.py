@@ -1,11 +1,9 @@
-"""Which plugin of which profile wants to hear of which event."""
+"""Looks up which plugins registered a cluster event (``EventsToRegister`` upstream)."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from typing import Protocol
-
-from attrs import Factory, field, frozen
 
 from gangsched_framework.events import Action, ClusterEvent, ClusterEventWithHint, Resource
 from gangsched_framework.interface import PreEnqueuePlugin, Sortable
@@ -16,7 +14,7 @@ class QueueFramework(Protocol):
 
     @property
     def registrations(self) -> Mapping[str, tuple[ClusterEventWithHint, ...]]:
-        """Plugin name -> the events it registered."""
+        """The events that each plugin registered, by plugin name."""
         ...
 
     @property
@@ -26,47 +24,43 @@ class QueueFramework(Protocol):
 
 
 Frameworks = Mapping[str, QueueFramework]
-"""Scheduler name -> framework of that profile."""
+"""Each profile's framework, by scheduler name."""
 
 Interested = Mapping[str, tuple[ClusterEventWithHint, ...]]
-"""Plugin name -> its registrations that cover one event."""
+"""The registrations that match one event, by plugin name."""
 
 
 MEMBER_ADD = ClusterEvent(Resource.UNSCHEDULED_POD, Action.ADD)
-"""A waiting member appears."""
+"""The event of a new pod that belongs to a group and has no node."""
 
 
-@frozen
 class Audience:
-    """Who registered one event. ``plugins``: name -> whether all of its registrations are within a tree.
+    """The plugins that registered one event."""
 
-    ``everywhere`` and ``within_tree`` are those of either kind. ``gates``: whom it wakes of those that any event of
-    their gate wakes, '' = what is not gated.
-    """
-
-    plugins: Mapping[str, bool]
-    everywhere: tuple[str, ...] = field(
-        init=False, default=Factory(lambda self: tuple(p for p, within in self.plugins.items() if not within), True)
-    )
-    within_tree: tuple[str, ...] = field(
-        init=False, default=Factory(lambda self: tuple(p for p, within in self.plugins.items() if within), True)
-    )
-    gates: tuple[str, ...] = field(init=False, default=Factory(lambda self: ("", *self.plugins), True))
+    def __init__(self, plugins: Mapping[str, bool]) -> None:
+        self.plugins = plugins
+        """For each plugin, whether all its registrations of the event are ``within_tree``."""
+        self.within_tree = tuple(name for name, within_tree in plugins.items() if within_tree)
+        """The plugins for which the event can only help the tree of the event's object."""
+        self.everywhere = tuple(name for name, within_tree in plugins.items() if not within_tree)
+        """The plugins for which it can help any entity."""
+        self.gates = ("", *plugins)
+        """Gating plugins that registered this event; ``''`` stands for ungated entities."""
 
 
 class Registrations:
-    """Answers per event, worked out once per kind of event."""
+    """Caches the answer for each kind of event."""
 
     def __init__(self, frameworks: Frameworks) -> None:
         self._frameworks = frameworks
         self._by_profile: dict[tuple[str, ClusterEvent], Interested] = {}
         self._by_event: dict[ClusterEvent, Audience] = {}
         self.of_arrival = self.of_any(MEMBER_ADD)
-        """Plugins that registered the arrival of waiting members."""
-        self.all_hear = bool(self.of_arrival.everywhere)
+        """The plugins that registered ``MEMBER_ADD``."""
+        self.arrival_is_global = bool(self.of_arrival.everywhere)
         """Whether the arrival of a member may help pods of other trees."""
-        self.arrival_gates = frozenset(() if self.all_hear else self.of_arrival.plugins)
-        """Whose gated trees are woken by the arrival of their own members, and only by that."""
+        self.arrival_gates = frozenset(() if self.arrival_is_global else self.of_arrival.plugins)
+        """The plugins that registered ``MEMBER_ADD``, provided that all of them did so for the pod's own tree only."""
 
     def of_profile(self, scheduler_name: str, event: ClusterEvent) -> Interested | None:
         """Plugins of one profile that registered the event; None when there is no such profile."""

@@ -1,4 +1,7 @@
-"""Where an entity goes after an event: pure judgement from rejectors, event and hints."""
+"""Runs the queueing hints, which say whether an event is a reason to requeue an entity. Nothing here moves one.
+
+A pod's *rejectors* are its ``unschedulable_plugins`` and ``pending_plugins``. Only their hints are consulted.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,7 @@ from gangsched_queue.wakeup.registrations import Registrations
 
 
 class Strategy(IntEnum):
-    """What an event is worth, in rising order."""
+    """Upstream's ``queueingStrategy``. When several apply, the highest wins."""
 
     SKIP = 0
     AFTER_BACKOFF = 1
@@ -22,7 +25,7 @@ class Strategy(IntEnum):
 
 
 SKIP, AFTER_BACKOFF, IMMEDIATELY = Strategy.SKIP, Strategy.AFTER_BACKOFF, Strategy.IMMEDIATELY
-"""By names of their own, which are found faster than on the class (before Python 3.12)."""
+"""Before Python 3.12, a module constant is much faster to look up than an enum member."""
 
 
 @value(eq=False)
@@ -41,7 +44,7 @@ class Occurrence:
 
 
 def strategy_of_pod(info: QueuedPodInfo, happened: Occurrence, registrations: Registrations) -> Strategy:
-    """What one event is worth to one pod."""
+    """The strategy for one pod after one event. Upstream: ``isPodWorthRequeuing``."""
     if not info.unschedulable_plugins and not info.pending_plugins:
         return AFTER_BACKOFF
     if happened.event.wildcard:
@@ -63,10 +66,10 @@ def strategy_of_pod(info: QueuedPodInfo, happened: Occurrence, registrations: Re
 
 
 def strategy_of_group(entity: QueuedPodGroupInfo, happened: Occurrence, registrations: Registrations) -> Strategy:
-    """Maximum over the members, asking only members whose rejectors registered the event."""
+    """The highest strategy of any member. It visits only the members whose rejectors registered the event."""
     best = AFTER_BACKOFF if entity.rejected.unrejected else SKIP
     if best is not SKIP and not entity.rejected.pending:
-        return best  # whatever happened
+        return best  # only a Pending plugin could raise it
     if happened.event.wildcard:
         if happened.pod_uid == "" or any(info.pod.uid == happened.pod_uid for info in entity.members()):
             return AFTER_BACKOFF
@@ -87,7 +90,7 @@ def strategy_of_group(entity: QueuedPodGroupInfo, happened: Occurrence, registra
 
 
 def strategy_of(entity: Entity, happened: Occurrence, registrations: Registrations) -> Strategy:
-    """What an event is worth to an entity."""
+    """The strategy for a pod or tree after one event."""
     if isinstance(entity, QueuedPodInfo):
         return strategy_of_pod(entity, happened, registrations)
     return strategy_of_group(entity, happened, registrations)
@@ -96,7 +99,7 @@ def strategy_of(entity: Entity, happened: Occurrence, registrations: Registratio
 def strategy_of_update(
     entity: Entity, info: QueuedPodInfo, happened: Occurrence, registrations: Registrations
 ) -> Strategy:
-    """What a change of one of its pods is worth to an entity: other members are not asked."""
+    """The strategy for an entity after an update of its pod ``info``. The hints run for that pod only."""
     own = strategy_of_pod(info, happened, registrations)
     if isinstance(entity, QueuedPodGroupInfo) and entity.rejected.unrejected:
         return max(own, AFTER_BACKOFF)
@@ -104,7 +107,7 @@ def strategy_of_update(
 
 
 def strategy_of_missed(info: QueuedPodInfo, missed: list[MissedEvent], registrations: Registrations) -> Strategy:
-    """What the events of its attempt are worth to a plain pod that failed."""
+    """The strategy for a failed plain pod, from the events that arrived during its attempt."""
     if not info.unschedulable_plugins and not info.pending_plugins:
         return AFTER_BACKOFF
     best = SKIP
@@ -116,7 +119,7 @@ def strategy_of_missed(info: QueuedPodInfo, missed: list[MissedEvent], registrat
 
 
 def _any_queues(registered: tuple[ClusterEventWithHint, ...], pod: Pod, happened: Occurrence) -> bool:
-    for each in registered:  # noqa: SIM110 - asked for every event
+    for each in registered:  # noqa: SIM110 - faster than any(), and it runs for every event
         if each.hint is None or each.hint(pod, happened.old, happened.new) is Hint.QUEUE:
             return True
     return False

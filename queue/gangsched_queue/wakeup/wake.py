@@ -55,17 +55,18 @@ class Waker:
         new: EventObject = None,
         pre_check: PreCheck | None = None,
     ) -> None:
-        """An event happened: wake the parked entities it may help, and remember it for the pods in flight.
+        """Requeue the parked entities that the event may help, and record it for the pods in flight.
 
-        ``pre_check`` must hold for some pod of an entity, else the entity is passed by.
+        With ``pre_check``, only entities with a pod that passes it are considered.
         """
-        parked, in_flight = self.waiting.parked, self.in_flight
+        parked = self.waiting.parked
+        in_flight = self.in_flight
         if self.waiting.suspended and isinstance(new, Pod) and (root := self._tree_of(new)):
             self.waiting.resume(root)  # an assigned pod counts towards the minimum of its group
         if self.waiting.backlog is not None:
-            self._tell_backlog(self.waiting.backlog, event, old if new is None else new)
+            self._notify_backlog(self.waiting.backlog, event, old if new is None else new)
         if not parked.waits_for and not in_flight.marks:
-            return  # nobody to wake, nobody to remember it for
+            return  # nothing is parked or in flight
         if event.wildcard:
             concerned: Collection[Entity] = list(parked)
         else:
@@ -78,7 +79,7 @@ class Waker:
             self._wake(concerned, Occurrence(event, old, new), pre_check)
         in_flight.record(event, old, new)
 
-    def _tell_backlog(self, backlog: Backlog, event: ClusterEvent, subject: EventObject) -> None:
+    def _notify_backlog(self, backlog: Backlog, event: ClusterEvent, subject: EventObject) -> None:
         if event.resource in (Resource.POD_GROUP, Resource.COMPOSITE_POD_GROUP):
             return  # a failed attempt writes its group's status, which must not cause the next attempt
         if (root := self._tree_of(subject)) and (tree := backlog.get(root)):
@@ -91,7 +92,7 @@ class Waker:
     def member_added(self, pod: Pod, tree: EntityKey | None) -> None:
         """Send the event of a member's arrival.
 
-        ``tree`` is the tree it joined; None when PreEnqueue has just seen that tree, so the event cannot help it.
+        ``tree`` is the tree that it joined, or None if the event cannot help that tree.
         """
         audience = self.registrations.of_arrival
         if not audience.plugins:
@@ -102,7 +103,7 @@ class Waker:
         self.in_flight.record(MEMBER_ADD, None, pod)
 
     def pod_updated(self, entity: Entity, info: QueuedPodInfo, old: Pod, new: Pod) -> None:
-        """Each kind of change may requeue the pod's parked entity, whichever plugin gates it."""
+        """Requeue a parked entity if the update of its pod may help. The gating plugin need not have registered it."""
         for event in pod_update_events(old, new):
             strategy = strategy_of_update(entity, info, Occurrence(event, old, new), self.registrations)
             if strategy is SKIP:
@@ -111,7 +112,7 @@ class Waker:
                 return
 
     def _wake(self, entities: Iterable[Entity], happened: Occurrence, pre_check: PreCheck | None) -> None:
-        """Requeue each entity as its hints say. A gated one is given only for an event that its gate registered."""
+        """Requeue each entity as its hints say."""
         for entity in entities:
             if pre_check is not None and not any(pre_check(info.pod) for info in entity.members()):
                 continue
@@ -127,7 +128,7 @@ class Waker:
         return self.forest.root(key) if key is not None else None
 
     def flush_leftovers(self) -> None:
-        """Give every entity parked for more than the timeout another try; due every 30 s."""
+        """Requeue the entities that were parked longer than the timeout, in case a hint missed their event."""
         now = self.clock.time
         overdue: list[Entity] = []
         while (entity := self.waiting.pop_overdue(now - self.settings.unschedulable_timeout)) is not None:
@@ -140,12 +141,12 @@ class Waker:
             self.in_flight.record(WILDCARD_EVENT, None, None)
 
     def next_due(self) -> int | None:
-        """First engine time at which a flush would move somebody; None when nobody waits for time."""
+        """The first time at which a flush would move an entity; None when no timer runs."""
         times: list[int] = []
         release = self.waiting.backoff.next_release()
         if release is not None:
             times.append(release)
-        oldest = self.waiting.parked.oldest_stay()
+        oldest = self.waiting.parked.oldest()
         if oldest is not None:
             times.append(self.settings.next_flush(oldest, self.clock.time))
         return min(times, default=None)

@@ -139,6 +139,7 @@ def _queue(handle: EngineHandle, settings: Settings) -> SchedulingQueue:
         pop_from_backoff=handle.feature_gates["SchedulerPopFromBackoffQ"],
         on_release=settings.retry == "on-release",
         lane_tree=settings.lane_tree and not settings.oracle,
+        pre_enqueue_cache=not settings.oracle,
     )
     queue = SchedulingQueue(handle.forest, handle.frameworks, handle.clock, handle.world.nominator, queue_settings)
     backlog = queue.waiting.backlog

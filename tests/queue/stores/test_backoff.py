@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 
 from gangsched_framework.infos import QueuedPodInfo
 from gangsched_queue.settings import SECOND, QueueSettings
-from gangsched_queue.stores.backoff import backoff_count, backoff_duration, expiration, is_served, release_time
+from gangsched_queue.stores.backoff import backoff_count, backoff_duration, expiration, is_expired, release_time
 from tests.queue.cluster import pod
 
 DEFAULT = QueueSettings()
@@ -90,8 +90,8 @@ def test_the_end_of_a_penalty(
 
     end = expiration(at(began), SECOND, settings)
     assert end == at(expires)
-    assert not is_served(end, at(held_at), settings)
-    assert is_served(end, at(free_at), settings)
+    assert not is_expired(end, at(held_at), settings)
+    assert is_expired(end, at(free_at), settings)
     assert release_time(end) == 12 * SECOND
 
 
@@ -101,5 +101,5 @@ def test_the_release_is_the_first_whole_second_at_which_the_penalty_is_served(ex
     end = expiration(expires, 0, settings)
     release = release_time(end)
     assert release % SECOND == 0
-    assert is_served(end, release, settings)
-    assert not is_served(end, release - SECOND, settings)
+    assert is_expired(end, release, settings)
+    assert not is_expired(end, release - SECOND, settings)

@@ -36,10 +36,10 @@ def test_gated_trees_are_found_by_whoever_looks_whenever_they_came(steps: list[t
                 each.key for each in waiting
             )
         elif step == "flush":
-            assert parked.oldest_stay() == min((each.timestamp for each in model.values()), default=None)
+            assert parked.oldest() == min((each.timestamp for each in model.values()), default=None)
         parked._check()
         assert parked.get(key(name)) is model.get(name)
-        found = {entity.key for entities in parked.open.values() for entity in entities.values()}
+        found = {entity.key for entities in parked.ignore_hints.values() for entity in entities.values()}
         assert found == {each.key for each in model.values() if each.size > 1}
     assert {entity.key for entity in parked} == {entity.key for entity in model.values()}
 

@@ -1,4 +1,4 @@
-"""Tenants in their order, alone or in branches that move as one."""
+"""Keeps the tenants sorted by share, for a flat list of queues or for a hierarchy."""
 
 from __future__ import annotations
 
@@ -11,12 +11,12 @@ from gangsched_framework.fair_order import FairOrder, Key
 Name = TypeVar("Name", str, Branch)
 
 
-class Row(Generic[Name]):
-    """Names in the order of their keys, which are of one length, then by name. O(log n) beside the shift of a list."""
+class SortedNames(Generic[Name]):
+    """Names sorted by key, then by name. All keys must have the same length."""
 
     def __init__(self) -> None:
         self._entries: dict[Name, tuple[Any, ...]] = {}
-        """The key with the name behind it: flat, as nested ones are compared twice."""
+        """Each key with its name appended. A flat tuple compares faster than a nested one."""
         self._order: list[tuple[Any, ...]] = []
 
     def __len__(self) -> int:
@@ -30,8 +30,9 @@ class Row(Generic[Name]):
         return self._order[0][-1] if self._order else None
 
     def place(self, name: Name, key: Key) -> None:
-        """A name stands here by this key from now on."""
-        entry, old = (*key, name), self._entries.get(name)
+        """Add the name, or move it to a new key."""
+        entry = (*key, name)
+        old = self._entries.get(name)
         if old == entry:
             return
         order = self._order
@@ -41,13 +42,13 @@ class Row(Generic[Name]):
         insort(order, entry)
 
     def take(self, name: Name) -> None:
-        """A name stands here no more, if it did."""
+        """Remove the name if it is here."""
         old = self._entries.pop(name, None)
         if old is not None:
             del self._order[bisect_left(self._order, old)]
 
     def names(self) -> list[Name]:
-        """In their order."""
+        """In sorted order."""
         return [entry[-1] for entry in self._order]
 
     def _check(self) -> None:
@@ -55,8 +56,8 @@ class Row(Generic[Name]):
         assert all(entry[-1] == name for name, entry in self._entries.items())
 
 
-class Standing(Protocol):
-    """Who stands before whom among tenants of which something may be popped."""
+class TenantOrder(Protocol):
+    """The tenants that have an entity to pop, in the order of their shares."""
 
     @property
     def first(self) -> str | None:
@@ -66,27 +67,27 @@ class Standing(Protocol):
     def __len__(self) -> int: ...
     def __contains__(self, tenant: str, /) -> bool: ...
     def put(self, tenant: str, /) -> None:
-        """A tenant stands here from now on; or it does already, and its key may have changed."""
+        """Add the tenant, or move it if its key has changed."""
         ...
 
     def take(self, tenant: str, /) -> None:
-        """A tenant stands here no more, if it did."""
+        """Remove the tenant if it is here."""
         ...
 
     def shift(self, branch: Branch) -> None:
-        """What the tenants of a branch have in common may have changed."""
+        """Move a branch, because the shares of its tenants' common ancestors may have changed."""
         ...
 
     def _check(self) -> None: ...
 
 
-def standing_of(order: FairOrder) -> Standing:
-    """An empty one."""
-    return BranchedStanding(order) if order.branches else FlatStanding(order)
+def tenant_order_for(order: FairOrder) -> TenantOrder:
+    """An empty order of the kind that the QueueSort plugin needs."""
+    return BranchedTenantOrder(order) if order.branches else FlatTenantOrder(order)
 
 
-class FlatStanding(Row[str]):
-    """Each tenant by its whole key; there are no branches."""
+class FlatTenantOrder(SortedNames[str]):
+    """Sorts the tenants by their whole keys."""
 
     def __init__(self, order: FairOrder) -> None:
         super().__init__()
@@ -96,25 +97,26 @@ class FlatStanding(Row[str]):
         self.place(tenant, self._fair_order.tenant_key(tenant))
 
     def shift(self, branch: Branch) -> None:
-        """Nothing stands in branches."""
+        """A flat order has no branches."""
 
     def _check(self) -> None:
-        """Assert that every tenant stands where it would be put now (tests only)."""
+        """Assert that every cached position is up to date (tests only)."""
         super()._check()
         assert all(entry[:-1] == self._fair_order.tenant_key(tenant) for tenant, entry in self._entries.items())
 
 
-class BranchedStanding:
-    """Inside a branch tenants stand by what they do not have in common, the branches by their first tenant.
+class BranchedTenantOrder:
+    """For a hierarchy of queues. A *branch* is a set of tenants whose keys have their ancestors' part in common.
 
-    So what happens above a branch costs one place, however many tenants stand below.
+    Tenants sort within their branch by their own part of the key, and branches sort by their first tenant. So when an
+    ancestor's share changes, one branch moves instead of all its tenants.
     """
 
     def __init__(self, order: FairOrder) -> None:
         self._order = order
         self._branch_of: dict[str, Branch] = {}
-        self._members: dict[Branch, Row[str]] = {}
-        self._branches: Row[Branch] = Row()
+        self._members: dict[Branch, SortedNames[str]] = {}
+        self._branches: SortedNames[Branch] = SortedNames()
 
     def __len__(self) -> int:
         return len(self._branch_of)
@@ -128,13 +130,14 @@ class BranchedStanding:
         return None if branch is None else self._members[branch].first
 
     def put(self, tenant: str) -> None:
-        branch, old = self._order.branch(tenant), self._branch_of.get(tenant)
+        branch = self._order.branch(tenant)
+        old = self._branch_of.get(tenant)
         if old is not None and old != branch:
             self.take(tenant)
         self._branch_of[tenant] = branch
         members = self._members.get(branch)
         if members is None:
-            members = self._members[branch] = Row()
+            members = self._members[branch] = SortedNames()
         members.place(tenant, self._order.tenant_key(tenant, True))
         self.shift(branch)
 
@@ -147,7 +150,7 @@ class BranchedStanding:
             self.shift(branch)
 
     def shift(self, branch: Branch) -> None:
-        """The first tenant of a branch, or what its tenants have in common, may have changed."""
+        """Move the branch to the current key of its first tenant."""
         members = self._members.get(branch)
         first = members.first if members is not None else None
         if first is None:
@@ -156,7 +159,7 @@ class BranchedStanding:
             self._branches.place(branch, self._order.tenant_key(first))
 
     def _check(self) -> None:
-        """Assert that every tenant stands where it would be put now (tests only)."""
+        """Assert that every cached position is up to date (tests only)."""
         assert self._branches.names() == sorted(
             self._members, key=lambda branch: self._order.tenant_key(self._members[branch].names()[0])
         )

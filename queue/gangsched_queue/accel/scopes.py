@@ -1,0 +1,62 @@
+"""What the PreEnqueue plugins of a profile declare, and which results the cache may therefore reuse.
+
+A plugin declares its ``pre_enqueue_scope``:
+
+- The result of a *pod plugin*, such as SchedulingGates, holds until the pod object changes.
+- A *tree plugin*, such as GangScheduling, gives the same result for all members whose leaves are equally deep.
+
+Results are named by the rejecting plugin, and ``''`` stands for a pass.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from attrs import frozen
+
+from gangsched_framework.interface import PreEnqueuePlugin
+from gangsched_framework.runtime.run_queueing import questions_of
+
+
+class ScopedPlugins:
+    """The PreEnqueue plugins of one profile, sorted into pod plugins and tree plugins."""
+
+    def __init__(self, plugins: Sequence[PreEnqueuePlugin] = ()) -> None:
+        scopes = {plugin.name: getattr(plugin, "pre_enqueue_scope", "") for plugin in plugins}
+        self._names = tuple(scopes)
+        self.pod_plugins = frozenset(name for name, scope in scopes.items() if scope == "pod")
+        self.tree_plugins = tuple(name for name, scope in scopes.items() if scope == "tree")
+        self.cacheable = all(scope in ("pod", "tree") for scope in scopes.values())
+        """False if some plugin declares no scope. Then every member is checked every time."""
+        self.all = questions_of(plugins)
+        self.without_claims = questions_of([each for each in plugins if not getattr(each, "gates_only_claims", False)])
+        """The plugins that can reject a pod that has no claims."""
+        self.rejector_sets = {name: frozenset((name,)) for name in self.tree_plugins}
+        """A set of one for each tree plugin, so that the members of a gang need not each have their own."""
+        self.shared_results = frozenset(
+            result for result in ("", *self.tree_plugins) if self._ran_every_pod_plugin("", result)
+        )
+        """The results for which ``is_shared`` holds when the plugins run in profile order."""
+
+    def is_shared(self, first: str, result: str) -> bool:
+        """Whether one member's result also holds for the members that passed every pod plugin.
+
+        It does if this member passed them all too. ``first`` is the plugin that ran first, out of profile order.
+        """
+        if first and result:
+            return self._ran_every_pod_plugin(first, result)
+        return result in self.shared_results
+
+    def _ran_every_pod_plugin(self, first: str, result: str) -> bool:
+        """A run stops at the first rejection, so the pod plugins from there on have not passed the pod."""
+        order = sorted(self._names, key=lambda name: name != first)
+        return self.cacheable and (not result or self.pod_plugins.isdisjoint(order[order.index(result) :]))
+
+
+@frozen(eq=False)
+class MemberKind:
+    """A profile and a leaf depth. The tree plugins give one result for all of a tree's members of one kind."""
+
+    plugins: ScopedPlugins
+    profile: str
+    depth: int
