@@ -125,31 +125,58 @@ def _milliseconds(value: Any, *zone: Any) -> Any:
 
 def converted(to: str, value: Any) -> Any:
     """The result of ``string(value)``, ``int(value)`` and so on; None where the library's own is right."""
-    if isinstance(value, BoolType | bool) and to == "string":
-        return StringType("true" if value else "false")
-    if isinstance(value, str) and to == "double" and re.search(r"[^!-~]|_", value):
-        return CELEvalError("type conversion error from 'string' to 'double'")
-    if isinstance(value, str) and to in ("int", "uint") and not re.fullmatch("[-+]?[0-9]+", value):
-        return CELEvalError(f"type conversion error from 'string' to '{to}'")
-    if isinstance(value, float) and ((to == "int" and float(value) <= -(2**63)) or (to == "uint" and float(value) < 0)):
+    if isinstance(value, str):
+        return _parsed(to, value)
+    if to == "string":
+        return _printed(value)
+    if isinstance(value, float) and _is_too_small(float(value), to):
         return CELEvalError("integer overflow")
-    if isinstance(value, str) and to == "duration":
-        return _duration(str(value))
-    if isinstance(value, str) and to == "timestamp":
-        if (written := _TIMESTAMP.fullmatch(value)) is None:
-            return CELEvalError("type conversion error from 'string' to 'timestamp'")
-        return CELEvalError(_TOO_FINE) if (written[1] or "")[6:9].strip("0") else None
-    if isinstance(value, datetime) and to == "string":
-        return StringType(re.sub(r"(\.\d*?)0+(?=[-+])", r"\1", value.isoformat()).replace("+00:00", "Z"))
-    if isinstance(value, timedelta) and to == "string":
-        return StringType(f"{Decimal(repr(value.total_seconds())).normalize():f}s")
-    if isinstance(value, float) and to == "string":  # Go's %g, with as few digits as identify the number
-        number = Decimal(repr(float(value))).normalize()
-        if number.is_infinite():
-            return StringType("+Inf" if number > 0 else "-Inf")
-        power = number.adjusted()
-        return StringType(f"{number:f}" if -4 <= power < 6 else f"{number.scaleb(-power):f}e{power:+03d}")
     return None
+
+
+def _parsed(to: str, text: str) -> Any:
+    """Python takes more spellings than Go does, such as spaces, underscores and the digits of other scripts."""
+    refusal = CELEvalError(f"type conversion error from 'string' to '{to}'")
+    if to == "double":
+        return refusal if re.search(r"[^!-~]|_", text) else None
+    if to in ("int", "uint"):
+        return None if re.fullmatch("[-+]?[0-9]+", text) else refusal
+    if to == "duration":
+        return _duration(str(text))
+    if to == "timestamp":
+        written = _TIMESTAMP.fullmatch(text)
+        if written is None:
+            return refusal
+        nanoseconds = (written[1] or "")[6:9]
+        return CELEvalError(_TOO_FINE) if nanoseconds.strip("0") else None
+    return None
+
+
+def _is_too_small(number: float, to: str) -> bool:
+    return (to == "int" and number <= -(2**63)) or (to == "uint" and number < 0)
+
+
+def _printed(value: Any) -> StringType | None:
+    """As cel-go prints the value."""
+    if isinstance(value, BoolType | bool):
+        return StringType("true" if value else "false")
+    if isinstance(value, datetime):
+        without_trailing_zeros = re.sub(r"(\.\d*?)0+(?=[-+])", r"\1", value.isoformat())
+        return StringType(without_trailing_zeros.replace("+00:00", "Z"))
+    if isinstance(value, timedelta):
+        return StringType(f"{Decimal(repr(value.total_seconds())).normalize():f}s")
+    if isinstance(value, float):
+        return StringType(_printed_double(float(value)))
+    return None
+
+
+def _printed_double(value: float) -> str:
+    """Go's %g, with as few digits as identify the number."""
+    number = Decimal(repr(value)).normalize()
+    if number.is_infinite():
+        return "+Inf" if number > 0 else "-Inf"
+    power = number.adjusted()
+    return f"{number:f}" if -4 <= power < 6 else f"{number.scaleb(-power):f}e{power:+03d}"
 
 
 class OptionalValue(MapType):
