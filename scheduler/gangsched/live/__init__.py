@@ -4,5 +4,5 @@ from importlib.util import find_spec
 
 from gangsched.extras import missing_extra
 
-if not all(map(find_spec, ("httptools", "urllib3"))):
+if find_spec("urllib3") is None:
     raise missing_extra("Reading a cluster", "cluster")

@@ -47,6 +47,12 @@ class Client:
     def __init__(self, name: str, transport: Transport, namespace: str | None = None) -> None:
         self.name, self.namespace, self._transport = name, namespace, transport
         self.tell: Tell = lambda _: None
+        self._failing_since: float | None = None
+
+    def seconds_out_of_reach(self) -> float:
+        """For how long every request has ended without an answer, a login, or a working server behind the gateway."""
+        since = self._failing_since
+        return 0 if since is None else time.monotonic() - since
 
     def request(
         self,
@@ -131,6 +137,7 @@ class Client:
         try:
             data = None if body is None else json.dumps(body).encode()
             with self._transport.send(method, target, data, headers, timeout, tell=self.tell, check=check) as response:
+                self._note_contact(reached=response.status < 500 and response.status != 401)
                 if response.status >= 300:
                     try:
                         status = self._parsed(response.read())
@@ -139,14 +146,22 @@ class Client:
                     raise self._refusal(status, response.status, response.headers.get("retry-after", ""))
                 yield response
         except LoginError as problem:
+            self._note_contact(reached=False)
             raise ApiError(f"{self.name}: cannot log in: {problem}", 401) from None
         except (urllib3.exceptions.HTTPError, OSError) as problem:
+            self._note_contact(reached=False)
             cause = problem.__cause__ or problem.__context__ or problem
             raise ApiError(f"{self.name}: no answer from {self._transport.server}: {cause}") from None
         except (KeyError, TypeError, ValueError) as problem:  # the text may quote a header
             raise ApiError(
                 f"{self.name}: the kubeconfig or the answer is malformed ({type(problem).__name__})"
             ) from None
+
+    def _note_contact(self, reached: bool) -> None:
+        if reached:
+            self._failing_since = None
+        elif self._failing_since is None:
+            self._failing_since = time.monotonic()
 
     def _parsed(self, text: bytes) -> Manifest:
         try:

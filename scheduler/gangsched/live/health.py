@@ -5,7 +5,7 @@ from __future__ import annotations
 import socket
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from http.server import BaseHTTPRequestHandler
 from socketserver import ThreadingTCPServer
@@ -16,12 +16,15 @@ from gangsched.live.metrics import Metrics
 from gangsched_framework.errors import GangschedError
 
 _STUCK_SECONDS = 300
+_OUT_OF_REACH_SECONDS = 120
+"""A new process reads its kubeconfig and resolves the server's name anew, which may be all that is needed."""
 
 
 class Health:
     """The main loop reports here on every turn."""
 
     def __init__(self) -> None:
+        self.seconds_out_of_reach: Callable[[], float] = lambda: 0
         self.report("starting")
 
     def report(self, not_ready: str = "") -> None:
@@ -29,6 +32,8 @@ class Health:
 
     @property
     def not_alive(self) -> str:
+        if (seconds := self.seconds_out_of_reach()) > _OUT_OF_REACH_SECONDS:
+            return f"the API server has been out of reach for {seconds:.0f} s"
         silent = time.monotonic() - self._reported
         return f"the main loop has not run for {silent:.0f} s" if silent > _STUCK_SECONDS else ""
 

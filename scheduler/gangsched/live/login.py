@@ -13,7 +13,7 @@ import tempfile
 import threading
 import time
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from datetime import datetime
 from pathlib import Path
 from typing import Any
@@ -27,6 +27,7 @@ Entry = Mapping[str, Any]
 
 _REREAD_SECONDS = 60
 """The kubelet rotates a ServiceAccount's token file, and other agents rotate certificate files."""
+_REREAD_AUTHORITY_SECONDS = 2
 _PATIENCE = 10
 """Seconds until a running plugin is first reported. As in kubectl it is never ended, since it may wait for a person."""
 _EXEC_API = "client.authentication.k8s.io"
@@ -56,6 +57,7 @@ class Login:
         self._cluster, self._user = cluster, user
         self._lock = threading.Lock()
         self._authority = _pem(cluster, "certificate-authority")
+        self._authority_read = time.monotonic()
         self._current = _stored(user)
         self._plugin = user.get("exec") if self._current == Credentials() else None  # stored credentials win
         if self._plugin:
@@ -70,6 +72,16 @@ class Login:
                 plugin = self._plugin
                 self._current = _run_plugin(plugin, self._cluster_info(), tell) if plugin else _stored(self._user)
             return self._current
+
+    def current_authority(self) -> bytes:
+        """The authority's file is read again, since the kubelet replaces ``ca.crt`` when a cluster gets a new one."""
+        if time.monotonic() > self._authority_read + _REREAD_AUTHORITY_SECONDS:
+            self._authority_read = time.monotonic()
+            with suppress(LoginError, ssl.SSLError, ValueError):  # it is missing or half written, so keep the last one
+                if (new := _pem(self._cluster, "certificate-authority")) != self._authority:
+                    ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_verify_locations(cadata=new.decode("ascii", "ignore"))
+                    self._authority = new
+        return self._authority
 
     def tls(self, certificate: bytes) -> ssl.SSLContext:
         # From Python 3.13 on, create_default_context refuses older cluster authorities that kubectl accepts.

@@ -45,6 +45,7 @@ def serve(client: Client, setup: Setup, lease: Lease | None, limit: RateLimit, s
     resources = [evolve(resource, required=resource.kind in needed) for resource in SCHEDULED]
     started, failures, client.tell = False, 0, setup.tell
     setup.metrics.leader.labels(setup.name).set(0)
+    setup.health.seconds_out_of_reach = client.seconds_out_of_reach
     while not stop.is_set():
         began = time.monotonic()
         try:

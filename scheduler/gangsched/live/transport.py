@@ -7,6 +7,7 @@ import ssl
 import threading
 from collections.abc import Callable, Mapping
 from contextlib import suppress
+from io import BytesIO
 from typing import Any
 from urllib.parse import unquote, urlsplit
 from urllib.request import getproxies, proxy_bypass
@@ -15,9 +16,8 @@ import urllib3
 import urllib3.util
 
 from gangsched.live.login import Credentials, Entry, Login, LoginError
-from gangsched.live.posting import Poster, Reply
 
-Response = urllib3.BaseHTTPResponse | Reply
+Response = urllib3.BaseHTTPResponse
 
 _CONNECTIONS = 128
 """Enough for every watch and every writing thread to keep its own."""
@@ -40,7 +40,9 @@ class Transport:
             user = {key: value for key, value in user.items() if key == "as" or str(key).startswith("as-")}
         self._login = Login(cluster, user)
         self._lock = threading.Lock()
-        self._pool: tuple[bytes, urllib3.HTTPConnectionPool, Poster] | None = None
+        self._pool: urllib3.HTTPConnectionPool | None = None
+        self._pool_identity = (b"", b"")
+        """The authority and the client certificate with which the pool was made."""
 
     def send(
         self,
@@ -66,10 +68,7 @@ class Transport:
                 fields = {**fields, "Authorization": credentials.authorization}
             if self._login.impersonation:
                 fields = urllib3.HTTPHeaderDict([*fields.items(), *self._login.impersonation])
-            pool, poster = self._connections(credentials.certificate)
-            if method == "POST" and not (self._proxy or self._login.impersonation):
-                return poster.post(self._prefix + target, body or b"", fields, timeout)
-            return pool.urlopen(
+            return self._connections(credentials.certificate).urlopen(
                 method,
                 self._prefix + target,
                 body,
@@ -87,24 +86,24 @@ class Transport:
             response = attempt(used := renewed)
         if response.status >= 300 and used.authorization:  # some gateways quote the token in their refusal
             text = response.read().replace(used.authorization.split()[1].encode(), b"[redacted]")
-            return Reply(response.status, response.headers, text)
+            retry_after = {"Retry-After": response.headers.get("Retry-After", "")}
+            return urllib3.HTTPResponse(BytesIO(text), retry_after, response.status, preload_content=False)
         return response
 
     def close(self) -> None:
         with self._lock:
             if self._pool is not None:
-                self._pool[1].close()
-                self._pool[2].close()
+                self._pool.close()
             self._pool = None
 
-    def _connections(self, certificate: bytes) -> tuple[urllib3.HTTPConnectionPool, Poster]:
-        """A connection keeps the certificate of its handshake, so a new certificate needs a new pool."""
+    def _connections(self, certificate: bytes) -> urllib3.HTTPConnectionPool:
+        """A pool keeps its TLS settings, so a new certificate or authority needs a new one."""
         with self._lock:
-            if self._pool is None or self._pool[0] != certificate:
-                tls = self._login.tls(certificate)
-                pool = self._manager(tls).connection_from_url(self.server)
-                self._pool = certificate, pool, Poster(self.server, tls, self._server_name)
-            return self._pool[1:]
+            identity = self._login.current_authority(), certificate
+            if self._pool is None or identity != self._pool_identity:
+                self._pool = self._manager(self._login.tls(certificate)).connection_from_url(self.server)
+                self._pool_identity = identity
+            return self._pool
 
     def _manager(self, tls: ssl.SSLContext) -> urllib3.PoolManager:
         proxy = self._proxy

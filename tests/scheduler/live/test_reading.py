@@ -45,7 +45,7 @@ users: [{name: u, user: {token: hunter2}}]
 def config(tmp_path, monkeypatch):
     """The only kubeconfig to be found. Its client has no socket, and answers with the request's headers."""
     echo = SimpleNamespace(urlopen=lambda *request, **_: response(200, json.dumps(request[3])))
-    monkeypatch.setattr(Transport, "_connections", lambda *_: (echo, None))
+    monkeypatch.setattr(Transport, "_connections", lambda *_: echo)
     monkeypatch.setenv("HOME", str(tmp_path))
     monkeypatch.setenv("KUBECONFIG", str(tmp_path / "config"))
     (tmp_path / "config").write_text(CONFIG)
@@ -248,7 +248,7 @@ def test_plain_http_carries_no_credentials_through_a_remote_proxy(config):
 
 def test_plain_http_keeps_the_impersonation_that_limits_a_users_rights(config, monkeypatch):
     echo = SimpleNamespace(urlopen=lambda *request, **_: response(200, json.dumps(dict(request[3]))))
-    monkeypatch.setattr(Transport, "_connections", lambda *_: (echo, None))
+    monkeypatch.setattr(Transport, "_connections", lambda *_: echo)
     config.write_text(CONFIG.replace("https:", "http:").replace("token:", "as: viewer, token:"))
     sent = kubeconfig.connect(str(config)).get("/")
     assert (sent.get("Impersonate-User"), sent.get("Authorization")) == ("viewer", None)

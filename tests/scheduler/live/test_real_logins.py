@@ -56,7 +56,6 @@ class Logins:
     def ours(self, client=None):
         path = f"/apis/{REVIEW['apiVersion']}/selfsubjectreviews"
         client = client or connect(self.file)
-        client.get("/version")  # reads and POSTs have separate connections
         return client.request("POST", path, REVIEW)["status"]["userInfo"]["username"]
 
 
@@ -164,3 +163,17 @@ def test_a_login_that_kubectl_refuses_is_explained_without_its_secret(logins, st
     with pytest.raises(GangschedError, match=message) as caught:
         logins.ours()
     assert (logins.kubectl(), "hunter2" in str(caught.value)) == (None, False)
+
+
+def test_the_authority_is_read_again_when_its_file_changes(logins, monkeypatch):
+    monkeypatch.setattr("gangsched.live.login._REREAD_AUTHORITY_SECONDS", 0)
+    right, file = Path(logins.cluster["certificate-authority"]).read_text(), logins.folder / "ca.crt"
+    file.write_text(logins.certificate("another")["clientCertificateData"])
+    logins.cluster["certificate-authority"] = str(file)
+    logins.write({"token": logins.token})
+    client = connect(logins.file)
+    with pytest.raises(GangschedError, match="certificate verify failed"):
+        logins.ours(client)
+    for text in (right, right[:100], ""):  # a half-written file changes nothing
+        file.write_text(text)
+        assert logins.ours(client) == "admin"

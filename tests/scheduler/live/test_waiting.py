@@ -3,12 +3,15 @@
 import json
 import threading
 import time
+from contextlib import suppress
 from types import SimpleNamespace
 
 import pytest
 
 from gangsched.cli.logs import ServiceLog
 from gangsched.live import writer as writers
+from gangsched.live.client import ApiError
+from gangsched.live.health import Health
 from gangsched.live.inbox import Inbox
 from gangsched.live.informer import Informer
 from gangsched.live.pacing import RateLimit
@@ -71,3 +74,20 @@ def test_the_log_limits_similar_warnings_and_says_so(capsys):
     log("warning: something else")
     lines = [json.loads(line) for line in capsys.readouterr().err.splitlines()]
     assert (len(lines), "similar" in lines[4], lines[5]["level"]) == (6, True, "warning")
+
+
+@pytest.mark.parametrize("failure", [TimeoutError(), 401, 502])
+def test_a_scheduler_that_cannot_reach_its_server_for_minutes_is_not_alive(monkeypatch, failure):
+    def not_alive_at(seconds, answer):
+        monkeypatch.setattr(time, "monotonic", lambda: seconds)
+        client.answers = [answer]
+        with suppress(ApiError):
+            client.request("GET", "/")
+        health.report()
+        return health.not_alive
+
+    client, health = ScriptedClient(), Health()
+    health.seconds_out_of_reach = client.seconds_out_of_reach
+    assert not any([not_alive_at(0, failure), not_alive_at(100, 404), not_alive_at(200, failure)])
+    assert not_alive_at(330, failure) == "the API server has been out of reach for 130 s"
+    assert not not_alive_at(331, {})
