@@ -1,12 +1,15 @@
 """Binds the pods of a cycle. Kubernetes binds one pod at a time, so this is where a gang could end up bound in part.
 
 Failed bindings are retried in rounds, and their pods stay assumed meanwhile. The rest of a partly bound gang gives up
-a node only if that node can no longer take it. Any other batch returns to the queue as a whole.
+a node only if that node can no longer take it, or to look for one that does not refuse it. Any other batch returns to
+the queue as a whole.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from contextlib import suppress
+from enum import Enum, auto
 from functools import partial
 
 from attrs import define, field
@@ -19,6 +22,7 @@ from gangsched.live.client import ApiError, Tell
 from gangsched.live.clock import Timers
 from gangsched.live.pacing import backoff
 from gangsched.live.resources import Key, Ref
+from gangsched.live.setbacks import Reason, Setbacks
 from gangsched.live.writer import Lane, Request, Withdrawn, Writer
 from gangsched_framework.objects import EntityKey
 
@@ -27,15 +31,47 @@ _PAUSE_AFTER_REFUSAL = 2
 """Seconds. The queue would retry a gang at once, and so flood a refusing server."""
 
 
+class _Outcome(Enum):
+    """What is known of the requests for a binding that has not succeeded."""
+
+    NOT_BOUND = auto()
+    UNKNOWN = auto()
+    """One may have taken effect. The node must not be given away until the server has said."""
+
+
+class _Stake(Enum):
+    """What a batch would lose by returning to the queue. This decides how long it tries."""
+
+    NOTHING = auto()
+    VICTIMS = auto()
+    """If it gave its room away, it would have to evict again. It outlasts any number of transient errors."""
+    BOUND_MEMBERS = auto()
+    """Its gang holds nodes below its minimum, so it never returns as a whole."""
+
+
 @define(eq=False)
 class _Binding:
     pod: Ref
     bind: Bind
     batch: _Batch
+    outcome: _Outcome = _Outcome.NOT_BOUND
     error: ApiError | None = None
     withdrawn: str | None = None
-    uncertain: bool = False
-    """A request may have taken effect. The node must not be given away until the server has said."""
+    """Why this one is sent no more."""
+    other_node: str = ""
+    """Where a refused binding is also tried as a dry run. If the server refuses the pod itself, no move would help."""
+    accepted_elsewhere: bool = False
+
+    @property
+    def objection(self) -> str | None:
+        return self.withdrawn or self.batch.failure
+
+    @property
+    def is_refused(self) -> bool:
+        """Whether the node may be the cause. A broken admission webhook is answered with 500, every time."""
+        if self.error is None:
+            return False
+        return writes.is_refusal(self.error) or (self.error.code == 500 and self.batch.rounds >= _ROUNDS)
 
 
 @define(eq=False)
@@ -44,7 +80,6 @@ class _Batch:
 
     entity: EntityKey
     has_evicted: bool
-    """It outlasts any number of transient errors. If it gave its room away, it would have to evict again."""
     bindings: dict[str, _Binding] = field(factory=dict)
     rounds: int = 0
     unanswered: int = 0
@@ -59,6 +94,7 @@ class Binder:
     _writer: Writer
     _claims: ClaimBinder
     _timers: Timers
+    _setbacks: Setbacks
     _tell: Tell
     _answer: Callable[[Ref, Bind, str | None], None]
     _open: dict[str, _Binding] = field(init=False, factory=dict)
@@ -127,27 +163,55 @@ class Binder:
             self._timers.after(asked + backoff(batch.rounds), partial(self._retry, batch))
 
     def _retry(self, batch: _Batch) -> None:
-        cache = self._cache
-        for each in list(batch.bindings.values()):
-            if not cache.is_current(each.pod):
-                self._end(each, each.withdrawn or "the pod was deleted")
-            elif node := cache.objects[each.pod.key].node_name:
-                self._end(each, None if node == each.bind.node else f"the pod is already assigned to {node}")
-            elif Key("Node", each.bind.node) not in cache.objects:
-                each.uncertain = False
+        """Between two rounds: end the bindings that are decided or given up, and send the others again."""
+        for binding in list(batch.bindings.values()):
+            self._end_if_decided(binding)
         left = list(batch.bindings.values())
-        if cache.gangs.is_incomplete(batch.entity):
+        stake = self._stake(batch)
+        refused = [each for each in left if each.is_refused and not each.withdrawn]
+        if stake is _Stake.BOUND_MEMBERS:
             batch.failure = None
+            may_move = refused if self._setbacks.has_choice(batch.entity) else []
+            moving = [each for each in may_move if each.accepted_elsewhere]
+            self._choose_other_nodes(batch, may_move)
         else:
-            exhausted = batch.rounds >= _ROUNDS and not batch.has_evicted
-            for each in left:
-                refused = each.error and (exhausted or not each.error.transient)
-                batch.failure = batch.failure or each.withdrawn or (str(each.error) if refused else None)
-        ending = [each for each in left if each.withdrawn or batch.failure]
-        if not any(each.uncertain for each in ending):
+            batch.failure = batch.failure or _reason_to_give_up(left, stake)
+            moving = refused if batch.failure else []
+        ending = [each for each in left if each.objection or each in moving]
+        if all(each.outcome is _Outcome.NOT_BOUND for each in ending):
             for each in ending:
-                self._end(each, each.withdrawn or batch.failure)
+                self._end(each, each.objection or str(each.error))
+            if moving:
+                nodes = [each.bind.node for each in moving]
+                cause = f"the binding of {moving[0].bind.pod} was refused: {moving[0].error}"
+                self._setbacks.avoid_nodes(batch.entity, nodes, Reason.BINDING, cause)
         self._send(batch)
+
+    def _end_if_decided(self, binding: _Binding) -> None:
+        """The watches may have shown what became of the pod or its node."""
+        cache = self._cache
+        if not cache.is_current(binding.pod):
+            self._end(binding, binding.withdrawn or "the pod was deleted")
+        elif node := cache.objects[binding.pod.key].node_name:
+            self._end(binding, None if node == binding.bind.node else f"the pod is already assigned to {node}")
+        elif Key("Node", binding.bind.node) not in cache.objects:
+            binding.outcome = _Outcome.NOT_BOUND  # there is no room left to keep
+
+    def _choose_other_nodes(self, batch: _Batch, refused: Sequence[_Binding]) -> None:
+        """Each round asks about the next node, beginning with those that have accepted members of the gang."""
+        if not refused:
+            return
+        accepted = [pod.node_name for pod in self._cache.gangs.running(batch.entity) if pod.node_name]
+        names = dict.fromkeys([*accepted, *(key.name for key in self._cache.objects if key.kind == "Node")])
+        own = {each.bind.node for each in refused}
+        if others := [name for name in names if name not in own]:
+            for each in refused:
+                each.other_node = others[(batch.rounds - 1) % len(others)]
+
+    def _stake(self, batch: _Batch) -> _Stake:
+        if self._cache.gangs.is_incomplete(batch.entity):
+            return _Stake.BOUND_MEMBERS
+        return _Stake.VICTIMS if batch.has_evicted else _Stake.NOTHING
 
     def _end(self, binding: _Binding, failure: str | None) -> None:
         uid, node = binding.bind.uid, binding.bind.node
@@ -158,15 +222,30 @@ class Binder:
         self._answer(binding.pod, binding.bind, failure)
 
 
+def _reason_to_give_up(bindings: Sequence[_Binding], stake: _Stake) -> str | None:
+    for binding in bindings:
+        if binding.withdrawn:
+            return binding.withdrawn
+        exhausted = stake is _Stake.NOTHING and binding.batch.rounds >= _ROUNDS
+        if binding.error and (exhausted or not binding.error.transient):
+            return str(binding.error)
+    return None
+
+
 def _attempt(binding: _Binding, request: Request) -> None:
     """Runs in a writer's thread."""
     pod, node = binding.pod, binding.bind.node
     try:
-        writes.bind(pod, node, request, attempts=1, objection=lambda: binding.withdrawn or binding.batch.failure)
+        writes.bind(pod, node, request, attempts=1, objection=lambda: binding.objection)
     except ApiError as error:
         if not isinstance(error, Withdrawn) and (error.code in (0, 409) or error.code >= 500):
-            binding.uncertain = True
-        if binding.uncertain and writes.node_of(pod, request) == node:
+            binding.outcome = _Outcome.UNKNOWN
+        # If this read fails too, the outcome stays unknown.
+        if binding.outcome is _Outcome.UNKNOWN and writes.node_of(pod, request) == node:
             return
-        binding.uncertain = False
+        binding.outcome = _Outcome.NOT_BOUND
+        if binding.other_node and not binding.accepted_elsewhere:
+            with suppress(ApiError):
+                writes.bind(pod, binding.other_node, request, attempts=1, dryRun="All")
+                binding.accepted_elsewhere = True
         raise

@@ -13,6 +13,7 @@ from gangsched.api import Engine
 from gangsched.host.updates import sharing_equal_parts
 from gangsched.live.client import Tell
 from gangsched.live.gangs import Gangs
+from gangsched.live.nodes import kept_off
 from gangsched.live.reflector import Change
 from gangsched.live.resources import Key, Ref
 from gangsched.manifests import Decoder, InputError
@@ -70,6 +71,8 @@ class Cache:
         self._deletions = 0
         self.gangs = Gangs(name)
         self._nominations: dict[str, str] = {}
+        self._avoided: dict[str, frozenset[str]] = {}
+        """By the uid of a loose pod or a root group, the nodes that its waiting pods must not get."""
         self._victims: dict[str, Condition] = {}
         self._budgets: dict[str, dict[Key, set[str]]] = {}
         """By namespace: for each disruption budget, the names of the victims that its status may not count yet."""
@@ -145,6 +148,33 @@ class Cache:
         """As the engine has it, which may be ahead of the server."""
         known = self.engine.core.pod(pod.key)
         return "" if known is None else known.status.nominated_node_name
+
+    def entity_of(self, pod: Pod) -> EntityKey:
+        """What gets a cycle for the pod: itself, or the root above its group."""
+        return pod.entity_key if pod.group_key is None else self.gangs.root(pod.group_key)
+
+    def waiting(self, entity: EntityKey) -> list[Pod]:
+        """The pods of an entity that have no node."""
+        if isinstance(pod := self.objects.get(key_of(entity)), Pod):
+            return [] if pod.node_name else [pod]
+        return self.gangs.waiting(entity)
+
+    def avoided_nodes(self, entity_uid: str) -> frozenset[str]:
+        return self._avoided.get(entity_uid, frozenset())
+
+    def avoid_nodes(self, entity: EntityKey, uid: str, nodes: frozenset[str]) -> None:
+        """Replace the nodes that the entity avoids. The engine sees them as node affinity, which its caches heed."""
+        if nodes:
+            self._avoided[uid] = nodes
+        elif self._avoided.pop(uid, None) is None:
+            return
+        for pod in self.waiting(entity):
+            self._deliver(pod)
+
+    def _off_avoided_nodes(self, pod: Pod) -> Pod:
+        entity = self.refs.get(key_of(self.entity_of(pod)))
+        nodes = self.avoided_nodes(entity.uid) if entity else None
+        return evolve(pod, spec=kept_off(pod.spec, nodes)) if nodes else pod
 
     def retry_waiting(self) -> None:
         pods = (obj for obj in self.objects.values() if isinstance(obj, Pod) and not obj.node_name)
@@ -243,6 +273,8 @@ class Cache:
             return
         elif pod.uid in self._nominations:
             pod = pod.with_status(evolve(pod.status, nominated_node_name=self._nominations[pod.uid]))
+        if self._avoided and not pod.node_name:
+            pod = self._off_avoided_nodes(pod)
         if (condition := self._victims.get(pod.uid)) is not None and not pod.deleting:
             status = evolve(pod.status, conditions=replace_condition(pod.status.conditions, condition))
             pod = evolve(pod, deletion_timestamp=condition.last_transition_time, status=status)

@@ -2,30 +2,37 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Callable
+from enum import Enum, auto
 from functools import partial
 from typing import NamedTuple
 
 from attrs import define, field
 
-from gangsched.engine.model.decisions import RecordEvent, event_note
+from gangsched.engine.model.decisions import RecordEvent
 from gangsched.live import writes
 from gangsched.live.cache import Cache, key_of
 from gangsched.live.client import ApiError, Tell
-from gangsched.live.clock import Timers
+from gangsched.live.guard import MAX_PREEMPTIONS, EvictionGuard
 from gangsched.live.metrics import Metrics
 from gangsched.live.resources import Key, Ref
+from gangsched.live.setbacks import Reason, Setbacks
 from gangsched.live.status import StatusWriter
 from gangsched.live.writer import Lane, Request, Withdrawn, Writer
-from gangsched_framework.objects import Condition, EntityKey
+from gangsched_framework.objects import Condition, EntityKey, Pod
 
-MAX_PREEMPTIONS = 3
-"""How often a pod or group may evict without one of its pods being bound in between."""
-_FIRST_PAUSE, _LONGEST_PAUSE = 10, 640
-"""Seconds for which a refused victim is spared, or a preemptor whose binding is refused evicts nobody."""
 _ATTEMPTS_ONCE_BEGUN = 15
 """They take about 40 seconds. To give up on a later victim would waste the earlier ones."""
+
+
+class Stage(Enum):
+    """How far a preemption has come."""
+
+    NOTHING_DELETED = auto()
+    """To give it up costs nothing, and it does not count towards the limit."""
+    DELETING = auto()
+    """A pod may have been deleted, even if no answer said so. The preemptor keeps its nominations."""
+    DONE = auto()
 
 
 class Victim(NamedTuple):
@@ -42,28 +49,12 @@ class Preemption:
     by_uid: str
     victims: list[Victim]
     nominations: dict[Ref, str]
+    stage: Stage = Stage.NOTHING_DELETED
     withdrawn: str | None = None
-    began: bool = False
-    """A pod may have been deleted, even if no answer said so."""
+    """Why no further request may be sent. The main thread sets it in any stage."""
     evicted: list[Victim] = field(factory=list)
-    refused: dict[Ref, ApiError] = field(factory=dict)
-
-
-@define(eq=False)
-class EvictionGuard:
-    """The ``guard`` of DefaultPreemption. All keys are uids."""
-
-    preemptions: Counter[str]
-    spared: set[str] = field(factory=set)
-    held_back: dict[str, str] = field(factory=dict)
-
-    def protected(self) -> set[str]:
-        return self.spared
-
-    def refusal(self, preemptor_uid: str) -> str:
-        if self.preemptions[preemptor_uid] >= MAX_PREEMPTIONS:
-            return f"it has evicted pods {MAX_PREEMPTIONS} times without starting, which is the limit"
-        return self.held_back.get(preemptor_uid, "")
+    refused_victims: dict[Ref, ApiError] = field(factory=dict)
+    refused_nodes: dict[str, ApiError] = field(factory=dict)
 
 
 @define(eq=False)
@@ -73,20 +64,19 @@ class Evictor:
     _cache: Cache
     _writer: Writer
     _status: StatusWriter
-    _timers: Timers
+    _setbacks: Setbacks
     _guard: EvictionGuard
     _metrics: Metrics
     _tell: Tell
     _clear_nomination: Callable[[Ref], None]
     _open: list[Preemption] = field(init=False, factory=list)
-    _pauses: dict[str, int] = field(init=False, factory=dict)
+    _emptied: dict[str, tuple[EntityKey, set[object]]] = field(init=False, factory=dict)
+    """By uid, each preemptor that has not started, with the ``_place`` of each of its victims."""
 
     def start(self, plan: Preemption) -> None:
         guard = self._guard
-        if guard.refusal(plan.by_uid) or any(victim.pod.uid in guard.spared for victim in plan.victims):
-            self._tell(
-                f"warning: a plugin's preemption is skipped: {plan.by} is at its limit or names a refused victim"
-            )
+        if guard.refusal(plan.by_uid) or not guard.protected().isdisjoint(each.pod.uid for each in plan.victims):
+            self._tell(f"warning: a plugin's preemption is skipped: {plan.by} is at its limit or names a spared victim")
             return
         # The engine shows the victims of open preemptions as terminating, so this one may count on them.
         nodes = set(plan.nominations.values())
@@ -94,7 +84,9 @@ class Evictor:
         self._open.append(plan)
         guard.preemptions[plan.by_uid] += 1
         self._metrics.preemption_attempts.inc()
+        _, places = self._emptied.setdefault(plan.by_uid, (plan.by, set()))
         for victim in plan.victims:
+            places.add(_place(self._cache.objects[victim.pod.key]))
             self._cache.assume_evicted(victim.pod, victim.condition)
         self._writer.submit(Lane.EVICTION, partial(self._evict, plan, others), partial(self._answered, plan))
 
@@ -108,79 +100,103 @@ class Evictor:
     def forget(self, uid: str) -> None:
         """The pod or group is gone, or has started."""
         self._guard.preemptions.pop(uid, None)
-        self._pauses.pop(uid, None)
+        self._emptied.pop(uid, None)
+
+    def note_arrival(self, pod: Pod) -> None:
+        """Someone else has put the pod on a node. If it replaces a victim there, that eviction was in vain."""
+        if pod.owner is None or pod.uid in self._guard.returning:
+            return
+        for preemptor, places in self._emptied.values():
+            if _place(pod) in places:
+                self._setbacks.spare_controller(preemptor, pod)
+                return
 
     def _evict(self, plan: Preemption, others: list[Victim], request: Request) -> None:
-        """Runs in a writer's thread. Raises ApiError if the plan is withdrawn, or the preemptor could not be bound."""
+        """Runs in a writer's thread. Raises ApiError if the plan is withdrawn, or a binding could not be tried."""
         request = partial(request, objection=lambda: plan.withdrawn)
-
-        def evicts(victim: Victim, dry_run: bool) -> bool:
-            send = partial(request, attempts=_ATTEMPTS_ONCE_BEGUN) if plan.evicted else request
-            try:
-                writes.evict(victim.pod, self._status.manifest(victim.condition), send, dry_run)
-            except Withdrawn:
-                raise
-            except ApiError as error:
-                plan.refused[victim.pod] = error
-            return victim.pod not in plan.refused
-
         for victim in (*plan.victims, *others):
-            evicts(victim, dry_run=True)
-        if plan.refused:
+            self._send_eviction(plan, victim, request, dry_run=True)
+        if plan.refused_victims:
             return
         for pod, node in plan.nominations.items():
-            writes.bind(pod, node, request, dryRun="All")
+            try:
+                writes.bind(pod, node, request, dryRun="All")
+            except ApiError as error:
+                if not writes.is_refusal(error):
+                    raise
+                plan.refused_nodes[node] = error
+        if plan.refused_nodes:
+            return
         for victim in plan.victims:
-            plan.began = True
-            if not evicts(victim, dry_run=False):
-                plan.began = bool(plan.evicted) or not 400 <= plan.refused[victim.pod].code < 500
+            send = partial(request, attempts=_ATTEMPTS_ONCE_BEGUN) if plan.evicted else request
+            plan.stage = Stage.DELETING
+            if failure := self._send_eviction(plan, victim, send, dry_run=False):
+                if not plan.evicted and 400 <= failure.code < 500:  # only such an answer proves that it had no effect
+                    plan.stage = Stage.NOTHING_DELETED
                 return
             plan.evicted.append(victim)
+        plan.stage = Stage.DONE
+
+    def _send_eviction(self, plan: Preemption, victim: Victim, request: Request, dry_run: bool) -> ApiError | None:
+        try:
+            writes.evict(victim.pod, self._status.manifest(victim.condition), request, dry_run)
+        except Withdrawn:
+            raise
+        except ApiError as error:
+            plan.refused_victims[victim.pod] = error
+        return plan.refused_victims.get(victim.pod)
 
     def _answered(self, plan: Preemption, error: ApiError | None) -> None:
-        guard, evicted = self._guard, plan.victims if self._writer.dry_run else plan.evicted
         self._open.remove(plan)
-        for victim in evicted:
+        if self._writer.dry_run:
+            plan.stage, plan.evicted = Stage.DONE, plan.victims
+        self._report_victims(plan)
+        self._count_towards_limit(plan)
+        if plan.stage is not Stage.DONE:
+            self._change_plan(plan, error)
+            self._revert(plan)
+
+    def _report_victims(self, plan: Preemption) -> None:
+        for victim in plan.evicted:
             self._status.event(victim.pod, victim.event)
             self._status.forget(victim.pod.uid)
-        if evicted:
+        if plan.evicted:
             verb = "would evict" if self._writer.dry_run else "has evicted"
-            self._tell(f"{plan.by} {verb} {len(evicted)} of {len(plan.victims)} victims")
-            self._metrics.preemption_victims.observe(len(evicted))
-        elif not plan.began and plan.by_uid in guard.preemptions:
-            guard.preemptions[plan.by_uid] -= 1
-        if guard.preemptions[plan.by_uid] >= MAX_PREEMPTIONS:
+            self._tell(f"{plan.by} {verb} {len(plan.evicted)} of {len(plan.victims)} victims")
+            self._metrics.preemption_victims.observe(len(plan.evicted))
+
+    def _count_towards_limit(self, plan: Preemption) -> None:
+        """``start`` has counted the preemption already, so that the limit also holds while it is open."""
+        preemptions = self._guard.preemptions
+        if plan.stage is Stage.NOTHING_DELETED and plan.by_uid in preemptions:
+            preemptions[plan.by_uid] -= 1
+        if preemptions[plan.by_uid] >= MAX_PREEMPTIONS:
             self._metrics.preemption_limits.inc()
-            self._warn(plan, "PreemptionLimit", f"{plan.by} has reached the limit of {MAX_PREEMPTIONS} preemptions")
-        if len(evicted) == len(plan.victims):
-            return
-        for pod, refusal in plan.refused.items():
-            self._warn(plan, "FailedPreemption", f"cannot evict {pod.key.name}: {refusal}")
-            guard.spared.add(pod.uid)
-            self._expire_later(pod.uid)
-        if error is not None:
-            self._warn(plan, "FailedPreemption", f"a preemption is cancelled: {plan.by}: {error}")
-            if not isinstance(error, Withdrawn):
-                guard.held_back[plan.by_uid] = f"its binding would be refused: {error}"
-                self._expire_later(plan.by_uid)
-        for victim in plan.victims[len(evicted) :]:
+            note = f"{plan.by} has reached the limit of {MAX_PREEMPTIONS} preemptions"
+            self._setbacks.report(plan.by, Reason.LIMIT, note)
+
+    def _change_plan(self, plan: Preemption, error: ApiError | None) -> None:
+        setbacks = self._setbacks
+        if plan.refused_victims:
+            victim, refusal = next(iter(plan.refused_victims.items()))
+            setbacks.spare_victims(plan.by, plan.refused_victims, f"cannot evict {victim.key.name}: {refusal}")
+        elif plan.refused_nodes:
+            cause = f"its binding would be refused: {next(iter(plan.refused_nodes.values()))}"
+            setbacks.avoid_nodes(plan.by, plan.refused_nodes, Reason.PREEMPTION, cause)
+        elif isinstance(error, Withdrawn):  # the engine has seen the cause, and plans without it
+            setbacks.report(plan.by, Reason.PREEMPTION, f"a preemption is cancelled: {plan.by}: {error}")
+        else:
+            setbacks.hold_back(plan.by, plan.by_uid, f"its binding would fail: {error}")
+
+    def _revert(self, plan: Preemption) -> None:
+        for victim in plan.victims[len(plan.evicted) :]:
             self._cache.assume_evicted(victim.pod, None)
-        for pod in () if plan.began else plan.nominations:
-            self._clear_nomination(pod)
+        if plan.stage is Stage.NOTHING_DELETED:
+            for pod in plan.nominations:
+                self._clear_nomination(pod)
         self._cache.retry_waiting()  # no deletion will wake those who counted on these victims
 
-    def _warn(self, plan: Preemption, reason: str, note: str) -> None:
-        """The operator reads the log, and the job's owner the events of its first pod."""
-        self._tell(f"warning: {note}")
-        if pod := next(filter(self._cache.is_current, plan.nominations), None):
-            self._status.event(pod, RecordEvent("Warning", reason, pod.key.name, event_note(note)))
 
-    def _expire_later(self, uid: str) -> None:
-        def expire() -> None:
-            self._guard.spared.discard(uid)
-            self._guard.held_back.pop(uid, None)
-            self._cache.retry_waiting()
-
-        pause = self._pauses.get(uid, _FIRST_PAUSE)
-        self._pauses[uid] = min(2 * pause, _LONGEST_PAUSE)
-        self._timers.after(pause, expire)
+def _place(pod: Pod) -> object:
+    """It is equal for a pod and its replacement on the same node."""
+    return pod.namespace, pod.owner, pod.node_name

@@ -30,12 +30,15 @@ from gangsched.live.binder import Binder
 from gangsched.live.cache import Cache, key_of
 from gangsched.live.claims import ClaimBinder
 from gangsched.live.clock import Clock, Timers
-from gangsched.live.evictor import EvictionGuard, Evictor, Preemption, Victim
+from gangsched.live.evictor import Evictor, Preemption, Victim
+from gangsched.live.guard import EvictionGuard, comes_straight_back
 from gangsched.live.nodes import loss, negative, sharing_warnings
+from gangsched.live.nominations import Nominations
 from gangsched.live.profile import with_args
 from gangsched.live.reflector import Change
 from gangsched.live.replica_groups import is_on_server
 from gangsched.live.resources import Key, Ref, Resource
+from gangsched.live.setbacks import Setbacks
 from gangsched.live.setup import Setup
 from gangsched.live.stalls import Stalls
 from gangsched.live.status import StatusWriter
@@ -56,7 +59,7 @@ class LiveHost:
 
     def __init__(self, setup: Setup, writer: Writer, clock: Clock, stale: Callable[[], Sequence[Resource]]) -> None:
         self._setup, self._writer, self._clock = setup, writer, clock
-        guard = EvictionGuard(setup.preemptions)
+        self._guard = guard = EvictionGuard(setup.preemptions)
         engine = Engine(with_args(setup.config, "DefaultPreemption", guard=guard), plugins=setup.plugins)
         engine.host.controllers.enabled = False
         self._decoder = Decoder(Defaults(start=clock.timestamp(0)), strict=False)
@@ -67,8 +70,12 @@ class LiveHost:
         cache, timers, tell = self._cache, Timers(clock), setup.tell
         self._status = StatusWriter(writer, clock, timers, setup, cache.is_current)
         self._timers, self._claims = timers, ClaimBinder(cache, writer, clock, seconds * SECOND, stale)
-        self._binder = Binder(cache, writer, self._claims, timers, tell, self._answer)
-        self._evictor = Evictor(cache, writer, self._status, timers, guard, setup.metrics, tell, self._clear_nomination)
+        self._setbacks = setbacks = Setbacks(cache, guard, self._status, timers, tell)
+        self._binder = Binder(cache, writer, self._claims, timers, setbacks, tell, self._answer)
+        self._evictor = Evictor(
+            cache, writer, self._status, setbacks, guard, setup.metrics, tell, self._clear_nomination
+        )
+        self._nominations = Nominations(cache, guard, setbacks, self._clear_nomination)
         self._stalls = Stalls(setup, cache, self._binder, self._status, self._clear_nomination)
         self._unheeded = Unheeded(setup, cache)
         self._tried: set[EntityKey] = set()
@@ -87,6 +94,7 @@ class LiveHost:
     def load(self, changes: Iterable[Change]) -> None:
         for change in changes:
             self._cache.apply(change)
+            self._guard_if_returning(self._cache.objects.get(change.ref.key))
             self._setup.health.report("listing the cluster")
         for warning in sharing_warnings(self._cache.objects.values(), self._setup.node_selector, self._setup.name):
             self._setup.tell(f"warning: {warning}")
@@ -99,6 +107,7 @@ class LiveHost:
         old, assumed_on = cache.objects.get(ref.key), cache.assumed.get(ref.uid)
         cache.apply(change)
         new = cache.objects.get(ref.key)
+        self._guard_if_returning(new)
         if isinstance(old, Node):
             if reason := loss(old, new):
                 self._evictor.withdraw(ref.key, reason)
@@ -111,12 +120,19 @@ class LiveHost:
         elif isinstance(new, Pod) and new.node_name not in ("", assumed_on, old and old.node_name):
             if self._binder.heading_for(new.node_name):
                 self._contested.add(new.node_name)
+            self._evictor.note_arrival(new)
         self._recheck_minimum(old, new)
         if deleted:
             self._status.forget(ref.uid)
             self._evictor.forget(ref.uid)
+            self._setbacks.forget(ref.uid)
+            self._guard.returning.discard(ref.uid)
         if not isinstance(new, Pod) or new.terminal or (new.group_key and not new.node_name):
             self._tried_first.clear()
+
+    def _guard_if_returning(self, obj: object) -> None:
+        if self._setup.allow_preemption and isinstance(obj, Pod) and comes_straight_back(obj, self._setup.name):
+            self._guard.returning.add(obj.uid)
 
     def _recheck_minimum(self, old: object, new: Any) -> None:
         if isinstance(old, PodGroup | CompositePodGroup) and (new is None or new.required > old.required):
@@ -149,12 +165,20 @@ class LiveHost:
         for root in self._cache.gangs.incomplete():  # before any other pod can take the room that they need
             if root not in self._tried_first:
                 self._tried_first.add(root)
-                self._cycle(root, out_of_turn=True)
+                self._complete(root)
         # An idle queue pops from its backoff, so without this limit of one attempt a second a gang could spin.
         while (head := core.peek()) is not None and head not in self._tried and self._cycle(head):
             if self._clock.now() > now + _SLICE:
                 return True
         return False
+
+    def _complete(self, gang: EntityKey) -> None:
+        """Place the rest of a partly bound gang. A node that has refused it is still better than none."""
+        cache = self._cache
+        self._cycle(gang, out_of_turn=True)
+        unplaced = any(pod.uid not in cache.assumed and not cache.nominated_node(pod) for pod in cache.waiting(gang))
+        if unplaced and self._setbacks.return_to_refusing_nodes(gang):
+            self._cycle(gang, out_of_turn=True)
 
     def _withdraw_from_full_nodes(self) -> None:
         while self._contested:
@@ -249,6 +273,8 @@ class LiveHost:
 
     def _report_stalls(self) -> None:
         self._stalls.report()
+        if self._setup.allow_preemption:
+            self._nominations.check()
         self._timers.after(_REPORT_SECONDS, self._report_stalls)
 
     def _count(self, result: str, began: int) -> None:
@@ -259,6 +285,7 @@ class LiveHost:
         self._count("scheduled" if failure is None else "error", began)
         if failure is None:
             self._evictor.forget(entity_uid)
+            self._setbacks.forget(entity_uid)
             decisions: Sequence[Decision] = [self._core.bound(bind.pod, bind.uid)]
         else:
             self._tried_first.clear()

@@ -5,13 +5,16 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Iterator, Sequence
 
+from attrs import evolve
+
 from gangsched.manifests.names import LABEL_VALUE, require_qualified
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.objects import Node, Pod
-from gangsched_framework.pod_spec import Requirement
+from gangsched_framework.pod_spec import NodeAffinity, NodeSelectorTerm, PodSpec, Requirement
 from gangsched_framework.resources import Resources
 
 _TERM = re.compile(r"!\s*([\w./-]+)|([\w./-]+)(?:\s*(==?|!=)\s*([\w.-]*)|\s+(in|notin)\s*\(([^()]+)\))?")
+_KUBELET_DOWN = ("node.kubernetes.io/unreachable", "node.kubernetes.io/not-ready")
 _OPERATORS = {"=": "In", "==": "In", "in": "In", "!=": "NotIn", "notin": "NotIn"}
 
 
@@ -77,6 +80,23 @@ def loss(old: Node, new: Node | None) -> str | None:
     if old.labels != new.labels or negative(new.allocatable.plus(old.allocatable, -1)):
         return f"node {old.name} changed its labels or lost resources"
     return None
+
+
+def is_unreachable(node: Node) -> bool:
+    """Whether the node controller has found that its kubelet does not work, so that no pod there can end."""
+    return any(taint.key in _KUBELET_DOWN for taint in node.taints)
+
+
+def kept_off(spec: PodSpec, nodes: Collection[str]) -> PodSpec:
+    """The spec with a node affinity that also rules out these nodes."""
+    elsewhere = tuple(Requirement("metadata.name", "NotIn", (name,)) for name in sorted(nodes))
+    affinity = spec.node_affinity or NodeAffinity()
+    if affinity.required is None:
+        terms = [NodeSelectorTerm(match_fields=elsewhere)]
+    else:  # an empty term matches no node, and must not come to match one
+        usable = (term for term in affinity.required if term.match_expressions or term.match_fields)
+        terms = [evolve(term, match_fields=(*term.match_fields, *elsewhere)) for term in usable]
+    return evolve(spec, node_affinity=evolve(affinity, required=tuple(terms)))
 
 
 def negative(amounts: Resources) -> list[str]:

@@ -19,7 +19,6 @@ from gangsched.manifests.pods import UNREADABLE_GROUP
 from gangsched_framework.objects import EntityKey, Pod
 
 _GROUP_KINDS = ("Workload", "PodGroup")
-_REPORT_AFTER_GRACE = 60 * SECOND
 _KEEP_NOMINATION = 15 * SECOND
 """A Job replaces a failed pod after 10 seconds, and its gang should not have to evict again then."""
 
@@ -46,7 +45,6 @@ class Stalls:
         self._report_incomplete_gangs()
         held += self._report_waiting()
         self._expire_nominations(held)
-        self._report_stuck_victims()
 
     def _why_no_group(self, group: EntityKey, pod: Pod) -> str:
         if pod.group_name == UNREADABLE_GROUP:
@@ -105,19 +103,6 @@ class Stalls:
             for pod in expired:
                 self._clear_nomination(cache.refs[Key("Pod", pod.key)])
             cache.retry_waiting()
-
-    def _report_stuck_victims(self) -> None:
-        """As in kube-scheduler, a preemptor waits for its victims, even if a finalizer or a dead kubelet keeps one."""
-        if not self._setup.allow_preemption:
-            return
-        cache, now = self._cache, self._cache.engine.now
-        pods = [obj for obj in cache.objects.values() if isinstance(obj, Pod)]
-        late = (pod for pod in pods if (end := pod.deletion_timestamp) is not None and now > end + _REPORT_AFTER_GRACE)
-        stuck = {pod.node_name: pod.key for pod in late if pod.node_name and not pod.terminal}
-        for pod in pods if stuck else ():
-            if not pod.node_name and (node := cache.nominated_node(pod)) in stuck:
-                note = f"pod {stuck[node]} on the nominated node {node} is still terminating"
-                self._event(pod, "PreemptionStalled", f"{note} long after its grace period")
 
     def _event(self, pod: Pod, reason: str, note: str) -> None:
         event = RecordEvent("Warning", reason, pod.key, event_note(note))

@@ -23,6 +23,11 @@ def bind(pod: Ref, node: str, request: Request, **options: Any) -> None:
     request("POST", f"{pod.path}/binding", binding | {"target": {"kind": "Node", "name": node}}, **options)
 
 
+def is_refusal(error: ApiError) -> bool:
+    """Whether the server has judged this binding, so that one to another node may succeed."""
+    return not error.transient and error.code != 401
+
+
 def node_of(pod: Ref, request: Request) -> str:
     """Where the server has the pod; '' if it waits or is gone."""
     current = _read(pod, partial(request, attempts=1))

@@ -1,17 +1,18 @@
 """One seed of the fault test: random gangs and faults, with the test as kubelet and as controller."""
 
 import copy
+import itertools
 import json
 import multiprocessing
 import os
 import random
 import re
 import time
-from collections import Counter
+from collections import Counter, defaultdict
 from pathlib import Path
 
 from gangsched.cli.main import main
-from gangsched.live import cache, client, evictor
+from gangsched.live import cache, client, setbacks
 from tests.claim_manifests import node
 from tests.scheduler.live.control_plane import LEASES, PODS
 from tests.scheduler.live.objects import COSCHEDULING, VOLCANO, job, pod
@@ -24,7 +25,7 @@ _PROCESSES.set_forkserver_preload([__name__, "gangsched.cli.live", "gangsched.li
 
 def _schedule(kubeconfig, log):
     """The real command, with shorter timers."""
-    client.WATCH_SECONDS, client.WATCH_GRACE, evictor._FIRST_PAUSE = 3, 2, 1
+    client.WATCH_SECONDS, client.WATCH_GRACE, setbacks._FIRST_PAUSE = 3, 2, 1
     cache._COMPACT_AFTER = 0
     for stream in (1, 2):
         os.dup2(os.open(log, os.O_WRONLY | os.O_APPEND), stream)
@@ -32,20 +33,26 @@ def _schedule(kubeconfig, log):
 
 
 class FaultRun:
-    """A job is a gang, or a loose pod as a gang of one. Pod names are ``JOB-N``, and a node has 4 CPUs."""
+    """A job is a gang, or a loose pod as a gang of one. Pod names are ``JOB-N``, and a node has 4 CPUs.
+
+    Every second node runs a DaemonSet's pod of priority 0. A node that is unreachable or refuses bindings stays so.
+    """
 
     def __init__(self, plane, seed):
         self.plane, self.random, self._per_request = plane, random.Random(seed), random.Random(seed)
         self.jobs, self.nodes, self.pods, self._grace = {}, [], {}, {}
         self.counts, self.disrupted, self.outage, self.kill_at = Counter(), set(), None, None
-        self.victims_of_one_round_each = 0
+        self.victims_of_one_round_each, self._node_numbers = 0, itertools.count()
+        self.daemons, self.unreachable, self.refusing = {}, set(), set()
+        self._aimed_at = defaultdict(set)
+        """By node, the jobs that sent a binding for it."""
         self.proxy = FaultyProxy(plane, self._fault)
         self.log = plane.folder / f"seed-{seed}.log"
         self.log.touch()
         config = json.loads(Path(plane.kubeconfig("admin")).read_text())
         config["clusters"][0]["cluster"] = {"server": f"http://127.0.0.1:{self.proxy.server_port}"}
         Path(plane.kubeconfig("proxy")).write_text(json.dumps(config))
-        for _ in range(6):
+        for _ in range(8):
             self._add_node()
         for _ in range(8):
             self._submit("", self.random.choice([1, 1, 2]))
@@ -61,18 +68,47 @@ class FaultRun:
         pick = self.random.choice
         target = pick(["binding", "-1/binding", "DELETE", "/pods/", "/pods/", "status|events", "watch=", "."])
         self.outage = target, pick([429, 500, 503, "lost"]), 0.2 if target == "." else pick([0.5, 1])
-        match pick(["hang", "hang", "node", "node", "kill", *["none"] * 5]):
+        match pick(["hang", "hang", "node", "unreachable", "refusing", "kill", "kill", *["none"] * 3]):
             case "hang":
                 self.proxy.hang(pick(["pods", "nodes", "podgroups"]))
             case "node":
-                self.plane.delete(f"/api/v1/nodes/{self.nodes.pop(self.random.randrange(len(self.nodes)))}")
-                self.counts["node deletions"] += 1
-                self._add_node()
+                self.nodes.remove(name := self._lose_node("node deletions"))
+                self.plane.delete(f"/api/v1/nodes/{name}")
+            case "unreachable":
+                self.unreachable.add(name := self._lose_node("unreachable nodes"))
+                taints = [{"key": "node.kubernetes.io/unreachable", "effect": "NoSchedule"}]
+                self.plane.admin.request("PATCH", f"/api/v1/nodes/{name}", {"spec": {"taints": taints}})
+            case "refusing":
+                self.refusing.add(self._lose_node("refusing nodes"))
             case "kill":
                 self.kill_at = pick(["-1/binding", "DELETE", "status"])
         if len(self.jobs) > 10:
             self._finish(pick(list(self.jobs)[8:]))
         self._submit(pick(["middle", "high"]), pick([1, 2, 3]))
+
+    def _lose_node(self, how):
+        """A working node, for which a new one is added. Gangs that are being bound may lose their room with it."""
+        name = self.random.choice(self._working())
+        self.counts[how] += 1
+        self.pods = self._list()
+        self.disrupted.update(job for job, (_, size, *_) in self.jobs.items() if 0 < self.bound(job) < size)
+        self._add_node()
+        return name
+
+    def _working(self):
+        return [name for name in self.nodes if name not in self.unreachable | self.refusing]
+
+    def _list(self):
+        pods = self.plane.items(PODS)
+        for name in self.daemons.values():
+            assert "deletionTimestamp" not in pods.pop(name)["metadata"], f"{name} of the DaemonSet was evicted"
+        return pods
+
+    def in_part(self):
+        """The gangs that are bound in part, although they have lost neither a member nor a node."""
+        lost = {job for node, jobs in self._aimed_at.items() if node not in self._working() for job in jobs}
+        partial = {name for name, (_, size, *_) in self.jobs.items() if 0 < self.bound(name) < size}
+        return partial - self.disrupted - lost
 
     def _finish(self, name):
         del self.jobs[name]
@@ -87,7 +123,7 @@ class FaultRun:
             assert self.scheduler.exitcode in (-9, 2)  # 2: it could not read the cluster at its start
             self.plane.delete(LEASES)  # else most faults would pass while the Lease expires
             self._start()
-        self.pods = self.plane.items(PODS)
+        self.pods = self._list()
         assert min(self._free().values()) >= 0, f"a node is overcommitted: {self._free()}"
         for name, each in list(self.pods.items()):
             if each["spec"].get("nodeName") not in (None, *self.nodes) or "deletionTimestamp" in each["metadata"]:
@@ -96,7 +132,7 @@ class FaultRun:
                     self._grace[name] = len(self._grace) % 4
                     self.counts["evictions"] += "deletionTimestamp" in each["metadata"]
                 self._grace[name] -= 1
-                if self._grace[name] < 0:
+                if self._grace[name] < 0 and each["spec"].get("nodeName") not in self.unreachable:
                     self._remove(name)
         for name, (template, size, _, _) in self.jobs.items():
             for _ in range(size - len(self._members(name))):
@@ -108,10 +144,12 @@ class FaultRun:
 
     def unsettled(self):
         """The pods that are leaving, and the jobs that wait although they fit, if need be by preemption."""
-        found, log = [name for name in self.pods if name in self._grace], self.log.read_text()
+        log = self.log.read_text()
+        leaving = (name for name in self.pods if name in self._grace)
+        found = [name for name in leaving if self.pods[name]["spec"].get("nodeName") not in self.unreachable]
         for name, (_, size, cpu, priority) in self.jobs.items():
             free = self._free(0 if re.search(rf"/{name}(-\w+)? has reached the limit", log) else priority)
-            if 0 < size - self.bound(name) <= sum(amount // cpu for amount in free.values()):
+            if 0 < size - self.bound(name) <= sum(free[node] // cpu for node in self._working()):
                 found.append(name)
         return found
 
@@ -137,14 +175,20 @@ class FaultRun:
         return [each for key, each in self.pods.items() if key.startswith(f"{name}-") and key not in self._grace]
 
     def _free(self, lowest_priority=0):
-        free = dict.fromkeys(self.nodes, 4)
+        free = {node: 3.5 if node in self.daemons else 4 for node in self.nodes}
         for name, each in self.pods.items():
             _, _, cpu, priority = self.jobs[name.split("-")[0]]
             if (on := each["spec"].get("nodeName")) in free and priority >= lowest_priority:
                 free[on] -= cpu
         return free
 
-    def _fault(self, method, path):
+    def _fault(self, method, path, body):
+        if "/binding" in path:
+            binding = json.loads(body)
+            if "dryRun" not in path:
+                self._aimed_at[binding["target"]["name"]].add(binding["metadata"]["name"].split("-")[0])
+            if binding["target"]["name"] in self.refusing:
+                return 422
         request, kill_at, outage = f"{method} {path}", self.kill_at, self.outage
         if kill_at and kill_at in request:
             self.kill_at = None
@@ -160,8 +204,15 @@ class FaultRun:
         self.scheduler = process
 
     def _add_node(self):
-        self.nodes.append(f"n{len(self.nodes) + self.counts['node deletions']}")
-        self.plane.create(node(self.nodes[-1], "a"))
+        number = next(self._node_numbers)
+        self.plane.create(node(name := f"n{number}", "a"))
+        self.nodes.append(name)
+        if number % 2:
+            daemon = pod(f"agent{number}", cpu="500m", nodeName=name, schedulerName="default-scheduler")
+            owner = {"apiVersion": "apps/v1", "kind": "DaemonSet", "name": "agent", "uid": "agent", "controller": True}
+            daemon["metadata"]["ownerReferences"] = [owner]
+            self.plane.create(daemon)
+            self.daemons[name] = daemon["metadata"]["name"]
 
     def _submit(self, priority, size):
         name, cpu, api = (

@@ -11,7 +11,7 @@ import urllib3
 
 
 class FaultyProxy(ThreadingHTTPServer):
-    """``fault(method, path)`` gives None, a status to answer with, or "lost" to drop the server's answer."""
+    """``fault(method, path, body)`` gives None, a status to answer with, or "lost" to drop the answer."""
 
     request_queue_size = 128
 
@@ -38,7 +38,7 @@ class _Handler(BaseHTTPRequestHandler):
     def forward(self):
         proxy, opened = self.server, time.monotonic()
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-        if fault := proxy.fault(self.command, self.path):
+        if fault := proxy.fault(self.command, self.path, body):
             proxy.injected[str(fault)] += 1
         if isinstance(fault, int):
             self.send_response(fault)

@@ -6,7 +6,7 @@ import pytest
 
 from gangsched import Engine, GangschedError, default_config
 from gangsched.live import cache, writer
-from gangsched.live.evictor import MAX_PREEMPTIONS
+from gangsched.live.guard import MAX_PREEMPTIONS
 from gangsched.live.nodes import parse_selector
 from gangsched.live.resources import WATCHED
 from gangsched.live.writer import Lane
@@ -240,7 +240,8 @@ def test_a_victim_that_never_ends_is_named_to_its_preemptor(size):
         live.put(live.get(name), metadata={"deletionTimestamp": live.timestamp(grace * 10**9)})
     live.settle(120)
     notes = [each.note for each in live.events if each.reason == "PreemptionStalled"]
-    assert notes == ["pod default/low-1 on the nominated node n1 is still terminating long after its grace period"]
+    cause = "pod default/low-1 on the nominated node n1 is still terminating long after its grace period"
+    assert [note.partition("changes its plan: ")[2] for note in notes] == [f"{cause}; it avoids node n1 for 10 s"]
 
 
 @pytest.mark.parametrize("gate", [False, True])

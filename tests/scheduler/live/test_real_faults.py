@@ -1,4 +1,6 @@
-"""Gangs and preemption under kills, 429s, 5xx, lost answers, hung watches and node deletions.
+"""Gangs and preemption under kills, 429s, 5xx, lost answers, hung watches, DaemonSets and lost nodes.
+
+A node is lost by being deleted, by becoming unreachable, or by refusing every binding.
 
 A seed fixes the jobs and the order of the faults, but not their timing. ``GANGSCHED_FAULT_SEEDS=50`` runs more.
 """
@@ -9,7 +11,7 @@ from contextlib import ExitStack, closing
 
 import pytest
 
-from gangsched.live.evictor import MAX_PREEMPTIONS
+from gangsched.live.guard import MAX_PREEMPTIONS
 from tests.scheduler.live.control_plane import eventually
 from tests.scheduler.live.faults import FaultRun
 
@@ -34,5 +36,4 @@ def test_once_the_faults_stop_every_gang_that_fits_is_whole(servers, seed):
     assert "Traceback" not in run.log.read_text()
     assert run.most_preemptions_in_a_row() <= MAX_PREEMPTIONS
     assert run.counts["evictions"] <= MAX_PREEMPTIONS * run.victims_of_one_round_each
-    in_part = {name for name, (_, size, *_) in run.jobs.items() if 0 < run.bound(name) < size}
-    assert in_part <= run.disrupted or run.counts["node deletions"] or run.counts["kills"]
+    assert not run.in_part()

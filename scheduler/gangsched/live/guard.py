@@ -1,0 +1,58 @@
+"""Whom DefaultPreemption must not evict in a real cluster, and who may evict nobody."""
+
+from __future__ import annotations
+
+from collections import Counter
+
+from attrs import define, field
+
+from gangsched_framework.objects import Pod
+from gangsched_framework.pod_spec import Requirement
+
+MAX_PREEMPTIONS = 3
+"""How often a pod or group may evict without one of its pods being bound in between."""
+_HOSTNAME = "kubernetes.io/hostname"
+
+
+@define(eq=False)
+class EvictionGuard:
+    """The ``guard`` of DefaultPreemption. All keys are uids."""
+
+    preemptions: Counter[str]
+    refused: set[str] = field(factory=set)
+    """Pods that the server would not delete."""
+    returning: set[str] = field(factory=set)
+    """Pods that another scheduler would put straight back. It does not wait for our nominations."""
+    stuck: set[str] = field(factory=set)
+    """Pods that may never end: their node is unreachable, or they are long past their grace period."""
+    held_back: dict[str, str] = field(factory=dict)
+    """Preemptors that evict nobody for a while, each with the cause."""
+
+    def protected(self) -> set[str]:
+        return self.returning | self.refused | self.stuck if self.refused or self.stuck else self.returning
+
+    def refusal(self, preemptor_uid: str) -> str:
+        if self.preemptions[preemptor_uid] >= MAX_PREEMPTIONS:
+            return f"it has evicted pods {MAX_PREEMPTIONS} times without starting, which is the limit"
+        return self.held_back.get(preemptor_uid, "")
+
+
+def comes_straight_back(pod: Pod, scheduler_name: str) -> bool:
+    """Whether the pod has a controller that would replace it on the same node."""
+    if pod.owner is None or pod.deleting:
+        return False
+    if pod.owner[0] == "DaemonSet":
+        return True
+    return pod.scheduler_name != scheduler_name and _fits_one_node_only(pod)
+
+
+def _fits_one_node_only(pod: Pod) -> bool:
+    def names_one_node(line: Requirement) -> bool:
+        return line.key in ("metadata.name", _HOSTNAME) and line.operator == "In" and len(line.values) == 1
+
+    if _HOSTNAME in (pod.spec.node_selector or {}):
+        return True
+    terms = pod.spec.node_affinity.required if pod.spec.node_affinity else None
+    if not terms or len(terms) > 1:
+        return False
+    return any(map(names_one_node, (*terms[0].match_fields, *terms[0].match_expressions)))
