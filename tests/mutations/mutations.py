@@ -539,14 +539,14 @@ MUTATIONS: tuple[Mutation, ...] = (
     _engine(
         "kube/podgroup_algorithm",
         "an abort goes on to the next child",
-        "if _stops(verdict) or (self._minimal and verdict.code is _SUCCESS):",
-        "if self._minimal and verdict.code is _SUCCESS:",
+        "if _stops(verdict) or (self._minimum_only and verdict.code is _SUCCESS):",
+        "if self._minimum_only and verdict.code is _SUCCESS:",
     ),
     _engine(
         "kube/podgroup_algorithm",
         "a leaf is not checked before its first pod",
-        "        if _stops(verdict):\n            result.status = _pre_check(verdict)\n            return result\n",
-        "",
+        "if _stops(verdict):\n            result.status = _rejected_before_first_pod",
+        "if False:\n            result.status = _rejected_before_first_pod",
     ),
     _engine(
         "kube/podgroup_algorithm",
@@ -651,7 +651,7 @@ MUTATIONS: tuple[Mutation, ...] = (
     _engine(
         "kube/podgroup_algorithm",
         "the first pass fills a group beyond its minimum",
-        "while remaining and not (self._minimal and verdict.code is _SUCCESS):",
+        "while remaining and not (self._minimum_only and verdict.code is _SUCCESS):",
         "while remaining:",
     ),
     _engine(
@@ -700,15 +700,10 @@ MUTATIONS: tuple[Mutation, ...] = (
     _engine(
         "kube/requeue",
         "old rejectors stay",
-        "info.unschedulable_plugins, info.pending_plugins = told.unschedulable, told.pending",
-        "info.unschedulable_plugins |= told.unschedulable\n        info.pending_plugins = told.pending",
+        "info.unschedulable_plugins = described.unschedulable",
+        "info.unschedulable_plugins |= described.unschedulable",
     ),
-    _engine(
-        "kube/requeue",
-        "an assigned pod is requeued",
-        "        if current.node_name:\n            queue.done",
-        "        if False:\n            queue.done",
-    ),
+    _engine("kube/requeue", "an assigned pod is requeued", "if current.node_name:", "if False:"),
     _engine("placing/commit", "a bound pod keeps its nomination", "world.nominator.delete(pod)", "pass"),
     _engine("placing/commit", "a condition goes to pods of another status", " or last[0] is not old", ""),
     _engine(
@@ -720,7 +715,7 @@ MUTATIONS: tuple[Mutation, ...] = (
     _engine(
         "kube/requeue",
         "a gate met on the way back is missing from the verdict",
-        "if info.unschedulable_plugins is told.unschedulable:",
+        "if info.unschedulable_plugins is described.unschedulable:",
         "if True:",
     ),
     _engine("placing/commit", "a condition keeps the time of an equal failure", " or last[2] != now", ""),

@@ -189,7 +189,7 @@ def _retries(context: CycleContext, registry: Registry, skipper: RetrySkipper | 
 def _retry_skipper(
     handle: EngineHandle, settings: Settings, queue: SchedulingQueue, memo: Memo | None, outbox: Outbox
 ) -> RetrySkipper | None:
-    """None where retries cannot be foreseen: no memo, a changing order of children, asynchronous evictions."""
+    """None if the result of a retry cannot be predicted under these settings."""
     if memo is None or settings.groups.child_order not in ("name", "creation"):
         return None
     if settings.retry != "backoff" or handle.feature_gates.get("SchedulerAsyncPreemption", False):

@@ -1,4 +1,4 @@
-"""Which waiting pods hold a nomination: room promised to them on a node."""
+"""Tracks the nodes that waiting pods are nominated to. Upstream: the queue's ``nominator``."""
 
 from __future__ import annotations
 
@@ -15,36 +15,36 @@ from gangsched_framework.saved_state import State
 K = TypeVar("K")
 
 
-def _unheard(_node_name: str) -> None:
-    """Nobody follows."""
+def _ignore(_node_name: str) -> None:
+    """The default listener."""
 
 
 class Nominator:
-    """Pod -> nominated node. ``known`` is the engine's lister: ``namespace/name`` -> newest pod, or None.
+    """Implements ``gangsched_framework.handle.Nominations``.
 
-    ``changed`` is told the name of every node whose nominations change. ``priority`` gives the priority at which a pod
-    holds its nomination. Implements ``gangsched_framework.handle.Nominations``.
+    ``known`` looks up the newest pod by ``namespace/name``. ``changed`` is called with the name of each node whose
+    nominations change. ``priority`` gives the priority at which a pod holds its nomination.
     """
 
     def __init__(
         self,
         known: Callable[[str], Pod | None],
-        changed: Callable[[str], None] = _unheard,
+        changed: Callable[[str], None] = _ignore,
         priority: Callable[[Pod], int] = attrgetter("priority"),
     ) -> None:
         self._priority = priority
         self._known = known
         self._changed = changed
         self.node_of: dict[str, str] = {}
-        """UID -> node of every nomination, for reading."""
+        """The nominated node of each pod, by UID. Read only."""
         self._by_node: dict[str, dict[str, Pod]] = {}
         self._by_leaf: dict[EntityKey, dict[str, Pod]] = {}
         self._priorities: dict[int, int] = {}  # priority -> nominated pods
         self.highest = NO_PRIORITY
-        """The highest priority of them; every pod that is tried asks."""
+        """The highest priority of any nominated pod. It is cached because every attempt reads it."""
 
     def add(self, pod: Pod, node_name: str | None = None) -> None:
-        """Nominate a pod: to ``node_name`` ('' clears), or to what its status says when None.
+        """Nominate a pod to ``node_name``. ``''`` clears its nomination, and None takes the node from its status.
 
         Ignored for a pod that is gone or assigned.
         """
@@ -60,7 +60,7 @@ class Nominator:
         self._put(pod if priority == pod.priority else evolve(pod, priority=priority), node)
 
     def regroup(self, leaf: EntityKey) -> None:
-        """The group came, went or changed, and with it the priority at which its nominations hold."""
+        """Update the priority of a group's nominations after the group was added, changed or deleted."""
         for held in list(self.members(leaf)):
             pod = self._known(held.key)
             if pod is not None and not pod.deleting and self._priority(pod) != held.priority:
@@ -76,7 +76,7 @@ class Nominator:
         self._changed(node)
 
     def update(self, old: Pod, new: Pod) -> None:
-        """A pod changed: a nomination known in memory only is kept, else the new status counts."""
+        """Follow the pod's new status. A nomination that was never written to the status is kept."""
         if not self.node_of and not new.status.nominated_node_name:
             return
         kept = None
@@ -87,25 +87,28 @@ class Nominator:
         self.add(new, kept)
 
     def leave(self, pod: Pod) -> None:
-        """The pod is there still, but in no queue: what is known of it promises one place, at priority 0 [1.37]."""
+        """Reduce the nomination of a skipped pod, which still exists but is in no queue.
+
+        v1.37 then knows only the pod's identity, so the nomination holds one pod slot, at priority 0.
+        """
         node = self.node_of.get(pod.uid)
         if node is not None:
             self.delete(pod)
             self._put(Pod(pod.namespace, pod.name, pod.uid, group_name=pod.group_name), node)
 
     def delete(self, pod: Pod) -> None:
-        """The pod is gone, assigned or assumed: its nomination ends."""
+        """End the nomination of a pod that was deleted, assigned or assumed."""
         node = self.node_of.pop(pod.uid, None)
         if node is None:
             return
-        stood = _take(self._by_node, node, pod.uid)
-        if stood.group_key is not None:
-            _take(self._by_leaf, stood.group_key, pod.uid)
-        left = self._priorities[stood.priority] - 1
+        nominated = _take(self._by_node, node, pod.uid)
+        if nominated.group_key is not None:
+            _take(self._by_leaf, nominated.group_key, pod.uid)
+        left = self._priorities[nominated.priority] - 1
         if left:
-            self._priorities[stood.priority] = left
+            self._priorities[nominated.priority] = left
         else:
-            del self._priorities[stood.priority]
+            del self._priorities[nominated.priority]
             self.highest = max(self._priorities, default=NO_PRIORITY)
         self._changed(node)
 

@@ -80,7 +80,7 @@ class World:
         """Keep changes away from the node table until ``release``."""
         self.held = []
 
-    def let_go(self) -> bool:
+    def release_if_unchanged(self) -> bool:
         """End the hold if no change waits."""
         if self.held:
             return False
@@ -383,7 +383,7 @@ class World:
         assert self._assumed.keys() <= self.pods.keys()
         self.table.settle()
         self.table._check()
-        stand = [*zip(self.table.names, self.table.pods, strict=True), *self.table.homeless.pods.items()]
+        stand = [*zip(self.table.names, self.table.pods, strict=True), *self.table.on_unknown_nodes.pods.items()]
         places = ((key, pod.node_name or self._assumed.get(key)) for key, pod in self.pods.items())
         assert {key: node for node, pods in stand for key in pods} == {key: node for key, node in places if node}
         for _, pods in stand:

@@ -1,6 +1,6 @@
-"""Which child of a composite group is tried first, where that depends on what waits below (docs/choices.md).
+"""Sorts the children of composite groups for the orders that depend on their waiting pods (docs/choices.md).
 
-By name and by creation the Forest keeps children sorted itself.
+The orders ``name`` and ``creation`` need nothing here, because the Forest keeps its children in them.
 """
 
 from __future__ import annotations
@@ -21,10 +21,10 @@ Rank = Callable[[PodGroupInfo, Waiting], tuple[object, ...]]
 
 
 def arranged(tree: PodGroupInfo, waiting: Waiting, order: ChildOrder, table: NodeTable) -> PodGroupInfo:
-    """The tree with the children of every group in the order to be tried; of equal ones the first by name comes first.
+    """The tree with every group's children in the order to be tried. Ties go by name.
 
-    ``smallest``: the fewest waiting pods. ``hardest``: first what must stay in one topology domain, then the largest
-    single pod (dominant share of the cluster), then the most waiting pods.
+    ``smallest`` puts the child with the fewest waiting pods first. ``hardest`` prefers a child with a topology
+    constraint, then the one with the largest pod (by dominant share of the cluster), then the one with the most pods.
     """
     if order in ("name", "creation"):
         return tree
@@ -52,12 +52,12 @@ def _hardness(totals: Mapping[str, int], group: PodGroupInfo, waiting: Waiting) 
 
 
 def _dominant_share(pod: Pod, totals: Mapping[str, int]) -> Fraction:
-    """The largest part of any resource of the cluster that the pod asks for; exact."""
+    """The largest fraction of any of the cluster's resources that the pod requests."""
     requested = pod.incoming.requested
     amounts = ((requested.get(name), total) for name, total in totals.items())
     return max((Fraction(asked, total) for asked, total in amounts if asked and total), default=Fraction(0))
 
 
 def _totals(table: NodeTable) -> Mapping[str, int]:
-    """What the nodes have of each resource. O(nodes)."""
+    """The cluster's allocatable amount of each resource. O(nodes)."""
     return {name: sum(column) for name, column in table.allocatable.items()}

@@ -1,7 +1,11 @@
-"""Complete (pure): every group and every pod of the tree gets exactly one verdict.
+"""Gives every group and pod of a tree its final status. These functions change nothing.
 
-Statuses are shared by identity where the real scheduler shares one object: a child that takes over its parent's status
-and that parent both show what is appended later, once per sharer.
+The walk leaves gaps: it stops early, so some groups and pods have no result. It also leaves successes that do not
+hold. A child can succeed, and its parent then miss its own minimum. The walk has already reverted that child's pods,
+so the child's status must change from success to failure too, or they would be bound. That change is called *S→F*.
+
+For example, a root needs both of its children. The first fits and the second does not. The first ends with the root's
+failure (S→F), the second keeps its own, and no pod is bound.
 """
 
 from __future__ import annotations
@@ -17,14 +21,13 @@ from gangsched_framework.status import Code, Status, error
 from gangsched_framework.values import value
 
 End = PodOutcome | tuple[QueuedPodInfo, Failure]
-"""What becomes of a queued pod: it is bound where it was placed, fails as it was refused, or fails otherwise."""
-
+"""How a pod's attempt ends: with its own outcome (a node or its own failure), or with a failure from its group."""
 
 Statuses = dict[EntityKey, Status]
 
 
 def complete_groups(tree: PodGroupInfo, evaluated: Mapping[EntityKey, GroupResult]) -> Statuses:
-    """Final status of every group, top-down."""
+    """Every group's final status, from the root down. Upstream: ``completeCompositePodGroupAlgorithmResultMap``."""
     final: Statuses = {tree.key: evaluated[tree.key].status}
     for parent in tree.walk():
         for child in parent.children:
@@ -34,17 +37,23 @@ def complete_groups(tree: PodGroupInfo, evaluated: Mapping[EntityKey, GroupResul
 
 
 def _complete_child(parent: Status, raw: Status | None) -> Status:
-    if raw is None:
+    """A child's final status, from its parent's final status and its own ``raw`` one."""
+    if raw is None:  # the walk never reached the child
         return parent
     if parent.ok:
         return raw
     if parent.code is Code.ERROR:
         return raw if raw.code is Code.ERROR else parent
-    return parent if raw.ok else raw  # S→F
+    # S→F: a child that succeeded fails with its parent. One that failed keeps its own, more exact, reason.
+    return parent if raw.ok else raw
 
 
 def append_reasons(final: Mapping[EntityKey, Status], reason: str) -> Statuses:
-    """Append the post-filter's reason to every group, once per group that shares the status."""
+    """Append PodGroupPostFilter's message to every group's status. Upstream: ``applyPodGroupPostFilterResult``.
+
+    Upstream appends in place, and a child that took its parent's status shares that object. So a status that n groups
+    share shows the message n times. This reproduces that text.
+    """
     sharers: dict[int, int] = {}
     for status in final.values():
         sharers[id(status)] = sharers.get(id(status), 0) + 1
@@ -54,7 +63,7 @@ def append_reasons(final: Mapping[EntityKey, Status], reason: str) -> Statuses:
 
 @value(eq=False)
 class Completed:
-    """The groups before and after the post-filter spoke, and its nominations when the tree waits on preemption."""
+    """The groups' statuses before and after PodGroupPostFilter. ``nominations`` is set if the tree preempts."""
 
     before: Statuses
     after: Statuses
@@ -67,13 +76,17 @@ def complete_pods(
     leaves: Mapping[EntityKey, Sequence[QueuedPodInfo]],
     groups: Completed,
 ) -> list[End]:
-    """End of every queued pod, in tree and member order."""
+    """How each queued pod's attempt ends, in tree order.
+
+    Upstream: ``completePodGroupAlgorithmResult``, and the loop over pods in ``submitPodGroupAlgorithmResult``.
+    """
     ends: list[End] = []
     for leaf in tree.leaves():
         infos = leaves.get(leaf.key)
         if not infos:
             continue
-        result, status = evaluated.get(leaf.key), groups.after[leaf.key]
+        result = evaluated.get(leaf.key)
+        status = groups.after[leaf.key]
         outcomes = result.pods if result is not None else []
         tried = len(outcomes)
         if status.ok:
@@ -92,12 +105,17 @@ def complete_pods(
 def _refused(
     leaf: EntityKey, infos: Sequence[QueuedPodInfo], result: GroupResult | None, groups: Completed
 ) -> list[Failure]:
-    """A leaf that is refused, by itself or with its tree."""
-    status, nominations = groups.after[leaf], groups.nominations
-    untried = Failure(groups.before[leaf])  # or pushed down
+    """The failure of each pod of a rejected leaf.
+
+    If the leaf failed by itself, a pod that found no node keeps its own failure, and one that found a node gets the
+    leaf's. After S→F, every pod counts as untried.
+    """
+    status = groups.after[leaf]
+    nominations = groups.nominations
+    untried = Failure(groups.before[leaf])  # as upstream, without PodGroupPostFilter's message
     ends: list[Failure] = []
     if result is not None and not result.ok:
-        if nominations is None:  # one status for all pods that fail with their leaf
+        if nominations is None:  # upstream adds this prefix unless the tree waits on preemption
             status = Status(status.code, (GROUP_UNSCHEDULABLE, *status.reasons), status.plugin)
         placed = Failure(status, NOMINATION_CLEARED)
         ends += [placed if each.status is None else own_failure(each) for each in result.pods]
@@ -111,12 +129,12 @@ def _refused(
 
 
 def _error(outcome: PodOutcome) -> Failure | None:
-    """The error that a pod met itself."""
+    """The pod's own failure, if that is an Error."""
     status = outcome.status
     return None if status is None or status.code is not Code.ERROR else Failure(status, NOMINATION_CLEARED)
 
 
 def own_failure(outcome: PodOutcome) -> Failure:
-    """A pod that found no node says so itself."""
+    """The failure of a pod that found no node, with its own status and rejectors."""
     assert outcome.status is not None
     return Failure(outcome.status, NOMINATION_CLEARED if outcome.clear_nomination else None, outcome.fit_error)

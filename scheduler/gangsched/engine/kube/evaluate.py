@@ -20,13 +20,16 @@ def evaluate(context: CycleContext, key: EntityKey) -> Evaluation:
     if entity is None:
         return None
     context.snapshot.refresh()
-    traced, start, context.trace.on = context.trace.on, context.algorithm.next_start, False
+    was_tracing = context.trace.on
+    next_start = context.algorithm.next_start
+    context.trace.on = False
     try:
         return _place_and_revert(context, entity)
     except TreeError as problem:
         return problem
     finally:
-        context.trace.on, context.algorithm.next_start = traced, start
+        context.trace.on = was_tracing
+        context.algorithm.next_start = next_start
 
 
 def _place_and_revert(context: CycleContext, entity: PoppedEntity) -> Evaluation:

@@ -1,4 +1,4 @@
-"""From a cluster event to world, queue and hints, in the order of upstream's eventhandlers.go."""
+"""Applies each change to the world, then to the queue, and then sends its cluster event. Upstream: eventhandlers.go."""
 
 from __future__ import annotations
 
@@ -48,14 +48,14 @@ _NODE_DELETE = ClusterEvent(Resource.NODE, Action.DELETE)
 
 @define(eq=False)
 class EventHandlers:
-    """Delivers one change completely. ``profiles`` holds the scheduler names the core answers for."""
+    """Handles one change at a time. The keys of ``profiles`` are the scheduler names that this core serves."""
 
     world: World
     queue: SchedulingQueue
     profiles: Mapping[str, object]
 
     def add(self, obj: ClusterObject) -> None:
-        """An object other than a pod appears, or a known one changes."""
+        """Add or update an object that is not a pod."""
         if isinstance(obj, PodGroup | CompositePodGroup):
             self._set_group(obj)
         elif isinstance(obj, Node):
@@ -80,7 +80,7 @@ class EventHandlers:
             self.queue.move_all(event, old, node)
 
     def delete(self, obj: ClusterObject) -> None:
-        """A known object vanishes; unknown ones are ignored."""
+        """Delete an object. An unknown one is ignored."""
         known = self.known(obj)
         if known is None:
             if isinstance(obj, Pod):
@@ -106,7 +106,7 @@ class EventHandlers:
             del self._store(known)[_store_key(known)]
 
     def _regroup(self, key: EntityKey) -> None:
-        """A group came, went or changed. If its pods now count for another queue, parked plain pods may fit theirs."""
+        """Recount a changed group's pods. If they moved to another Queue, parked plain pods may now fit their quota."""
         accounts = self.world.accounts
         version = None if accounts is None else accounts.version
         self.world.regroup(key)
@@ -137,7 +137,7 @@ class EventHandlers:
         forest = self.world.forest
         old = forest.group(new.key)
         if old is not None and (old.uid != new.uid or old.parent_name != new.parent_name):
-            self.delete(old)  # a deletion and a creation seen as one
+            self.delete(old)  # the group was deleted and created again
             old = None
         if old is None:
             self._resume(new.parent_key)
@@ -147,20 +147,20 @@ class EventHandlers:
             self.queue.move_all(_POD_GROUP_ADD if isinstance(new, PodGroup) else _COMPOSITE_ADD, None, new)
             return
         forest.update_group(new)
-        if _what_pods_take_over(old) != _what_pods_take_over(new):
+        if _inherited_by_pods(old) != _inherited_by_pods(new):
             self._regroup(new.key)
-        self._tell_of_group(old, new)
+        self._group_updated(old, new)
 
     def update_group_status(self, key: EntityKey, condition: Condition) -> None:
-        """A group, if it is known, shows another condition, which changes nothing that its pods take over."""
+        """Set a group's condition. This is faster than ``add``, because a condition does not affect any pod."""
         forest = self.world.forest
         old = forest.group(key)
         if old is not None:
             new = old.with_condition(condition)
             forest.renew_group(new)
-            self._tell_of_group(old, new, status_only=True)
+            self._group_updated(old, new, status_only=True)
 
-    def _tell_of_group(self, old: Group, new: Group, status_only: bool = False) -> None:
+    def _group_updated(self, old: Group, new: Group, status_only: bool = False) -> None:
         self.queue.update_group(new, status_only)
         # A changed CompositePodGroup is an event too (v1.37.2 sends none)
         self.queue.move_all(_POD_GROUP_UPDATE if isinstance(new, PodGroup) else _COMPOSITE_UPDATE, old, new)
@@ -171,7 +171,7 @@ class EventHandlers:
         return pod.scheduler_name in self.profiles
 
     def add_pod(self, pod: Pod) -> None:
-        """A pod appears."""
+        """Record a new pod, and queue it if it waits for this scheduler."""
         if self.world.forest.succeeded:
             self._forget_succeeded(pod.key)
         if pod.terminal:
@@ -187,7 +187,7 @@ class EventHandlers:
             self.queue.add(pod)
 
     def _add_succeeded(self, pod: Pod) -> None:
-        """In a PodGroup of Volcano's API it still counts, so it may complete a quorum."""
+        """A succeeded member of a Volcano PodGroup still counts towards the minimum, so it may ungate its group."""
         if self.world.forest.add_succeeded(pod):
             self._resume(pod.group_key)
             self.world.version += 1
@@ -200,8 +200,8 @@ class EventHandlers:
             self.world.forest.delete_succeeded(key)
 
     def update_pod(self, old: Pod, new: Pod) -> None:
-        """A known pod changes."""
-        lost_node = old.node_name and not new.node_name  # no assigned pod any more, but a waiting one
+        """Apply an update of a known pod."""
+        lost_node = old.node_name and not new.node_name  # it was assigned, and now waits again
         if old.uid != new.uid or lost_node or new.terminal:
             self._delete_pod(old)
             self.add_pod(new)
@@ -212,7 +212,7 @@ class EventHandlers:
             if new.deleting and not old.deleting:
                 self._shares_moved()
         elif new.node_name:
-            assumed = self.world.update_pod(old, new)  # then its binding was decided here, and it waits nowhere
+            assumed = self.world.update_pod(old, new)  # an assumed pod has already left the queue
             if not assumed and self._responsible(old):
                 self.queue.delete(old)
             self.queue.move_all(_POD_ADD, None, new)
@@ -222,10 +222,14 @@ class EventHandlers:
             self._update_queued(old, new)
 
     def update_status(self, pod: Pod, node_name: str, status: PodStatus) -> None:
-        """A known pod shows a status, of the phase and with the amounts as before, and the node it is on, if any."""
-        new, known = pod.bound_to(node_name, status), self.world.pods.get(pod.key)
+        """Set a pod's node and status. The status must keep the pod's phase and resource amounts."""
+        new = pod.bound_to(node_name, status)
+        known = self.world.pods.get(pod.key)
         if known is not pod:  # not the newest copy: an update like any other
-            self.add_pod(new) if known is None else self.update_pod(known, new)
+            if known is None:
+                self.add_pod(new)
+            else:
+                self.update_pod(known, new)
         elif node_name:
             if self.world.confirm(pod, new):
                 self.queue.move_all(_POD_ADD, None, new)
@@ -242,6 +246,7 @@ class EventHandlers:
         self.queue.update(old, new, status_only)
         nominated = old.status.nominated_node_name
         if nominated and nominated != new.status.nominated_node_name:
+            # The old nomination kept pods of the same or a lower priority off its node.
             self.queue.move_all(_POD_DELETE, old, None, _at_most(self.world.forest.nomination_priority(old)))
 
     def _delete_pod(self, pod: Pod) -> None:
@@ -255,7 +260,7 @@ class EventHandlers:
             self.world.delete_pod(pod)
             self.queue.move_all(_POD_DELETE, pod, None)
             return
-        # the queue hears of a waiting pod's deletion before the cache does
+        # The queue goes first, as upstream. So its PreEnqueue still counts the deleted pod towards the gang's minimum.
         if self._responsible(pod):
             self.queue.delete(pod)
         self.world.delete_pod(pod)
@@ -264,7 +269,7 @@ class EventHandlers:
             self.queue.move_all(_POD_DELETE, pod, None, _at_most(self.world.forest.nomination_priority(pod)))
 
     def _shares_moved(self) -> None:
-        """A tenant asks for less or gives way: others may deserve more (an event of its own, as no other tells it)."""
+        """A tenant requests less, so others may deserve more. No upstream event says that, so send a Queue update."""
         if self.world.accounts is not None:
             self.queue.move_all(_QUEUE_UPDATE, None, None)
 
@@ -274,7 +279,7 @@ class EventHandlers:
         store, kind = self.world.store, type(obj)
         old, shown = store.delivered(kind, obj.key), store.lister(kind).get(obj.key)
         store.set((kind, obj.key), new)
-        self._wake_for(shown, store.lister(kind).get(obj.key))
+        self._send_event_for(shown, store.lister(kind).get(obj.key))
         self._claims_changed(old, new)
 
     def forget_claims(self, pod: Pod) -> None:
@@ -284,9 +289,9 @@ class EventHandlers:
         before = [store.lister(kind).get(key) for kind, key in targets]
         store.forget(pod.uid)
         for (kind, key), old in zip(targets, before, strict=True):
-            self._wake_for(old, store.lister(kind).get(key))
+            self._send_event_for(old, store.lister(kind).get(key))
 
-    def _wake_for(self, old: Stored | None, new: Stored | None) -> None:
+    def _send_event_for(self, old: Stored | None, new: Stored | None) -> None:
         if (event := event_of(old, new)) is not None:
             self.queue.move_all(event, old, new)
 
@@ -316,8 +321,8 @@ class EventHandlers:
         return store
 
 
-def _what_pods_take_over(group: Group) -> tuple[object, ...]:
-    """What a group's pods have of it: tenant, importance as victims, and whether they go together."""
+def _inherited_by_pods(group: Group) -> tuple[object, ...]:
+    """The fields of a group that also apply to its pods: the queue, the priority and the disruption mode."""
     return (group.annotations.get(QUEUE_NAME), group.effective_priority, group.disruption_mode)
 
 

@@ -1,7 +1,6 @@
-"""Choosing among the placements of one group.
+"""Chooses among the placements of one group, such as the racks that it could use.
 
-``PlacementSearch`` receives the function that evaluates the group inside one placement, so the recursion over the
-tree needs no import circle.
+Upstream: ``podGroupSchedulingPlacementAlgorithm`` and ``compositePodGroupSchedulingPlacementAlgorithm``.
 """
 
 from __future__ import annotations
@@ -36,6 +35,7 @@ class PlacementSearch:
     state: PodGroupCycleState
     placements: tuple[Placement, ...]
     evaluate: Evaluate
+    """Evaluates the group in the current placement: ``PodGroupAlgorithm._in_placement``."""
 
     def run(self, accelerator: Accelerator) -> GroupResult:
         """Find the best placement and leave the group's pods assumed there."""
@@ -83,7 +83,7 @@ class PlacementSearch:
         return Simulation(result, steps)
 
     def _choose(self, feasible: Sequence[tuple[PlacementCycleState, Placement, Simulation]]) -> Simulation:
-        """Run PlacementScore. The first of the highest totals wins."""
+        """Run PlacementScore. Upstream: ``findBestPlacement``, which breaks ties at random. Here the first wins."""
         if len(feasible) == 1 or not self.framework.placement_scorers:
             return feasible[0][2]
         candidates = [
@@ -103,7 +103,7 @@ class PlacementSearch:
 
 
 def wanted_placements(framework: Framework, placements: Sequence[Placement]) -> int:
-    """How many feasible placements are scored: the first ones in the order of candidates (KEP-5732)."""
+    """How many feasible placements end the search (``percentageOfPlacementsToScore``, KEP-5732)."""
     percentage = framework.profile.percentage_of_placements_to_score
     if percentage == 0:  # adaptive: all in small clusters, a tenth at 5,000 nodes
         nodes = sum(len(placement.rows or ()) for placement in placements)
@@ -112,7 +112,7 @@ def wanted_placements(framework: Framework, placements: Sequence[Placement]) -> 
 
 
 def infeasible(first: GroupResult, count: int) -> GroupResult:
-    """Built anew with the first reason of the first placement's own status only."""
+    """The result of a group that fits none of ``count`` placements. It reports the failure in the first one."""
     reason = first.status.reasons[0] if first.status.reasons else ""
     status = Status(
         Code.UNSCHEDULABLE,

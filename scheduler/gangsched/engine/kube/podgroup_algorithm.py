@@ -1,27 +1,30 @@
-"""The recursion over a tree: leaf and composite algorithm with PlacementFeasible around each step.
+"""The depth-first walk over a tree of groups. Upstream: ``runRootSchedulingAlgorithm`` and what it calls.
 
-Everything is tentative: failed groups take back what they reserved, and the caller decides about the rest.
+A leaf places its pods one by one, and a composite group evaluates its children one by one. After each step, the
+PlacementFeasible plugins say whether the group has its minimum (Success), may still reach it (Wait), or cannot.
+
+Each placed pod is assumed in the snapshot, so that the next pods see it. A group that fails reverts its own pods. The
+caller commits or reverts the rest.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 
 from attrs import define, field
 
 from gangsched.engine.kube.placement_algorithm import GROUP_UNSCHEDULABLE, PlacementSearch, infeasible
-from gangsched.engine.model.results import GroupResult, PodOutcome
+from gangsched.engine.model.results import GroupResult, Leaves, PodOutcome
 from gangsched.engine.model.settings import GroupScheduling
 from gangsched.engine.placing.seam import ORACLE
 from gangsched.engine.placing.transaction import START, Transaction
 from gangsched_framework.cycle_state import PlacementCycleState, PodGroupCycleState
 from gangsched_framework.infos import PodGroupInfo, QueuedPodInfo
-from gangsched_framework.objects import EntityKey
 from gangsched_framework.placement import Progress
 from gangsched_framework.status import SUCCESS, Code, Status, error, unschedulable
 
-_SUCCESS, _ERROR, _WAIT = Code.SUCCESS, Code.ERROR, Code.WAIT  # as in status.py
-_GO_ON = (_SUCCESS, _WAIT)
+_SUCCESS, _ERROR, _WAIT = Code.SUCCESS, Code.ERROR, Code.WAIT  # faster to look up than enum members
+_CONTINUE = (_SUCCESS, _WAIT)
 _FINAL = (_SUCCESS, _ERROR)
 _KNOWN = (Code.UNSCHEDULABLE, Code.UNSCHEDULABLE_AND_UNRESOLVABLE, _ERROR)
 _BATCH = 256
@@ -30,51 +33,57 @@ _BATCH = 256
 
 @define(eq=False)
 class PodGroupAlgorithm:
-    """Evaluates trees of one profile, one after the other. ``_leaves`` maps the leaf keys of the one in hand to their
-    queued pods in the order to be tried."""
+    """Evaluates the trees of one profile, one at a time."""
 
     transaction: Transaction
     choices: GroupScheduling
-    _leaves: Mapping[EntityKey, Sequence[QueuedPodInfo]] = {}
-    _minimal: bool = False
-    """The first of two passes: each group stops as soon as it has its minimum."""
-    _steady: bool = field(init=False)
-    """True if placing a child cannot make a PlacementFeasible plugin stop the group, so the check between children
-    can be skipped (``declarations.KeepsToPlacement``). The oracle always checks."""
-    _sure: bool = False
-    """The same, in the pass that is going on."""
+    _leaves: Leaves = field(factory=dict)
+    """The queued pods of the tree that is being evaluated."""
+    _minimum_only: bool = False
+    """True in the first pass of ``doubleRun``: each group stops as soon as it has its minimum."""
+    _skip_checks: bool = False
+    """An accelerator: True if PlacementFeasible need not run after a step that succeeded, unless it is the last step.
+    For the plain algorithm, read it as False."""
+    _can_skip_checks: bool = field(init=False)
+    """Whether the plugins promise that a success never stops a group (``declarations.KeepsToPlacement``)."""
 
     def __attrs_post_init__(self) -> None:
-        transaction = self.transaction
-        keeps = transaction.framework.capabilities.goes_on_when_placed and transaction.accelerator is not ORACLE
-        self._steady = keeps and self.choices.pre_check
+        promised = self.transaction.framework.capabilities.goes_on_when_placed
+        self._can_skip_checks = promised and self.choices.pre_check and self.transaction.accelerator is not ORACLE
 
-    def run_root(
-        self, tree: PodGroupInfo, leaves: Mapping[EntityKey, Sequence[QueuedPodInfo]], state: PodGroupCycleState
-    ) -> GroupResult:
-        """Evaluate the whole tree. What a success reserved stays: the caller keeps or reverts it."""
+    def run_root(self, tree: PodGroupInfo, leaves: Leaves, state: PodGroupCycleState) -> GroupResult:
+        """Evaluate the whole tree. Upstream: ``runRootSchedulingAlgorithm``.
+
+        Upstream always reverts at the end, and assumes the pods again to bind them. Here they stay assumed.
+        """
         self._leaves = leaves
         self._begin_pass(self.choices.evaluation == "doubleRun")
-        mark = self.transaction.snapshot.mark() if self._minimal else START
+        mark = self.transaction.snapshot.mark() if self._minimum_only else START
         result = self._evaluate(tree, state)
-        if self._minimal and result.ok:
+        if self._minimum_only and result.ok:
             self._begin_pass(False)
             self.transaction.trace.add("pass", tree.key, "second: what is left, beside the minimum")
             self._fill(result, state)
             if not result.ok:
                 self.transaction.revert(mark)
         if result.status.ok and not result.any_scheduled:
+            # Running pods meet the minimum, but no waiting pod found a node. A rejection lets preemption run for them.
             result.status = unschedulable(GROUP_UNSCHEDULABLE)
         return result
 
-    def _begin_pass(self, minimal: bool) -> None:
-        self._minimal = minimal
-        self._sure = self._steady and not (minimal or self.transaction.trace.on)  # who traces wants to hear it
+    def _begin_pass(self, minimum_only: bool) -> None:
+        self._minimum_only = minimum_only
+        # The first pass has to see when the minimum is met, and a trace must show every PlacementFeasible call.
+        self._skip_checks = self._can_skip_checks and not (minimum_only or self.transaction.trace.on)
 
     def _evaluate(self, group: PodGroupInfo, state: PodGroupCycleState) -> GroupResult:
-        """The group in the best of its placements; the parent's is the only one of a group that wants no other."""
+        """Evaluate a group in the best of its placements. Upstream: ``podGroupSchedulingRecursiveAlgorithm``.
+
+        A placement is a set of nodes, such as a rack. A group without a topology constraint has only its parent's.
+        """
         transaction = self.transaction
-        framework, snapshot = transaction.framework, transaction.snapshot
+        framework = transaction.framework
+        snapshot = transaction.snapshot
         if not framework.evaluates_placements:
             return self._in_placement(group, PlacementCycleState(state))
         parent = snapshot.placement
@@ -84,8 +93,8 @@ class PodGroupAlgorithm:
         if len(placements) != 1:
             search = PlacementSearch(transaction, framework, group, self._leaves, state, placements, self._in_placement)
             # The accelerator answers for a full pass, and its results carry no cycle states.
-            return search.run(ORACLE if self._minimal or transaction.prepare else transaction.accelerator)
-        placement = placements[0]
+            return search.run(ORACLE if self._minimum_only or transaction.prepare else transaction.accelerator)
+        placement = placements[0]  # nothing to compare, so nothing to revert and assume again
         if transaction.trace.on:
             transaction.trace.add("placement", group.key, placement.name)
         if placement is not parent:
@@ -97,7 +106,9 @@ class PodGroupAlgorithm:
         return result if result.status.code in _FINAL else infeasible(result, 1)
 
     def _in_placement(self, group: PodGroupInfo, state: PlacementCycleState) -> GroupResult:
-        snapshot, trace = self.transaction.snapshot, self.transaction.trace
+        """Evaluate a group on the current placement's nodes, and revert its pods if it fails (``revertFns``)."""
+        snapshot = self.transaction.snapshot
+        trace = self.transaction.trace
         mark = snapshot.mark()
         trace.depth += 1
         result = self._leaf(group, state) if group.is_leaf else self._composite(group, state)
@@ -110,19 +121,21 @@ class PodGroupAlgorithm:
         return result
 
     def _leaf(self, group: PodGroupInfo, state: PlacementCycleState) -> GroupResult:
+        """Place the pods of a PodGroup in order. Upstream: ``podGroupSchedulingDefaultAlgorithm``."""
         pods = self._leaves.get(group.key, ())
-        remaining, scheduled = len(pods), self.transaction.snapshot.scheduled(group.key)
+        remaining = len(pods)
+        scheduled = self.transaction.snapshot.scheduled(group.key)  # pods from earlier cycles count too
         result = GroupResult(group, SUCCESS)
-        verdict = self._before(group, state, remaining, scheduled)
+        verdict = self._check_before(group, state, remaining, scheduled)
         if _stops(verdict):
-            result.status = _pre_check(verdict)
+            result.status = _rejected_before_first_pod(verdict)
             return result
-        while remaining and not (self._minimal and verdict.code is _SUCCESS):
-            tried = self._try_pods(result, pods, state, together=self._sure)
+        while remaining and not (self._minimum_only and verdict.code is _SUCCESS):
+            tried = self._place_next(result, pods, state, in_bulk=self._skip_checks)
             remaining -= len(tried)
             if tried[-1].status is None:
                 scheduled += len(tried)
-                if self._sure and remaining:
+                if self._skip_checks and remaining:
                     continue
             elif result.status.code is _ERROR:
                 return result
@@ -132,13 +145,15 @@ class PodGroupAlgorithm:
         result.status = _final(verdict)
         return result
 
-    def _try_pods(
-        self, result: GroupResult, pods: Sequence[QueuedPodInfo], state: PlacementCycleState, *, together: bool = False
+    def _place_next(
+        self, result: GroupResult, pods: Sequence[QueuedPodInfo], state: PlacementCycleState, *, in_bulk: bool = False
     ) -> list[PodOutcome]:
-        """Place the next pod of a leaf; its Error is the leaf's. ``together``: or some, which all find a
-        node."""
+        """Place the leaf's next pod and add its outcome to ``result``. A pod's Error becomes the leaf's status.
+
+        With ``in_bulk``, the following pods may be placed too, if they all find a node.
+        """
         at = len(result.pods)
-        if together:
+        if in_bulk:
             tried = self.transaction.place_many(pods[at : at + _BATCH], state)
         else:
             tried = [self.transaction.place(pods[at], state)]
@@ -151,11 +166,13 @@ class PodGroupAlgorithm:
         return tried
 
     def _composite(self, group: PodGroupInfo, state: PlacementCycleState) -> GroupResult:
-        remaining, scheduled = len(group.children), 0
+        """Evaluate the child groups in order. Upstream: ``compositePodGroupSchedulingDefaultAlgorithm``."""
+        remaining = len(group.children)
+        scheduled = 0
         result = GroupResult(group, SUCCESS)
-        verdict = self._before(group, state, remaining, scheduled)
+        verdict = self._check_before(group, state, remaining, scheduled)
         for child in group.children:
-            if _stops(verdict) or (self._minimal and verdict.code is _SUCCESS):
+            if _stops(verdict) or (self._minimum_only and verdict.code is _SUCCESS):
                 break
             answer = self._evaluate(child, PodGroupCycleState(state))
             if answer.status.code is _ERROR:
@@ -165,20 +182,21 @@ class PodGroupAlgorithm:
             if answer.status.ok:
                 scheduled += 1
                 result.any_scheduled = result.any_scheduled or answer.any_scheduled
-                if self._sure and remaining:
+                if self._skip_checks and remaining:
                     continue
             verdict = self._feasible(group, state, remaining, scheduled)
         result.status = _final(verdict)
         return result
 
-    # --- the second pass (evaluation: doubleRun) ----------------------------------------------------------------------
+    # --- the second pass (evaluation: doubleRun), which upstream lacks ------------------------------------------------
 
     def _fill(self, result: GroupResult, state: PodGroupCycleState) -> None:
-        """Place what the first pass left of a group that has its minimum, inside the placement it was given.
+        """Place a group's pods beyond its minimum, in the placement that the first pass chose.
 
-        PlacementFeasible is not asked about the group again, for its minimum stands. An Error becomes its status.
+        PlacementFeasible does not run for the group again, because it already has its minimum.
         """
-        snapshot, trace = self.transaction.snapshot, self.transaction.trace
+        snapshot = self.transaction.snapshot
+        trace = self.transaction.trace
         previous = snapshot.enter(result.placement or snapshot.placement)
         inside = PlacementCycleState(state)
         trace.depth += 1
@@ -192,10 +210,10 @@ class PodGroupAlgorithm:
     def _fill_leaf(self, result: GroupResult, state: PlacementCycleState) -> None:
         pods = self._leaves.get(result.info.key, ())
         while len(result.pods) < len(pods) and result.ok:
-            self._try_pods(result, pods, state)
+            self._place_next(result, pods, state)
 
     def _fill_composite(self, result: GroupResult, state: PlacementCycleState) -> None:
-        """Children that have their minimum get more; those the first pass did not come to get their turn."""
+        """Fill the children that succeeded in the first pass, and evaluate those that it did not reach."""
         tried = len(result.children)
         for at, child in enumerate(result.info.children):
             if at >= tried:
@@ -211,19 +229,20 @@ class PodGroupAlgorithm:
 
     # --- PlacementFeasible --------------------------------------------------------------------------------------------
 
-    def _before(self, group: PodGroupInfo, state: PlacementCycleState, count: int, scheduled: int) -> Status:
-        """The check before the first child; without it Success, unless there is no child to be asked about later.
+    def _check_before(self, group: PodGroupInfo, state: PlacementCycleState, count: int, scheduled: int) -> Status:
+        """Run PlacementFeasible before the first pod or child, unless ``preCheck`` is off.
 
-        The first of two passes asks in any case: a group that has its minimum already is to get nothing yet.
+        It always runs for an empty group, which gets no later check. It also runs in the first pass of ``doubleRun``,
+        where a group that already has its minimum must get nothing.
         """
-        if self.choices.pre_check or self._minimal or not count:
+        if self.choices.pre_check or self._minimum_only or not count:
             return self._feasible(group, state, count, scheduled)
         return SUCCESS
 
     def _feasible(self, group: PodGroupInfo, state: PlacementCycleState, remaining: int, scheduled: int) -> Status:
-        status = (
-            self.transaction.framework.run_placement_feasible(state, group, Progress(remaining, scheduled)) or SUCCESS
-        )
+        """Upstream: ``RunPlacementFeasiblePlugins``. The counts are pods for a leaf, and children for a composite."""
+        progress = Progress(remaining, scheduled)
+        status = self.transaction.framework.run_placement_feasible(state, group, progress) or SUCCESS
         trace = self.transaction.trace
         if trace.on:
             trace.add("feasible", group.key, status.code.value, (remaining, scheduled, group.group.required))
@@ -231,18 +250,18 @@ class PodGroupAlgorithm:
 
 
 def _broken_by(child: GroupResult, group: PodGroupInfo) -> GroupResult:
-    """The Error of a child is its parent's, and the results below the parent are dropped."""
+    """A child's Error fails its parent, and drops the results of all the parent's children."""
     return GroupResult(
         group, error(f"composite pod group evaluation failed due to child error: {child.status.message}")
     )
 
 
 def _stops(verdict: Status) -> bool:
-    return verdict.code not in _GO_ON
+    return verdict.code not in _CONTINUE
 
 
 def _final(verdict: Status) -> Status:
-    """The group's status from its last PlacementFeasible answer (UU aborts)."""
+    """The group's status, from its last PlacementFeasible result. A last Wait means that the minimum was not met."""
     if verdict.ok:
         return SUCCESS
     if verdict.code is _WAIT:
@@ -250,12 +269,12 @@ def _final(verdict: Status) -> Status:
     if verdict.code is _ERROR:
         return error(f"failed to evaluate placement feasibility: {verdict.message}")
     if verdict.code in _KNOWN:
-        return Status(verdict.code, verdict.reasons, verdict.plugin)  # never shared by accident
+        return Status(verdict.code, verdict.reasons, verdict.plugin)  # a copy: see ``complete.append_reasons``
     return error(f"unexpected status from PlacementFeasible plugin: {verdict.code.value}")
 
 
-def _pre_check(verdict: Status) -> Status:
-    """A leaf refused before its first pod gets two reasons, any other abort one."""
+def _rejected_before_first_pod(verdict: Status) -> Status:
+    """As upstream, only this kind of rejection gets the extra reason "pod group is unschedulable"."""
     final = _final(verdict)
     if not final.rejected:
         return final

@@ -1,4 +1,4 @@
-"""Reconcile and validate a popped tree before anything is tried. Pure."""
+"""Checks a popped tree before any pod is tried. These functions change nothing."""
 
 from __future__ import annotations
 
@@ -10,11 +10,14 @@ from gangsched_framework.state.hierarchy import Forest
 
 
 class TreeError(Exception):
-    """The tree cannot be scheduled as it stands; the text goes to every pod."""
+    """The tree cannot be scheduled. Every pod fails with this message."""
 
 
 def reconcile(popped: PodGroupInfo, forest: Forest) -> PodGroupInfo:
-    """The popped tree with the snapshot's group objects. Raises TreeError when the shapes differ."""
+    """The popped tree with the current group objects. Upstream: ``reconcilePodGroupWithSnapshot``.
+
+    Raises TreeError if a group was added, deleted or moved since the pop.
+    """
     if forest.shows(popped):
         return popped
     group = forest.group(popped.key)
@@ -45,10 +48,10 @@ def reconcile(popped: PodGroupInfo, forest: Forest) -> PodGroupInfo:
 def validate(
     tree: PodGroupInfo, queued: Sequence[Pod], forest: Forest, profiles: Mapping[str, object], policy_gate: bool
 ) -> str:
-    """The schedulerName of the pods, '' when there are none. ``queued`` in tree and member order.
+    """The pods' schedulerName, or ``''`` if there are no pods. Upstream: ``validatePodGroup``.
 
-    Raises TreeError unless groups and pods agree on priority, policy and schedulerName. ``policy_gate``:
-    PodGroupPreemptionPolicy, compares policies with the root group instead of the first pod.
+    Raises TreeError unless the groups and pods agree on priority, preemption policy and schedulerName. With
+    ``policy_gate`` (PodGroupPreemptionPolicy) the root group sets the policy, and otherwise the first pod does.
     """
     root = tree.group
     if tree.children:
@@ -57,7 +60,8 @@ def validate(
     compared = _compared(tree, queued, forest)
     if not compared:
         return ""
-    first, priority = compared[0].scheduler_name, root.effective_priority
+    first = compared[0].scheduler_name
+    priority = root.effective_priority
     policy = _policy_of(root) if policy_gate else compared[0].preemption_policy
     for pod in compared:
         if pod.scheduler_name != first:
@@ -84,7 +88,7 @@ def validate(
 
 
 def _validate_group(group: Group, root: Group, policy_gate: bool) -> None:
-    # Every group of the tree is checked, not only the pods
+    """Compare a group with its root. v1.37.2 compares only the pods."""
     if group.effective_priority != root.effective_priority:
         raise TreeError(
             "all pod groups in a hierarchy should have the same priority as the root pod group's priority, got "

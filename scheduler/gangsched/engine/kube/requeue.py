@@ -49,7 +49,7 @@ class _Described:
 
 @define(eq=False)
 class Submitter:
-    """Acts on the ends of a cycle. ``binding`` holds the outcomes whose binding is not answered yet, by uid."""
+    """Binds or requeues a cycle's pods. ``binding`` holds, by UID, those whose Bind the host has not answered yet."""
 
     world: World
     queue: SchedulingQueue
@@ -90,7 +90,7 @@ class Submitter:
             self.binding[uid].state.restore_state(cycle_state)
 
     def answered(self, key: str, uid: str) -> PodOutcome:
-        """Take out the binding of a pod; without a uid, the oldest of pods of that name. Raises GangschedError."""
+        """Take out a pod's open binding. Without a UID, take the oldest under that name. Raises GangschedError."""
         if not uid:
             uid = next((uid for uid, each in self.binding.items() if each.info.pod.key == key), "")
         outcome = self.binding.pop(uid, None)
@@ -99,38 +99,43 @@ class Submitter:
         return outcome
 
     def fail(self, info: QueuedPodInfo, failure: Failure) -> Refused:
-        """Requeue the pod and say why it failed, as upstream's handleSchedulingFailure does."""
-        told = self._described
-        if told is None or told.failure is not failure:
-            told = self._described = _Described.of(failure)
-        info.unschedulable_plugins, info.pending_plugins = told.unschedulable, told.pending
-        pod, queue, emit, nominate = info.pod, self.queue, self.outbox.emit, failure.nominate
+        """Requeue the pod, and write its event and condition. Upstream: ``handleSchedulingFailure``."""
+        described = self._described
+        if described is None or described.failure is not failure:
+            described = self._described = _Described.of(failure)
+        info.unschedulable_plugins = described.unschedulable
+        info.pending_plugins = described.pending
+        pod = info.pod
+        queue = self.queue
+        emit = self.outbox.emit
+        nominate = failure.nominate
         key = pod.key
         current = self.world.pods.get(key)
-        if current is None:
+        if current is None:  # deleted during its cycle
             queue.done(pod.uid)
-            emit(RecordEvent("Warning", "FailedScheduling", key, told.note))
-            return told.verdict
+            emit(RecordEvent("Warning", "FailedScheduling", key, described.note))
+            return described.verdict
         if current is not pod and current.uid != pod.uid:
-            queue.done(pod.uid)  # replaced by a new pod: the handler stops
+            queue.done(pod.uid)  # a new pod has taken its name, so nothing is written
             return Refused(failure.status)
         old = current.status
-        if current.node_name:
+        if current.node_name:  # something else assigned it during its cycle
             queue.done(pod.uid)
         else:
-            info.pod, info.priority = current, current.priority
+            info.pod = current
+            info.priority = current.priority
             queue.add_unschedulable(info)
             if nominate or self.world.nominator.node_of or (nominate is None and old.nominated_node_name):
                 self.world.nominator.add(current, nominate)
-        emit(RecordEvent("Warning", "FailedScheduling", key, told.note))
+        emit(RecordEvent("Warning", "FailedScheduling", key, described.note))
         self.committer.write_pod(current, failure)
-        if info.unschedulable_plugins is told.unschedulable:
-            return told.verdict
-        # a gate refused it on its way back
+        if info.unschedulable_plugins is described.unschedulable:
+            return described.verdict
+        # PreEnqueue gated the pod during the requeue, which added a rejector.
         return Refused(failure.status, nominate or "", tuple(sorted(info.unschedulable_plugins)))
 
     def skip(self, pod: Pod) -> None:
-        """A deleting or already assumed pod leaves the cycle without a verdict."""
+        """End the attempt of a terminating or already assumed pod. It gets no verdict and is not requeued."""
         self.queue.done(pod.uid)
         self.world.nominator.leave(pod)
         if pod.deleting:

@@ -44,7 +44,7 @@ def group_condition(group: Group, status: Status, now: int) -> Condition | None:
 
 
 def _changed(old: Condition | None, new: Condition) -> Condition | None:
-    """``new``, since when the status is as it is; None when that is what ``old`` says."""
+    """The condition to write, or None if it equals ``old``. The transition time moves only when the status changes."""
     if old is None:
         return new
     at = old.last_transition_time if old.status == new.status else new.last_transition_time

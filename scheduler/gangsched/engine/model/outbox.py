@@ -24,11 +24,11 @@ class Outbox:
         return tuple(self._decisions)
 
     def waiting(self) -> int:
-        """How many decisions nobody has taken yet."""
+        """How many decisions have not been taken yet."""
         return len(self._decisions)
 
     def take_after(self, count: int) -> tuple[Decision, ...]:
-        """Those after the first ``count``, which stay."""
+        """Take all decisions except the first ``count``."""
         decisions = tuple(self._decisions[count:])
         del self._decisions[count:]
         return decisions

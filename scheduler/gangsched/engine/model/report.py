@@ -79,10 +79,19 @@ class CycleReport:
 
     def with_decisions(self, decisions: tuple[Decision, ...]) -> CycleReport:
         """This report with other decisions."""
-        raw, groups, pods, trace = self.raw, self.groups, self.pods, self.trace  # by position: a fifth of an `evolve`
-        number, time, entity, attempt = self.cycle, self.time, self.entity, self.attempt
-        return CycleReport(
-            number, time, entity, attempt, self.early, self.root, raw, groups, pods, decisions, trace, self.jobs
+        return CycleReport(  # five times as fast as attrs.evolve
+            self.cycle,
+            self.time,
+            self.entity,
+            self.attempt,
+            self.early,
+            self.root,
+            self.raw,
+            self.groups,
+            self.pods,
+            decisions,
+            self.trace,
+            self.jobs,
         )
 
     def per_job(self) -> list[CycleReport]:

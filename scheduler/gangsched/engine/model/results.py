@@ -22,9 +22,9 @@ NOMINATION_CLEARED = ""
 
 @define(eq=False)
 class PodOutcome:
-    """A tried pod. ``status`` None = it found ``node``. ``fit_error`` explains a refusal by nodes.
+    """A tried pod. If ``status`` is None, it found ``node``. ``fit_error`` is set if no node passed the filters.
 
-    ``clear_nomination``: the pod's nomination is dropped with this outcome.
+    With ``clear_nomination``, the pod loses its nomination.
     """
 
     info: QueuedPodInfo
@@ -36,7 +36,7 @@ class PodOutcome:
 
     @property
     def state(self) -> CycleState:
-        """What plugins keep of the attempt; an empty one is made when somebody asks first."""
+        """The pod's cycle state. If no plugin has run for the pod, an empty one is created on first use."""
         if self.state_if_any is None:
             self.state_if_any = CycleState()
         return self.state_if_any
@@ -50,8 +50,8 @@ class PodOutcome:
 class GroupResult:
     """An evaluated group: its own status before completion, and what was evaluated below it.
 
-    ``pods`` of a leaf are a prefix of its queued pods. ``any_scheduled``: something below was newly
-    placed and still stands. ``placement``: where a group that succeeded was evaluated, None = not kept.
+    A leaf's ``pods`` are the first of its queued pods, as far as they were tried. ``any_scheduled`` is True if this
+    cycle placed a pod below the group and has not reverted it. ``placement`` is where the group was evaluated.
     """
 
     info: PodGroupInfo
@@ -85,10 +85,10 @@ class GroupResult:
 
 @value(eq=False)
 class Failure:
-    """How a pod fails; one object for all pods of a leaf that fail alike.
+    """How a pod fails. The pods of a leaf that fail in the same way share one object.
 
-    ``nominate``: None = its nomination stays, '' = cleared, else the node to nominate. ``fit_error`` fills its rejector
-    set (None = empty set).
+    ``nominate`` is the node to nominate; None keeps the pod's nomination, and ``''`` clears it. ``fit_error`` gives the
+    pod its rejectors; without one, it has none.
     """
 
     status: Status

@@ -29,11 +29,12 @@ ExtraPodPreemption = Literal["nonePlaced", "anyFailed"]
 class GroupScheduling:
     """What upstream still debates about groups (KEP-6012, KEP-4671; docs/choices.md). The defaults are today's rules.
 
-    ``evaluation``: ``doubleRun`` places every minimum of the tree before the first extra pod. ``child_order``: by name
-    (the default), by creation as v1.37.2 does, the fewest waiting pods first, or the hardest to place first
-    (``child_order.py``). ``pre_check``: PlacementFeasible is asked before the first child, too.
-    ``extra_pod_preemption``: a satisfied tree preempts for further pods when none of them found a node, or, being a
-    gang, as soon as one found none.
+    Attributes:
+        evaluation: ``doubleRun`` places every minimum of the tree before the first extra pod.
+        child_order: By name, by creation as v1.37.2 does, the fewest waiting pods first, or the hardest to place first.
+        pre_check: Run PlacementFeasible before the first child, too.
+        extra_pod_preemption: When a tree that has its minimum preempts for more pods. With ``nonePlaced``, it does if
+            none of them found a node. With ``anyFailed``, a gang does as soon as one found none.
     """
 
     evaluation: Evaluation = "greedy"
@@ -52,7 +53,7 @@ class Settings:
     Attributes:
         node_order: ``name``, or ``upstream`` for kube-scheduler's zone-interleaved order.
         tracing: Keep the steps of each cycle in its report.
-        oracle: Call every plugin node by node, without columns.
+        oracle: Switch every accelerator off, and run the plain algorithm.
         memo: False evaluates every attempt afresh.
         idle: Skip retries that are sure to fail again. Replays use this, and move the clock with ``jump``.
         logging: Emit a structlog event for each stage of a cycle.

@@ -6,7 +6,7 @@ from typing import Any
 
 
 class StageLog:
-    """``on`` tells whether anybody listens; callers test it before they gather values."""
+    """Callers check ``on`` first, so that a run without logging does not compute the values."""
 
     def __init__(self, on: bool) -> None:
         self.on = on

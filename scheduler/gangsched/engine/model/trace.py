@@ -28,9 +28,9 @@ Kind = Literal[
 class TraceStep:
     """One step. ``subject`` is a group key, an entity key or a pod's ``namespace/name``; ``depth`` its tree level.
 
-    A ``note`` is what a plugin tells of its work, ``subject`` being the work's name.
+    A ``note`` comes from a plugin, and its ``subject`` names what the plugin was doing.
 
-    ``feasible`` steps carry ``progress`` = (R, S, M) and the answer in ``text``.
+    ``feasible`` steps carry ``progress`` = (remaining, scheduled, minimum) and the answer in ``text``.
     """
 
     kind: Kind
@@ -59,7 +59,7 @@ class Tracer:
             self.steps.append(TraceStep(kind, subject, text, self.depth, progress))
 
     def take(self) -> tuple[TraceStep, ...]:
-        """The steps so far; starts anew."""
+        """Return the steps so far, and clear them."""
         if not self.steps:
             return ()
         steps, self.steps = tuple(self.steps), []

@@ -27,7 +27,7 @@ from gangsched_framework.status import FitError, Status, error, unschedulable
 
 @frozen
 class Preemptor:
-    """On whose behalf victims are evicted: a pod or a root group."""
+    """The pod or root group for which victims are evicted."""
 
     key: EntityKey
     uid: str
@@ -51,7 +51,9 @@ class Committer:
     ) -> Bind | Failure:
         """Assume the pod in the world, run Reserve, Permit, PreBind and Bind, and emit the decision.
 
-        A refusal fails this pod alone. ``counted`` is True if the node table counts the pod already.
+        Upstream: ``prepareForBindingCycle`` and ``runBindingCycle``, up to the API call.
+
+        A rejection fails this pod alone. ``counted`` is True if the node table counts the pod already.
         """
         world = self.world
         if not world.assume(pod, node, counted):  # someone else assigned it meanwhile
@@ -73,8 +75,8 @@ class Committer:
         return bind
 
     def _ask_binding_plugins(self, framework: Framework, state: CycleState, pod: Pod, node: str) -> Failure | None:
-        """How a pod fails that has a node; its place is given back then."""
-        state.placement = None  # binding is about the pod alone
+        """Run Reserve, Permit, PreBind and Bind. If one fails, forget the assumed pod and return the failure."""
+        state.placement = None  # plugins must not see the group's cycle state during binding
         status = framework.run_reserve(state, pod, node)
         if status is None:
             status = framework.run_permit(state, pod, node) or framework.run_bind(state, pod, node)
@@ -92,7 +94,10 @@ class Committer:
 
         The pods of a failed gang share one condition object, which lets the host share their new status too.
         """
-        old, status, now, last = pod.status, failure.status, self.clock.time, self._written
+        old = pod.status
+        status = failure.status
+        now = self.clock.time
+        last = self._written
         if last is None or last[0] is not old or last[2] != now or not _same_text(last[1], status):
             last = self._written = (old, status, now, pod_condition(pod, status, now))
         condition = last[3]
@@ -103,7 +108,7 @@ class Committer:
     # --- groups -----------------------------------------------------------------------------------------------------
 
     def write_group(self, group: Group, status: Status) -> None:
-        """The condition of a group as the cycle saw it, unless it is gone or showed it already."""
+        """Write the condition if it changed and the group still exists. Upstream: ``updatePodGroupCondition``."""
         if self.world.forest.group(group.key) is None:
             return
         condition = group_condition(group, status, self.clock.time)
@@ -113,9 +118,9 @@ class Committer:
     # --- preemption -------------------------------------------------------------------------------------------------
 
     def evict(self, victims: tuple[Pod, ...], by: Preemptor, node: str) -> None:
-        """Victims are marked, deleted and told why; those already leaving are not touched again.
+        """Emit a DisruptionTarget condition, an eviction and an event for each victim that is not terminating already.
 
-        DisruptionTarget is written to the pods alone, also where a group goes as a whole, as v1.37.2 does.
+        As in v1.37.2, only the pods get the condition, even when a whole group is evicted.
         """
         for victim in victims:
             current = self.world.pods.get(victim.key)
@@ -129,7 +134,7 @@ class Committer:
             self.outbox.emit(RecordEvent("Normal", "Preempted", current.key, event_note(note)))
 
     def clear_nominations(self, pods: tuple[Pod, ...]) -> None:
-        """Lower pods lose their nomination to the preemptor's node."""
+        """Clear the nominations of the lower-priority pods that were waiting for the preemptor's node."""
         for pod in pods:
             current: Pod | None = self.world.pods.get(pod.key)
             if current is not None and current.status.nominated_node_name:

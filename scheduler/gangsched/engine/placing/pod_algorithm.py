@@ -1,4 +1,4 @@
-"""One pod: PreFilter, Filter, Score, host. Reads the snapshot, writes nothing."""
+"""Finds the node for one pod: PreFilter, Filter, PreScore and Score. It does not change the snapshot."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ NO_NODES = "no nodes available to schedule pods"
 
 @define(eq=False)
 class Diagnosis:
-    """Why nodes were refused, while it is being collected."""
+    """Collects the status of each rejected node, and the plugins that rejected any."""
 
     statuses: dict[str, Status] = field(factory=dict)
     plugins: dict[str, None] = field(factory=dict)
@@ -41,7 +41,10 @@ class PodAlgorithm:
     next_start: int = 0
 
     def schedule(self, framework: Framework, state: CycleState, pod: Pod) -> str | Status | FitError:
-        """The node's name; a Status for "no nodes" and errors; a FitError when no node takes the pod."""
+        """The name of the best node. Upstream: ``schedulePod``.
+
+        Returns a FitError if no node passes the filters, and a Status for an error or an empty cluster.
+        """
         nodes = self.snapshot.nodes
         if not nodes:
             return unresolvable(NO_NODES)
@@ -58,8 +61,9 @@ class PodAlgorithm:
     def find_feasible(
         self, framework: Framework, state: CycleState, pod: Pod, nodes: Sequence[NodeInfo]
     ) -> list[NodeInfo] | Status | FitError:
-        """Every feasible node in search order, at least one."""
-        outcome = framework.run_pre_filter(state, pod, self.snapshot.all_nodes)  # it counts beyond a placement
+        """The feasible nodes in search order, never an empty list. Upstream: ``findNodesThatFitPod``."""
+        # PreFilter sees every node, because affinity and spreading also count the pods outside the placement.
+        outcome = framework.run_pre_filter(state, pod, self.snapshot.all_nodes)
         if outcome.status is not None:
             if outcome.status.code is Code.ERROR:
                 return outcome.status
@@ -68,7 +72,7 @@ class PodAlgorithm:
         own = self._nominated_node(framework, state, pod, diagnosis)
         if own is not None:
             return own
-        # who refused the nominated node stands among those who narrowed the search [run]
+        # If PreFilter narrowed the search, v1.37.2's message also names the plugin that rejected the nominated node.
         narrowed = {*outcome.plugins, *diagnosis.plugins} if outcome.plugins else set[str]()
         searched = nodes if outcome.names is None else [n for n in nodes if n.name in outcome.names]
         found = self._search(framework, state, pod, searched, diagnosis)
@@ -79,7 +83,7 @@ class PodAlgorithm:
     def _nominated_node(
         self, framework: Framework, state: CycleState, pod: Pod, diagnosis: Diagnosis
     ) -> list[NodeInfo] | None:
-        # The pod's own nomination is tried first and alone
+        """Try the pod's nominated node before all others. Upstream: ``evaluateNominatedNode``."""
         name = pod.status.nominated_node_name
         node = self.snapshot.node(name) if name else None
         if node is None or not self.snapshot.contains(node):
@@ -94,6 +98,7 @@ class PodAlgorithm:
     def _search(
         self, framework: Framework, state: CycleState, pod: Pod, nodes: Sequence[NodeInfo], diagnosis: Diagnosis
     ) -> list[NodeInfo] | Status:
+        """Run Filter until enough nodes have passed. Upstream: ``findNodesThatPassFilters``."""
         wanted = self.wanted(framework, len(nodes))
         start = self.next_start if wanted < len(nodes) else 0
         found: list[NodeInfo] = []
@@ -103,7 +108,7 @@ class PodAlgorithm:
             node = nodes[(start + i) % count]
             status = framework.run_filter_with_nominated_pods(state, pod, node)
             if status is None:
-                if len(found) == wanted:  # the search ends at the (wanted + 1)-th, which is not used
+                if len(found) == wanted:  # as upstream, stop only at one feasible node too many
                     break
                 found.append(node)
             elif status.rejected:
@@ -111,12 +116,12 @@ class PodAlgorithm:
             else:
                 broken = status
                 break
-        # by the nodes with a verdict, the nominated one included, however the search ended
+        # The next search starts after the nodes that this one processed. A rejected nominated node counts as one.
         self.next_start = (self.next_start + len(found) + len(diagnosis.statuses)) % len(self.snapshot.nodes)
         return found if broken is None else broken
 
     def wanted(self, framework: Framework, count: int) -> int:
-        """How many feasible nodes end the search."""
+        """How many feasible nodes end the search. Upstream: ``numFeasibleNodesToFind``."""
         percentage = framework.profile.percentage_of_nodes_to_score
         if not framework.has_scorers:
             return 1
@@ -146,13 +151,13 @@ class PodAlgorithm:
 
 
 def score_nodes(framework: Framework, state: CycleState, pod: Pod, nodes: Sequence[NodeInfo]) -> ScoreTable | Status:
-    """PreScore and Score of feasible nodes."""
+    """Run PreScore and Score on the feasible nodes. Upstream: ``prioritizeNodes``."""
     status = framework.run_pre_score(state, pod, nodes)
     return status if status is not None else framework.run_score(state, pod, nodes)
 
 
 def heap_root(totals: Sequence[int]) -> int:
-    """Which of equal totals a binary max-heap built in place has at its root."""
+    """The index of the highest total. Ties are broken as upstream's heap of scored nodes breaks them."""
     heap = list(range(len(totals)))
     for i in range(len(heap) // 2 - 1, -1, -1):
         top = i

@@ -1,4 +1,8 @@
-"""Assumes pods in the snapshot, and then commits or reverts them."""
+"""Assumes pods in the snapshot, and then commits or reverts them.
+
+Upstream collects a function in ``revertFns`` for each assumed pod. Here the snapshot keeps one undo log, and a *mark*
+is a position in it. To revert a group is to roll the log back to the mark from before its first pod.
+"""
 
 from __future__ import annotations
 
@@ -114,8 +118,13 @@ class Transaction:
         return status
 
     def reapply(self, simulation: Simulation) -> Status | None:
-        """Assume and reserve again what a simulation reverted. Returns the status of a Reserve plugin that refuses."""
-        snapshot, steps, for_spec = self.snapshot, simulation.steps, self.framework.capabilities.for_spec
+        """Assume and reserve again what a simulation reverted. Upstream: ``assumeSubtreeWithRevert``.
+
+        Returns the status of a Reserve plugin that rejects a pod.
+        """
+        snapshot = self.snapshot
+        steps = simulation.steps
+        for_spec = self.framework.capabilities.for_spec
         if simulation.identical and steps and not for_spec[steps[0][0].spec].reserves:
             row_of = snapshot.table.row_of
             snapshot.assume_alike([pod for pod, _ in steps], [row_of[node] for _, node in steps])
@@ -130,7 +139,7 @@ class Transaction:
         return None
 
     def revert(self, mark: int) -> None:
-        """Undo every step since ``mark``, last first."""
+        """Unreserve and forget every pod since ``mark``, last first. Upstream: ``unreserveAndForget``."""
         self._unreserve(mark)
         self.snapshot.rollback(mark)
 
@@ -145,7 +154,7 @@ class Transaction:
         If events arrived during the cycle, the pods are reverted first, so that the events apply to the table as it
         was. ``Committer.bind`` then counts each pod again. It runs Reserve again in both cases.
         """
-        if world.held is None or world.let_go():
+        if world.held is None or world.release_if_unchanged():
             if self._reserved:
                 self._unreserve(START)
             self.snapshot.commit()
