@@ -1,9 +1,10 @@
-"""The dynamic form of QueueSort: tenants, and jobs inside a tenant, in an order that follows their shares.
+"""The dynamic form of QueueSort, which DRF and proportion use. It orders tenants, then the jobs within each tenant.
 
-A profile lists one static plugin (``sort_key``) or any number of these. They are asked in profile order and the first
-decisive one wins, over all tiers; age and name end every order. Keys change with
-**committed** amounts only. ``Accounts.moved`` names the tenants and jobs whose key may have changed: those whose own
-amounts did, and whom else a plugin names. So whoever keeps them in order need not look at the others.
+A *tenant* is a Queue object. A profile lists either one static plugin (``sort_key``) or any number of dynamic ones.
+Their keys are joined in profile order, so the first plugin with a preference decides. Age and name break ties.
+
+Keys depend only on committed amounts, never on what a running cycle has assumed. ``Accounts.moved`` names the tenants
+and jobs whose keys may have changed, and the scheduling queue sorts only those again.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ from gangsched_framework.objects import DEFAULT_QUEUE, QUEUE_NAME, EntityKey, Gr
 from gangsched_framework.runtime.key_watch import KeyWatch
 
 Key = tuple[Any, ...]
-"""Sorts before another when it is smaller; an empty one has no opinion."""
+"""The smaller key goes first. An empty key expresses no preference."""
 
 DYNAMIC_SORT = ("tenant_key", "job_key")
 """The methods that make a queueSort plugin a dynamic one: it has one of them or both."""
@@ -34,7 +35,7 @@ class Job(Sortable, Protocol):
     def key(self) -> EntityKey: ...
     @property
     def source(self) -> Pod | Group:
-        """The pod, or the root group: whose annotations and age are the job's."""
+        """The pod or root group that gives the job its annotations and creation time."""
         ...
 
 
@@ -42,9 +43,8 @@ class Job(Sortable, Protocol):
 class TenantSortPlugin(Plugin, Protocol):
     """Order of tenants (Volcano's QueueOrder).
 
-    When: before a pop, for tenants that moved and for newcomers. By: the queue. With: the account of a tenant; an empty
-    one when nothing of it counts and its Queue does not exist. Keys of one plugin are always of one shape. Undo:
-    nothing.
+    The queue calls it before a pop, for each tenant that is new or in ``Accounts.moved``. The account is empty if the
+    tenant has no counted pods and no Queue object. All of a plugin's keys must have the same length and types.
     """
 
     def tenant_key(self, tenant: TenantAccount) -> Key: ...
@@ -54,8 +54,8 @@ class TenantSortPlugin(Plugin, Protocol):
 class JobSortPlugin(Plugin, Protocol):
     """Order of jobs inside a tenant (Volcano's JobOrder).
 
-    When: before a pop, for jobs that moved and for newcomers. By: the queue. With: a waiting root entity. Keys of one
-    plugin are always of one shape. Undo: nothing.
+    The queue calls it before a pop, for each waiting job that is new or in ``Accounts.moved``. All of a plugin's keys
+    must have the same length and types.
     """
 
     def job_key(self, job: Job) -> Key: ...
@@ -66,10 +66,10 @@ DynamicSortPlugin = TenantSortPlugin | JobSortPlugin
 
 @runtime_checkable
 class SettlingSortPlugin(Plugin, Protocol):
-    """A dynamic order in which more moves than the tenants and jobs whose own amounts changed.
+    """An order in which one tenant's change can alter another's key, as when proportion divides the cluster again.
 
-    When: before each look at the order. What: it notes in ``Accounts.moved`` who else may have another key, or more
-    room; it may do so earlier, too.
+    The queue calls ``settle`` before it reads the order. By the time it returns, ``Accounts.moved`` must name every
+    tenant and job that may have another key or more room.
     """
 
     def settle(self) -> None: ...
@@ -77,10 +77,10 @@ class SettlingSortPlugin(Plugin, Protocol):
 
 @runtime_checkable
 class BranchingSortPlugin(TenantSortPlugin, Protocol):
-    """A dynamic order along a tree (HDRF), at most one among the tiers.
+    """An order over a hierarchy of queues, such as HDRF. A profile may have only one.
 
-    Tenants of one branch compare by ``key_in_branch`` as they do by ``tenant_key``; ``Accounts.moved`` names a branch
-    where the latter changed for all its tenants, and not these.
+    Within a branch, ``key_in_branch`` must order the tenants as ``tenant_key`` does. When ``tenant_key`` changes for a
+    whole branch, the plugin names that branch in ``Accounts.moved`` instead of each tenant.
     """
 
     def branch(self, tenant: TenantAccount) -> Branch: ...
@@ -89,11 +89,10 @@ class BranchingSortPlugin(TenantSortPlugin, Protocol):
 
 @runtime_checkable
 class TenantLimitPlugin(Plugin, Protocol):
-    """Volcano's Overused and Allocatable. '' = go on, else the reason a user reads.
+    """Volcano's Overused and Allocatable. Each method returns a reason for the user, or ``''`` to allow the job.
 
-    When: a tenant, or an entity by the request of its next pod, might be popped; committed amounts count. One refusal
-    is enough, over all plugins. An answer may turn from no to yes only when ``Accounts.moved`` names the tenant as
-    grown.
+    The queue calls them before it pops a job, with the request of the job's next pod. One plugin's refusal holds the
+    job back. The queue asks again only after ``Accounts.moved`` has named the tenant with ``grew=True``.
     """
 
     def overused(self, tenant: TenantAccount) -> str: ...
@@ -102,19 +101,19 @@ class TenantLimitPlugin(Plugin, Protocol):
 
 @define(eq=False)
 class FairOrder:
-    """The tiers of one profile, as the queue asks them."""
+    """Combines a profile's dynamic QueueSort plugins into one order and one limit."""
 
     accounts: Accounts
     plugins: Sequence[DynamicSortPlugin]
     preempts: bool = False
     """Whether the profile preempts, and checks its limits at PreFilter, too."""
     watch: KeyWatch | None = None
-    """Set if some tier is a user's, whose keys may read the clock."""
+    """Set if there is a third-party plugin, whose keys may read the clock."""
     _tenant_keys: list[Callable[[TenantAccount], Key]] = field(init=False)
     _keys_in_branch: list[Callable[[TenantAccount], Key]] = field(init=False)
     _job_keys: list[Callable[[Job], Key]] = field(init=False)
     settling: list[Callable[[], None]] = field(init=False)
-    """Called before ``accounts.take_moved``: they name who else has moved."""
+    """The plugins' ``settle`` methods. Call them before ``accounts.take_moved``."""
     _overused: list[Callable[[TenantAccount], str]] = field(init=False)
     _refuses: list[Callable[[TenantAccount, Vector], str]] = field(init=False)
     _branching: BranchingSortPlugin | None = field(init=False)
@@ -143,11 +142,11 @@ class FairOrder:
         return entity.source.annotations.get(QUEUE_NAME) or DEFAULT_QUEUE
 
     def account(self, tenant: str) -> TenantAccount:
-        """What counts of a tenant; of use until the next change."""
+        """The tenant's account, valid until the next change. It is empty for an unknown tenant."""
         return self.accounts.tenants.get(tenant) or TenantAccount(tenant)
 
     def tenant_key(self, tenant: str, in_branch: bool = False) -> Key:
-        """By the plugins, then age, then name. ``in_branch``: without what the tenants of its branch have in common."""
+        """The plugins' keys, then the Queue's age and name. ``in_branch`` gives the key for sorting within a branch."""
         account = self.accounts.tenants.get(tenant) or TenantAccount(tenant)
         key: Key = ()
         for part in self._keys_in_branch if in_branch else self._tenant_keys:
@@ -156,23 +155,23 @@ class FairOrder:
 
     @property
     def branches(self) -> bool:
-        """Whether tenants stand in branches."""
+        """Whether a plugin groups the tenants into branches."""
         return self._branching is not None
 
     def branch(self, tenant: str) -> Branch:
-        """The branch a tenant stands in."""
+        """The tenant's branch."""
         assert self._branching is not None
         return self._branching.branch(self.account(tenant))
 
     def job_key(self, entity: Job) -> Key:
-        """By the plugins, then age; the queue appends the entity's key."""
+        """The plugins' keys, then the job's age. The queue breaks ties by the job's name."""
         key: Key = ()
         for job_key in self._job_keys:
             key += job_key(entity)
         return (*key, entity.source.creation_timestamp)
 
     def holds_back(self, tenant: TenantAccount, request: Vector, priority: int) -> str:
-        """Why a job may not be popped now; '' = it may.
+        """Why a job may not be popped now, or ``''`` if it may.
 
         A job that outranks a running job of its tenant is popped even at the limit: as in Volcano's preempt action, the
         limit is checked once the victims are taken off.
@@ -183,7 +182,7 @@ class FairOrder:
         return reason
 
     def passes_over(self, tenant: TenantAccount) -> str:
-        """Why nothing of a tenant may be popped now; '' = something may."""
+        """Why none of the tenant's jobs may be popped now, or ``''`` if some may."""
         if reason := queue_refusal(tenant.name, tenant.queue):
             return reason
         for overused in self._overused:
@@ -192,7 +191,7 @@ class FairOrder:
         return ""
 
     def refuses(self, tenant: TenantAccount, request: Vector) -> str:
-        """Why an entity whose next pod requests this may not be popped now; '' = it may."""
+        """Why the tenant may not take a pod with this request, or ``''`` if it may."""
         for refuses in self._refuses:
             if reason := refuses(tenant, request):
                 return reason
@@ -200,7 +199,7 @@ class FairOrder:
 
 
 def queue_refusal(tenant: str, queue: Queue | None) -> str:
-    """Why a Queue takes nothing, whatever its shares are: it does not exist, or is not open; '' = it may."""
+    """The reason for a Queue that is missing or not open, and ``''`` for any other."""
     if queue is None:
         return f"queue {tenant} does not exist"
     return "" if queue.state == "Open" else f"queue {tenant} is {queue.state.lower()}"

@@ -1,4 +1,4 @@
-"""What the books hold of one tenant, of one job, and of pods that are alike (see ``accounts.py``)."""
+"""The records that ``Accounts`` keeps for each tenant, each job and each batch of equal pods."""
 
 from __future__ import annotations
 
@@ -12,7 +12,10 @@ from gangsched_framework.objects import EntityKey, Pod, PodSpec, Queue
 
 @define(eq=False)
 class TenantAccount:
-    """``queue`` None: pods name a Queue that does not exist. ``pods`` counts the requested ones."""
+    """The totals of one Queue. ``queue`` is None if pods name a Queue that does not exist.
+
+    ``pods`` and ``request`` cover waiting and placed pods. ``allocated`` covers only the placed ones.
+    """
 
     name: str
     queue: Queue | None = None
@@ -20,12 +23,12 @@ class TenantAccount:
     request: Vector = ()
     allocated: Vector = ()
     running: dict[int, int] = field(factory=dict)
-    """Priority -> the number of jobs that hold something."""
+    """How many of its jobs hold resources, by priority."""
 
 
 @define(eq=False)
 class JobAccount:
-    """A root entity: what its pods hold and ask for together."""
+    """The totals of one job, which is a tree of groups or a pod without a group."""
 
     key: EntityKey
     tenant: TenantAccount
@@ -38,23 +41,23 @@ class JobAccount:
 
 
 @define(eq=False)
-class Like:
-    """Pods of one job that request the same and came one after another.
-
-    ``came``, ``settled``: how many more of them count, and are placed, than are in the sums. ``annotations`` None: they
-    do not decide whom the pods count for, as their group is known.
-    """
+class PodBatch:
+    """Pods of one job that have the same spec and arrived in a row. The totals are updated per batch, not per pod."""
 
     job: JobAccount
     spec: PodSpec
     group_key: EntityKey | None
     annotations: Mapping[str, str] | None
+    """The annotations that name the pods' queue; None if their root group names it."""
     request: Vector
+    """The request of one pod."""
     came: int = 0
+    """Pods added minus pods removed since the totals were last updated."""
     settled: int = 0
+    """Pods placed minus pods taken off their nodes since the totals were last updated."""
 
     def has(self, pod: Pod) -> bool:
-        """Whether a pod is one of them as far as it tells by itself."""
+        """True if the pod has this batch's spec, group and annotations."""
         return (
             self.spec is pod.spec
             and (self.annotations is None or self.annotations is pod.annotations)
@@ -63,20 +66,18 @@ class Like:
 
 
 Branch = tuple[str, ...]
-"""Tenants that stand together: changes above them move them as one."""
+"""Names a set of tenants in a queue hierarchy. When an ancestor's share changes, they move in the order together."""
 
 
 @define(eq=False)
 class Moved:
-    """Tenants and jobs whose key may have changed. ``tenants``: True = there may be more room than before.
-
-    ``branches``: what their tenants have in common may have changed.
-    """
+    """The tenants, jobs and branches whose sort keys may have changed."""
 
     tenants: dict[str, bool]
+    """True for a tenant that may also have more room than before."""
     jobs: dict[EntityKey, None]
     branches: dict[Branch, None]
 
     def note(self, tenant: str, grew: bool) -> None:
-        """The key of a tenant may have changed; ``grew``: it, or somebody below it, may take more than before."""
+        """Note that a tenant's key may have changed. ``grew`` is True if it or a queue below it may have more room."""
         self.tenants[tenant] = grew or self.tenants.get(tenant, False)

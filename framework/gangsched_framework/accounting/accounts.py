@@ -1,13 +1,13 @@
-"""Accounts: what tenants and jobs hold and ask for, as integers.
+"""What each tenant and job holds and requests, as integers. The fair-share plugins read these totals.
 
-**Committed** amounts follow cluster events and submit at once: a pod that is assigned or assumed is *allocated*, one
-that is known is *requested*, and finished ones are not known; a pod on its way out counts nowhere. **Tentative**
-amounts are those of the running cycle. A *job* is a root entity, a *tenant* a Queue; a pod without a known root and
-without an annotation of its own is an orphan and counts for nobody.
+A *tenant* is a Queue, and a *job* is a tree of groups or a pod without a group. Every pod counts as *requested*, and an
+assigned or assumed pod also counts as *allocated*. Finished and terminating pods do not count. Nor does an *orphan*: a
+member whose root is unknown and that names no queue itself.
 
-Policies listen and keep what they derive in step; nothing here knows a policy. ``moved`` collects for the queue whose
-amounts changed, and whom else a policy names. A pod that comes, is placed or goes is counted among its like, and the
-sums are made when somebody reads them: O(resources) a kind of pods that changed, not a pod.
+These *committed* amounts change with cluster events and at the end of a cycle. ``tentative`` adds the pods that the
+running cycle has assumed.
+
+A change only adjusts a counter in the pod's batch. The totals are updated when they are next read.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from functools import reduce
 
-from gangsched_framework.accounting.account import JobAccount, Like, Moved, TenantAccount
+from gangsched_framework.accounting.account import JobAccount, Moved, PodBatch, TenantAccount
 from gangsched_framework.accounting.tentative import Tentative
 from gangsched_framework.accounting.vectors import Vector, minus, plus, stored_amounts, times
 from gangsched_framework.objects import DEFAULT_QUEUE, QUEUE_NAME, EntityKey, Node, Pod, PodSpec, Queue
@@ -27,42 +27,45 @@ from gangsched_framework.state.snapshot import Step
 
 
 class Accounts:
-    """The books of one core. ``tenants`` holds every Queue and every tenant with pods; ``jobs`` those with pods.
+    """The accounts of one core.
 
-    A Queue named ``default`` of weight 1 exists unless there is a real one. Whoever is in one of
-    the lists ``on_…`` is called after each change of that kind; a policy notes what to work out anew when it is asked.
+    ``tenants`` holds every Queue, and every queue name that a pod uses. A Queue named ``default`` always exists, with
+    weight 1 unless the cluster defines it. ``jobs`` holds the jobs that have pods.
+
+    A policy adds listeners to the ``on_…`` lists, to learn which of its cached values are stale.
     """
 
     def __init__(self, forest: Forest, steps: Sequence[Step] = ()) -> None:
-        """``steps``: the undo log of the cycles, which is followed."""
+        """``steps`` is the snapshot's undo log, from which ``tentative`` reads."""
         self.tentative = Tentative(self._charge_of, steps)
         self.names: list[str] = [CPU, MEMORY]
         self.total: Vector = ()
         self.moved = Moved({}, {}, {})
+        """What the scheduling queue has to sort again. Policies add to it too."""
         self.version = 0
         """Counts the changes of committed amounts, of the total and of Queues."""
         self.on_allocated: list[Callable[[JobAccount, bool], None]] = []
-        """Pods of a job are placed (True), the first since somebody read, or one gave its place back."""
+        """Called with True for a batch's first placed pod since the last read, and False when a pod leaves a node."""
         self.on_requested: list[Callable[[JobAccount], None]] = []
-        """Pods of a job come or go, the first since somebody read; a job without pods is not among ``jobs`` then."""
+        """Called for a batch's first new pod since the last read, and for each removed pod."""
         self.on_total: list[Callable[[], None]] = []
-        """Nodes changed, or a resource was named for the first time."""
+        """Called when the cluster's total changes, or a new resource name appears."""
         self.on_queue: list[Callable[[], None]] = []
-        """A Queue came, changed or went."""
+        """Called when a Queue is added, changed or deleted."""
         self._forest = forest
         self._tenants: dict[str, TenantAccount] = {DEFAULT_QUEUE: TenantAccount(DEFAULT_QUEUE, Queue(DEFAULT_QUEUE))}
         self._jobs: dict[EntityKey, JobAccount] = {}
-        self._waiting: dict[str, Like] = {}
-        self._placed: dict[str, Like] = {}
-        """Every pod that counts is in one of the two."""
-        self._latest: Like | None = None
-        """Those of a known group of which one came last, and none has gone: the group has not changed since."""
-        self._changed: list[Like] = []
-        """Those that are not in the sums as they are."""
-        self._left = False
-        """Whether some of them have gone."""
+        self._waiting: dict[str, PodBatch] = {}
+        self._placed: dict[str, PodBatch] = {}
+        """Each counted pod is in ``_waiting`` or ``_placed``, by key."""
+        self._latest: PodBatch | None = None
+        """The batch of the last member added, which the next one probably fits. None after any removal or regroup."""
+        self._changed: list[PodBatch] = []
+        """The batches with changes that the totals do not show yet."""
+        self._any_removed = False
+        """Whether those changes include a removed pod."""
         self._highest = 0
-        """No job has had a higher priority."""
+        """The highest priority that any job has had."""
         self._nodes: dict[str, Vector] = {}
         self._vectors: dict[PodSpec, Vector] = {}
 
@@ -70,24 +73,24 @@ class Accounts:
 
     @property
     def tenants(self) -> Mapping[str, TenantAccount]:
-        """Every tenant by name, with its sums as they are now; of use until the next change."""
+        """Every tenant by name. The totals are valid until the next change."""
         if self._changed:
-            self._sum()
+            self._update_totals()
         return self._tenants
 
     @property
     def jobs(self) -> Mapping[EntityKey, JobAccount]:
-        """Every job by key, with its sums as they are now; of use until the next change."""
+        """Every job by key. The totals are valid until the next change."""
         if self._changed:
-            self._sum()
+            self._update_totals()
         return self._jobs
 
     def tenant_name(self, pod: Pod) -> str | None:
-        """The tenant of a pod: what the root of its tree says, else its own annotation; None for an orphan."""
+        """The queue that the pod's root group names, or else the one that the pod names. None for an orphan."""
         return self._owner(pod)[1]
 
     def vector(self, pod: Pod) -> Vector:
-        """What the pod requests, itself included as one of ``pods``."""
+        """The pod's request, with 1 for the resource ``pods``."""
         found = self._vectors.get(pod.spec)
         if found is None:
             if len(self._vectors) > 100_000:
@@ -96,11 +99,11 @@ class Accounts:
         return found
 
     def job_of(self, pod_key: str) -> JobAccount | None:
-        """The job a pod counts for, None when it counts for nobody."""
+        """The pod's job; None if the pod is not counted."""
         if self._changed:
-            self._sum()
-        like = self._waiting.get(pod_key) or self._placed.get(pod_key)
-        return like.job if like is not None else None
+            self._update_totals()
+        batch = self._waiting.get(pod_key) or self._placed.get(pod_key)
+        return batch.job if batch is not None else None
 
     def _charge_of(self, pod: Pod) -> tuple[str, Vector]:
         """The tenant that a pod counts for, and its request. Both are empty for an orphan."""
@@ -108,13 +111,13 @@ class Accounts:
         return ("", ()) if job is None else (job.tenant.name, self.vector(pod))
 
     def is_placed(self, pod_key: str) -> bool | None:
-        """Whether a pod that counts is assigned or assumed; None when it does not count."""
+        """Whether the pod is assigned or assumed; None if it is not counted."""
         return True if pod_key in self._placed else False if pod_key in self._waiting else None
 
     def take_moved(self) -> Moved | None:
-        """Whose key may have changed since the last call; None = nobody's."""
+        """The tenants and jobs whose keys may have changed since the last call; None if there are none."""
         if self._changed:
-            self._sum()
+            self._update_totals()
         moved = self.moved
         if not (moved.tenants or moved.jobs or moved.branches):
             return None
@@ -124,99 +127,101 @@ class Accounts:
     # --- pods -------------------------------------------------------------------------------------------------------
 
     def add(self, pod: Pod) -> None:
-        """A pod without a place that is not known appears. Members of a group tend to come together, and alike."""
+        """Count a new pod as waiting."""
         if pod.deletion_timestamp is not None:
             return
-        like = self._latest
-        if like is None or pod.spec is not like.spec or pod.group_key != like.group_key:
-            like = self._newcomer(pod)
-            if like is None:
+        batch = self._latest
+        if batch is None or pod.spec is not batch.spec or pod.group_key != batch.group_key:
+            batch = self._new_batch(pod)
+            if batch is None:
                 return
-        self._waiting[pod.key] = like
-        like.came = came = like.came + 1
+        self._waiting[pod.key] = batch
+        batch.came = came = batch.came + 1
         if came == 1:
-            self._changed.append(like)
-            self._tell_requested(like.job)
+            self._changed.append(batch)
+            self._notify_requested(batch.job)
 
     def see(self, pod: Pod, placed: bool, *, regrouped: bool = False) -> None:
-        """A pod appears, changes, is placed or loses its place. ``placed``: assigned or assumed.
+        """Add or update a pod. ``placed`` is True if it is assigned or assumed.
 
-        ``regrouped``: groups above it came, went or changed, so it may have another root, or its root another tenant.
+        ``regrouped`` is True if a group above it has changed, so that it may have another root or tenant.
         """
         if regrouped:
             self._latest = None
         if pod.deletion_timestamp is not None:
             self.drop(pod.key)
             return
-        like = self._waiting.get(pod.key) or self._placed.get(pod.key)
-        if like is None:
+        batch = self._waiting.get(pod.key) or self._placed.get(pod.key)
+        if batch is None:
             self.add(pod)
-        elif regrouped or not like.has(pod) or (like.annotations is not None and pod.priority != like.job.priority):
-            self._recount(like, pod)
-        if placed or like is not None:
+        elif regrouped or not batch.has(pod) or (batch.annotations is not None and pod.priority != batch.job.priority):
+            self._recount(batch, pod)
+        if placed or batch is not None:
             self.place(pod.key, placed)
 
     def place(self, pod_key: str, placed: bool) -> None:
-        """A pod, otherwise as it was, is assumed or loses its place; unknown ones are ignored."""
+        """Count an otherwise unchanged pod as placed, or as waiting again. An unknown pod is ignored."""
         if not placed:
             self._displace(pod_key)
             return
-        like = self._waiting.pop(pod_key, None)
-        if like is not None:
-            self._placed[pod_key] = like
-            like.settled = settled = like.settled + 1
+        batch = self._waiting.pop(pod_key, None)
+        if batch is not None:
+            self._placed[pod_key] = batch
+            batch.settled = settled = batch.settled + 1
             if settled == 1:
-                self._changed.append(like)
-                self._tell_allocated(like.job, True)
+                self._changed.append(batch)
+                self._notify_allocated(batch.job, True)
 
     def _displace(self, pod_key: str) -> None:
-        like = self._placed.pop(pod_key, None)
-        if like is not None:
-            self._waiting[pod_key] = like
-            like.settled -= 1
-            self._note(like)
-            self._tell_allocated(like.job, False)
+        batch = self._placed.pop(pod_key, None)
+        if batch is not None:
+            self._waiting[pod_key] = batch
+            batch.settled -= 1
+            self._mark_changed(batch)
+            self._notify_allocated(batch.job, False)
 
-    def _newcomer(self, pod: Pod) -> Like | None:
-        """The first of its like; None when it counts for nobody."""
+    def _new_batch(self, pod: Pod) -> PodBatch | None:
+        """Start a batch for the pod; None for an orphan."""
         key, name, of_group = self._owner(pod)
         if name is None:
             return None
-        request = self.vector(pod)  # a new resource is told of before the job is there
-        like = Like(self._job(key, name, pod), pod.spec, pod.group_key, None if of_group else pod.annotations, request)
-        self._latest = like if of_group else None
-        return like
+        request = self.vector(pod)  # first, so that listeners learn of a new resource before the job exists
+        batch = PodBatch(
+            self._job(key, name, pod), pod.spec, pod.group_key, None if of_group else pod.annotations, request
+        )
+        self._latest = batch if of_group else None
+        return batch
 
-    def _recount(self, like: Like, pod: Pod) -> None:
-        """A pod that counts is of another group, spec or tenant, or its root may have changed."""
+    def _recount(self, batch: PodBatch, pod: Pod) -> None:
+        """Move a counted pod to the right batch and job, after its group, spec, tenant or root changed."""
         key, name, of_group = self._owner(pod)
         request = self.vector(pod)
-        if name is None or like.job.key != key or like.request != request:
+        if name is None or batch.job.key != key or batch.request != request:
             self.drop(pod.key)
             self.add(pod)
             return
         job = self._job(key, name, pod)
-        if not like.has(pod):
+        if not batch.has(pod):
             here = self._waiting if pod.key in self._waiting else self._placed
-            here[pod.key] = Like(job, pod.spec, pod.group_key, None if of_group else pod.annotations, request)
+            here[pod.key] = PodBatch(job, pod.spec, pod.group_key, None if of_group else pod.annotations, request)
 
     def drop(self, pod_key: str) -> None:
-        """A pod is gone; unknown ones are ignored."""
+        """Stop counting a pod. An unknown one is ignored."""
         self._displace(pod_key)
-        like = self._waiting.pop(pod_key, None)
-        if like is None:
+        batch = self._waiting.pop(pod_key, None)
+        if batch is None:
             return
         self._latest = None
-        like.came -= 1
-        self._left = True
-        self._note(like)
-        self._tell_requested(like.job)
+        batch.came -= 1
+        self._any_removed = True
+        self._mark_changed(batch)
+        self._notify_requested(batch.job)
 
-    def _note(self, like: Like) -> None:
-        """Its sums are stale. They are made now if nobody has read them for long, so that what is gone is forgotten."""
-        self._changed.append(like)
+    def _mark_changed(self, batch: PodBatch) -> None:
+        """Mark a batch as changed. If many changes go unread, update the totals anyway, to free finished jobs."""
+        self._changed.append(batch)
         if len(self._changed) > 10_000:
-            self._sum()
+            self._update_totals()
 
     def _owner(self, pod: Pod) -> tuple[EntityKey, str | None, bool]:
         """The job of a pod, its tenant as ``tenant_name`` says, and whether a group decides that, not the pod."""
@@ -230,10 +235,10 @@ class Accounts:
         return root, group.annotations.get(QUEUE_NAME) or DEFAULT_QUEUE, True
 
     def _job(self, key: EntityKey, tenant: str, pod: Pod) -> JobAccount:
-        """The job of ``pod``, which is of this tenant from now on."""
+        """The pod's job. This creates it if needed, and sets its tenant and priority."""
         job = self._jobs.get(key)
         if job is not None and job.tenant.name != tenant:
-            self._sum()  # it may have lost its last pod, and its tenant with it
+            self._update_totals()  # it may have lost its last pod, and its tenant with it
             job = self._jobs.get(key)
             if job is not None:
                 self._move(job, tenant)
@@ -262,7 +267,7 @@ class Accounts:
             self.moved.note(job.tenant.name, grew=True)
 
     def _move(self, job: JobAccount, tenant: str) -> None:
-        """A job changes its tenant, with all its pods, which are in the sums."""
+        """Move a job's amounts to another tenant. The totals must be up to date."""
         old, running = job.tenant, job.running
         self._set_running(job, False)
         for account, change, grew in ((old, minus, False), (self._tenant(tenant), plus, True)):
@@ -270,8 +275,8 @@ class Accounts:
             account.request = change(account.request, job.request)
             account.allocated = change(account.allocated, job.allocated)
             job.tenant = account
-            self._tell_requested(job)
-            self._tell_allocated(job, grew)
+            self._notify_requested(job)
+            self._notify_allocated(job, grew)
         self._set_running(job, running)
         self._forget_tenant(old)
 
@@ -284,43 +289,44 @@ class Accounts:
 
     # --- sums -------------------------------------------------------------------------------------------------------
 
-    def _tell_requested(self, job: JobAccount) -> None:
+    def _notify_requested(self, job: JobAccount) -> None:
         self.version += 1
         self.moved.jobs[job.key] = None
-        for note in self.on_requested:
-            note(job)
+        for listener in self.on_requested:
+            listener(job)
 
-    def _tell_allocated(self, job: JobAccount, grew: bool) -> None:
+    def _notify_allocated(self, job: JobAccount, grew: bool) -> None:
         name, moved = job.tenant.name, self.moved
         self.version += 1
         moved.jobs[job.key] = None
         if not grew or name not in moved.tenants:
             moved.tenants[name] = not grew
-        for note in self.on_allocated:
-            note(job, grew)
+        for listener in self.on_allocated:
+            listener(job, grew)
 
-    def _sum(self) -> None:
-        """Bring the sums up to date. Jobs whose last pod has gone go, and tenants that were known by them alone."""
+    def _update_totals(self) -> None:
+        """Update the totals. Drop the jobs that have no pods left, and the tenants that have neither pods nor Queue."""
         changed, self._changed = self._changed, []
-        for like in changed:
-            job = like.job
+        for batch in changed:
+            job = batch.job
             tenant = job.tenant
-            if came := like.came:
-                like.came = 0
-                change = like.request if came == 1 else times(like.request, came)
-                job.pods, tenant.pods = job.pods + came, tenant.pods + came
+            if came := batch.came:
+                batch.came = 0
+                change = batch.request if came == 1 else times(batch.request, came)
+                job.pods += came
+                tenant.pods += came
                 job.request = plus(job.request, change) if job.request else change
                 tenant.request = plus(tenant.request, change)
-            if settled := like.settled:
-                like.settled = 0
-                change = like.request if settled == 1 else times(like.request, settled)
+            if settled := batch.settled:
+                batch.settled = 0
+                change = batch.request if settled == 1 else times(batch.request, settled)
                 job.allocated = plus(job.allocated, change) if job.allocated else change
                 tenant.allocated = plus(tenant.allocated, change)
                 self._set_running(job, any(job.allocated))
-        if self._left:
-            self._left = False
-            for like in changed:
-                job = like.job
+        if self._any_removed:
+            self._any_removed = False
+            for batch in changed:
+                job = batch.job
                 if not job.pods and self._jobs.get(job.key) is job:
                     del self._jobs[job.key]
                     self._forget_tenant(job.tenant)
@@ -328,7 +334,7 @@ class Accounts:
     # --- nodes and queues -------------------------------------------------------------------------------------------
 
     def set_node(self, node: Node | None, name: str) -> None:
-        """A node came, changed, or (None) went. The total counts all nodes, cordoned ones too."""
+        """Add or update a node, or delete it if ``node`` is None. Cordoned nodes count towards the total too."""
         old = self._nodes.pop(name, ())
         new: Vector = ()
         if node is not None:
@@ -337,20 +343,20 @@ class Accounts:
         if any(change):
             self.total = plus(self.total, change)
             self.version += 1
-            for note in self.on_total:
-                note()
+            for listener in self.on_total:
+                listener()
 
     def set_queue(self, name: str, queue: Queue | None) -> None:
-        """A Queue came, changed, or (None) went; its pods stay counted for its name."""
-        self._sum()
+        """Add or update a Queue, or delete it if ``queue`` is None. Its pods still count under its name."""
+        self._update_totals()
         if queue is None and name == DEFAULT_QUEUE:
             queue = Queue(DEFAULT_QUEUE)
         tenant = self._tenant(name)
         tenant.queue = queue
         self.version += 1
         self.moved.note(name, grew=True)
-        for note in self.on_queue:
-            note()
+        for listener in self.on_queue:
+            listener()
         self._forget_tenant(tenant)
 
     def _as_vector(self, amounts: dict[str, int]) -> Vector:
@@ -358,14 +364,14 @@ class Accounts:
         if unknown:
             self.names += unknown
             self.version += 1
-            for note in self.on_total:
-                note()
+            for listener in self.on_total:
+                listener()
         return tuple(amounts.get(name, 0) for name in self.names)
 
     # --- fork and checkpoint ----------------------------------------------------------------------------------------
 
     def export_state(self) -> State:
-        """Only the order of resources and tenants, in which policies add floats. The world recounts the amounts."""
+        """Saves only the order of resources and tenants, on which sums of floats depend. The amounts are recounted."""
         return {"resources": self.names.copy(), "tenants": list(self.tenants)}
 
     def restore_state(self, state: State) -> None:
@@ -379,7 +385,7 @@ class Accounts:
         pods = [*self._waiting.items(), *self._placed.items()]
         for counted in (self.tenants, self.jobs):
             for key, account in counted.items():
-                own = [(pod, like.request) for pod, like in pods if account in (like.job, like.job.tenant)]
+                own = [(pod, batch.request) for pod, batch in pods if account in (batch.job, batch.job.tenant)]
                 asked: Vector = reduce(plus, [request for _, request in own], ())
                 held: Vector = reduce(plus, [request for pod, request in own if pod in self._placed], ())
                 assert account.pods == len(own), f"{key}: pods"
@@ -392,7 +398,7 @@ class Accounts:
             assert tenant.running == running, f"{tenant.name}: running"
         total: Vector = reduce(plus, self._nodes.values(), ())
         assert not any(minus(self.total, total))
-        assert all(self._jobs[like.job.key] is like.job for _, like in pods)
+        assert all(self._jobs[batch.job.key] is batch.job for _, batch in pods)
         assert all(job.pods for job in self._jobs.values())
         assert not self._placed.keys() & self._waiting.keys()
         self.tentative._check()

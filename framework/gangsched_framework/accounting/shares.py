@@ -1,6 +1,6 @@
-"""Shares for people: what every tenant and job deserves, holds and asks for now, and how that came about.
+"""A report of what each tenant and job deserves, holds and requests, and how the deserved amounts were computed.
 
-Amounts are in natural units: cpus, bytes, pods, pieces of everything else.
+Amounts are in natural units: CPUs, bytes, and a count for everything else.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from attrs import field, frozen
 
 Natural = Mapping[str, float]
-"""Amounts by resource in natural units; resources of which there is nothing are left out."""
+"""Amounts by resource in natural units; zero amounts are left out."""
 
 
 @frozen
@@ -58,7 +58,14 @@ class JobShare:
 
 @frozen
 class ShareRound:
-    """A round of water-filling: what was offered by which sum of weights, what each had then, who was met."""
+    """One round of water-filling.
+
+    Attributes:
+        offered: What was left to divide.
+        weights: The sum of the weights of the queues that took part.
+        deserved: Each queue's deserved amount after the round.
+        met: The queues that needed no more after it.
+    """
 
     offered: Natural
     weights: int

@@ -1,4 +1,4 @@
-"""Tentative amounts: what the steps of the running cycle add to tenants, read off the undo log when somebody asks."""
+"""What the running cycle has added to each tenant's allocation. It is computed from the snapshot's undo log."""
 
 from __future__ import annotations
 
@@ -10,10 +10,10 @@ from gangsched_framework.state.snapshot import Step
 
 
 class Tentative:
-    """Follows an undo log, which is a stack: a step that is still in its place has the same ones below it.
+    """Catches up with the undo log at each read, so a read costs only the steps and reverts since the last one.
 
-    A pod counts for the tenant, and with the request, that it has when its step is first seen. Asking costs the steps
-    and rollbacks since the last time.
+    The log is a stack. If a step is still at its old position, all steps below it are unchanged too. A pod counts with
+    the tenant and request that it had when its step was first read.
     """
 
     def __init__(self, charge_of: Callable[[Pod], tuple[str, Vector]], steps: Sequence[Step]) -> None:
@@ -23,7 +23,7 @@ class Tentative:
         self._amounts: dict[str, Vector] = {}
 
     def of(self, tenant: str) -> Vector:
-        """What stands somewhere in thought, less what was taken off."""
+        """The requests of the tenant's pods that this cycle assumed, minus those of the victims that it removed."""
         steps, seen = self._steps, self._seen
         while seen and (len(seen) > len(steps) or seen[-1][0] is not steps[len(seen) - 1]):
             _, name, change = seen.pop()

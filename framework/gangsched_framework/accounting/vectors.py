@@ -1,4 +1,4 @@
-"""Amounts of many resources as tuples of integers: the unit is fair sharing's."""
+"""Arithmetic on resource amounts, stored as tuples of integers. ``stored_amounts`` defines the units."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ Vector = tuple[int, ...]
 def stored_amounts(resources: Resources, pods: int = 0) -> dict[str, int]:
     """Amounts by name in the units of fair sharing: milli-CPU, bytes, pods, thousandths of everything else.
 
-    ``pods``: what a pod adds to its request. Names of quota counts are dropped.
+    ``pods`` is added to the resource of that name. Names that start with ``count/`` are dropped.
     """
     amounts = {CPU: resources.milli_cpu, MEMORY: resources.memory}
     if resources.ephemeral_storage:
@@ -50,7 +50,7 @@ def above(left: Vector, right: Vector) -> Vector:
 def plus(left: Vector, right: Vector) -> Vector:
     """The sum of every resource."""
     if len(left) == len(right):
-        return (*map(add, left, right),)  # a fifth less than tuple(…)
+        return (*map(add, left, right),)  # a fifth faster than tuple(…)
     if not left:
         return right
     return tuple(a + b for a, b in zip_longest(left, right, fillvalue=0))

@@ -17,11 +17,11 @@ from gangsched_framework.errors import GangschedError, InvariantError
 from gangsched_framework.objects import Node, Pod
 from gangsched_framework.saved_state import State
 from gangsched_framework.state.change_log import ChangeLog, Cursor
-from gangsched_framework.state.homeless import Homeless
 from gangsched_framework.state.node_classes import NodeClasses
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.state.node_rows import FIXED, NodeRows, Vacancy
 from gangsched_framework.state.tally import Tally
+from gangsched_framework.state.unknown_nodes import PodsOnUnknownNodes
 
 MAX_TOUCHES = 1_000_000
 MAX_MOVES = 200_000
@@ -65,7 +65,8 @@ class NodeTable:
         self.priorities = Tally()
         self.classes = NodeClasses(self.nodes, 0)
         self._known: dict[str, Node] = {}  # in order of addition
-        self.homeless = Homeless()
+        self.on_unknown_nodes = PodsOnUnknownNodes()
+        self.homeless = self.on_unknown_nodes  # its name until 0.2.0
         self._stale = False
 
     # --- changes ------------------------------------------------------------------------------------------------
@@ -156,7 +157,7 @@ class NodeTable:
             pods, ports = dict(self.pods[row]), dict(self.ports.get(row, {}))
             for key in pods:
                 self._take(row, key)
-            self.homeless.move_in(name, pods, ports)
+            self.on_unknown_nodes.move_in(name, pods, ports)
         self._stale = True
 
     def known_nodes(self) -> list[Node]:
@@ -183,8 +184,8 @@ class NodeTable:
                 self._replace(row, self._known[name])
         else:
             self._renumber(names)
-        for name in [n for n in self.homeless.pods if n in self.row_of]:
-            pods, ports = self.homeless.move_out(name)
+        for name in [n for n in self.on_unknown_nodes.pods if n in self.row_of]:
+            pods, ports = self.on_unknown_nodes.move_out(name)
             ports = {**self.ports.get(self.row_of[name], {}), **ports}  # some may have come to the row already
             for pod in pods.values():
                 self.add_pod(pod, name)
@@ -242,7 +243,7 @@ class NodeTable:
         if row is None:
             row = self.row_of.get(node_name)
             if row is None or (self._stale and node_name not in self._known):
-                self.homeless.add(node_name, pod)
+                self.on_unknown_nodes.add(node_name, pod)
                 return
         key, pods, spec, sums = pod.key, self.pods[row], pod.spec, self._rows
         if key in pods:
@@ -268,8 +269,8 @@ class NodeTable:
 
     def remove_pod(self, pod: Pod, node_name: str) -> Pod:
         """Take back what ``add_pod`` counted under the pod's key; returns the object that stood there."""
-        if pod.key in self.homeless.of(node_name):
-            return self.homeless.take(node_name, pod.key)
+        if pod.key in self.on_unknown_nodes.of(node_name):
+            return self.on_unknown_nodes.take(node_name, pod.key)
         row = self.row_of.get(node_name)
         if row is None:
             raise InvariantError(f"pod {pod.key} is not on {node_name}")
@@ -283,9 +284,9 @@ class NodeTable:
         key, row = pod.key, self.row_of.get(node_name)
         old = self.pods[row].get(key) if row is not None else None
         if row is None or old is None:
-            if key not in self.homeless.of(node_name):
+            if key not in self.on_unknown_nodes.of(node_name):
                 raise InvariantError(f"pod {key} is not on {node_name}")
-            self.homeless.add(node_name, pod)
+            self.on_unknown_nodes.add(node_name, pod)
             return
         changed = False
         if old is not like:
@@ -393,7 +394,7 @@ class NodeTable:
             "nodes": self.nodes.copy(),
             "stale": self._stale,
             "rows": self._rows.export_state(),
-            "without_row": self.homeless.export_state(),
+            "without_row": self.on_unknown_nodes.export_state(),
             "priorities": dict(self.priorities),
         }
 
@@ -402,7 +403,7 @@ class NodeTable:
         self._renumber(list(self._known))
         self._known, self._stale = state["known"], state["stale"]
         self._rows.restore_state(state["rows"])
-        self.homeless.restore_state(state["without_row"])
+        self.on_unknown_nodes.restore_state(state["without_row"])
         self.priorities.update(state["priorities"])
 
     def _check(self) -> None:
@@ -421,6 +422,6 @@ class NodeTable:
                 assert column[row] == self.nodes[row].allocatable.get(resource)
         for sparse in (self.affinity_pods, self.ports):
             assert all(0 <= row < len(self.names) and held for row, held in sparse.items())
-        for name, waiting in self.homeless.pods.items():
+        for name, waiting in self.on_unknown_nodes.pods.items():
             assert waiting, name
             assert self._stale or name not in self._known, name

@@ -1,4 +1,4 @@
-"""Pods of nodes that have no row in the node table: nodes that are not known yet, or not any more."""
+"""Holds the pods that are assigned to a node that has not been added yet, or was deleted."""
 
 from __future__ import annotations
 
@@ -14,18 +14,18 @@ Port = tuple[str, str, int]
 
 
 @define(eq=False)
-class Homeless:
-    """``pods`` by node and ``namespace/name``, in order of arrival; no node without any.
+class PodsOnUnknownNodes:
+    """``pods`` holds them by node name, then by ``namespace/name``. A node without pods has no entry.
 
-    ``ports``: the host ports in use on such a node. A set as on a row: one leaving pod frees the triple, though another
-    has it, too.
+    ``ports`` holds the host ports in use on each such node. As upstream, this is a set and not a count. So when two
+    pods use one port, the first that leaves frees it.
     """
 
     pods: dict[str, dict[str, Pod]] = field(factory=dict)
     ports: dict[str, dict[Port, int]] = field(factory=dict)
 
     def add(self, node_name: str, pod: Pod) -> None:
-        """A pod of that node waits for it, or takes the place of the one under its key."""
+        """Add a pod, or replace the one with the same key."""
         waiting = self.pods.setdefault(node_name, {})
         old = waiting.get(pod.key)
         if old is not None and old.spec.host_ports:
@@ -35,11 +35,11 @@ class Homeless:
             self.ports.setdefault(node_name, {}).update(dict.fromkeys(pod.spec.host_ports, 1))
 
     def of(self, node_name: str) -> Mapping[str, Pod]:
-        """Those that wait for one node."""
+        """The pods on one node."""
         return self.pods.get(node_name, {})
 
     def take(self, node_name: str, key: str) -> Pod:
-        """The pod leaves."""
+        """Remove a pod and return it."""
         waiting = self.pods[node_name]
         pod = waiting.pop(key)
         if not waiting:
@@ -49,14 +49,14 @@ class Homeless:
         return pod
 
     def move_in(self, node_name: str, pods: dict[str, Pod], ports: dict[Port, int]) -> None:
-        """A node goes and leaves its pods behind, and the ports that were in use; others may wait for it already."""
+        """Take over the pods and used ports of a deleted node."""
         if pods:
             self.pods.setdefault(node_name, {}).update(pods)
         if ports:
             self.ports.setdefault(node_name, {}).update(ports)
 
     def move_out(self, node_name: str) -> tuple[dict[str, Pod], dict[Port, int]]:
-        """The node's pods and the ports in use there, when it has a row now."""
+        """Remove and return the pods and used ports of a node that has been added."""
         return self.pods.pop(node_name), self.ports.pop(node_name, {})
 
     def export_state(self) -> State:

@@ -137,16 +137,16 @@ class UnitFinder:
 
     def any_on_unknown_node(self) -> bool:
         """Whether some pod is bound to a node that does not exist."""
-        return bool(self._snapshot.table.homeless.pods)
+        return bool(self._snapshot.table.on_unknown_nodes.pods)
 
     def unknown_node_error(self, nodes: Sequence[NodeInfo]) -> Status | None:
         """An Error when a unit with a pod on one of ``nodes`` has another on an unknown node (v1.37.2)."""
         if not self.any_on_unknown_node():
             return None
-        homeless = self._snapshot.table.homeless  # the forest may already hold a pod that came during this cycle
+        rowless = self._snapshot.table.on_unknown_nodes  # the forest may already hold a pod that came during this cycle
         groups = dict.fromkeys(self._climb(pod)[0] for node in nodes for pod in node.pods.values())
         members = (pod for group in groups if group is not None for pod in self._members(group))
-        name = next((pod.node_name for pod in members if pod.key in homeless.of(pod.node_name)), None)
+        name = next((pod.node_name for pod in members if pod.key in rowless.of(pod.node_name)), None)
         if name is None:
             return None
         problem = f'nodeinfo not found for node name "{name}"'

@@ -50,7 +50,8 @@ class Proportion(InTreePlugin):
             held, deserved = plus(queue.allocated, victim.request), self._deserved(queue).allowed
             if queue is not by.job.queue and not _surplus(session.resources, held, deserved, (victim.request,)):
                 text = f"gangreclaim takes queue {queue.name} below its deserved share, as it does not ask proportion"
-                session.warn(by.job, "below deserved", f"{text}; use capacity, in the tier of gang")
+                fix = "enable the capacity plugin in the same tier as the gang plugin"
+                session.warn(by.job, "below deserved", f"{text}; {fix}")
 
     def attributes(self, queue: QueueInfo) -> QueueAttributes:
         deserved = amounts_of(self._session.resources, self._deserved(queue).allowed)

@@ -50,7 +50,7 @@ class CachedTree(QueuedPodGroupInfo):
     """Add a member that got the same result as the others, so that the tree stays uniform."""
 
     def remove(self, leaf: EntityKey, pod_key: str) -> QueuedPodInfo | None:
-        info = super().remove(leaf, pod_key)
+        info = QueuedPodGroupInfo.remove(self, leaf, pod_key)  # faster than super(), and it runs for every member
         if info is None:
             return None
         if self.uniform is not None:

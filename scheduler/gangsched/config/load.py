@@ -17,7 +17,7 @@ from gangsched.config.expand import WEIGHTED, BuildError, expand, merge
 from gangsched.config.fair_share import is_dynamic, with_fair_share
 from gangsched.config.gates import FeatureGates
 from gangsched.config.group_scheduling import SECTION, chosen, fields_of
-from gangsched.config.halves import halved
+from gangsched.config.missing_pre_points import missing_pre_points
 from gangsched.config.model import NodeOrder, SchedulerConfig
 from gangsched.config.plugin_loading import plugin_registry
 from gangsched.config.policies import PRESET_PLUGINS
@@ -159,7 +159,11 @@ class _Builder:
             group_scheduling=groups,
             retry=document.retry or "backoff",
             origins=self._origins,
-            warnings=(*self._misspelt(), *self._halved(written, profiles), *dict.fromkeys(self._unused(profiles))),
+            warnings=(
+                *self._misspelt(),
+                *self._missing_pre_points(written, profiles),
+                *dict.fromkeys(self._unused(profiles)),
+            ),
         )
 
     def _profiles(self, written: Sequence[WrittenProfile], settings: Mapping[str, int]) -> tuple[Profile, ...]:
@@ -263,9 +267,9 @@ class _Builder:
                 if registry.is_third_party(item.name) and item.name not in (*enabled, *registry.supplied):
                     yield f'{self._origin(item.path)}: plugin "{item.name}" has arguments but is not enabled'
 
-    def _halved(self, written: Sequence[WrittenProfile], profiles: Sequence[Profile]) -> Iterator[str]:
+    def _missing_pre_points(self, written: Sequence[WrittenProfile], profiles: Sequence[Profile]) -> Iterator[str]:
         for item, profile in zip(written, profiles, strict=True):
-            for path, text in halved(profile.points, item.plugins):
+            for path, text in missing_pre_points(profile.points, item.plugins):
                 where = path or item.path
                 yield f"{self._origin(where)}: {dotted(where)}: {text}"
 

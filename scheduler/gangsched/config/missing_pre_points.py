@@ -1,4 +1,4 @@
-"""Plugins of which a profile leaves only half: the second call reads what the first one would have left."""
+"""Finds plugins that run at Filter or Score although their PreFilter or PreScore, which they need, is disabled."""
 
 from __future__ import annotations
 
@@ -11,17 +11,17 @@ from gangsched_plugins import names
 
 _FILTERS = (names.INTER_POD_AFFINITY, names.NODE_PORTS, names.NODE_RESOURCES_FIT, names.POD_TOPOLOGY_SPREAD)
 _SCORERS = (names.INTER_POD_AFFINITY, names.POD_TOPOLOGY_SPREAD, names.TAINT_TOLERATION)
-_HALVES = (("preFilter", "filter", _FILTERS), ("preScore", "score", _SCORERS))
+_PAIRS = (("preFilter", "filter", _FILTERS), ("preScore", "score", _SCORERS))
 
 
-def halved(
+def missing_pre_points(
     points: Mapping[str, Sequence[PluginRef]], written: Mapping[str, PluginSet]
 ) -> Iterator[tuple[ValuePath, str]]:
-    """(the entry at fault, () when none is written; a sentence) for each plugin whose second half stands alone."""
-    for first, second, plugins in _HALVES:
-        there = {ref.name for ref in points.get(first, ())}
+    """For each such plugin, the path of the entry that disables it (empty if there is none), and a warning."""
+    for first, second, plugins in _PAIRS:
+        enabled = {ref.name for ref in points.get(first, ())}
         for ref in points.get(second, ()):
-            if ref.name in plugins and ref.name not in there:
+            if ref.name in plugins and ref.name not in enabled:
                 text = f'"{ref.name}" is not in {first}, whose work it needs in {second}: pods end in an Error'
                 yield _entry(ref.name, written.get(first, PluginSet()).disabled), text
 

@@ -13,13 +13,13 @@ from attrs import frozen
 from gangsched.documents.errors import Step, describe, found, invalid, printable
 from gangsched.manifests.claims.together import with_claims_first
 from gangsched.manifests.decoder import Decoder, label_of
-from gangsched.manifests.doubts import Doubts
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.hypernodes import check_tree
 from gangsched.manifests.kinds import CLASS_KINDS, WORKLOAD_KINDS
 from gangsched.manifests.links import Links
 from gangsched.manifests.lists import flattened, is_list, list_item
 from gangsched.manifests.observations import note_ended_pod, warn_of_edit
+from gangsched.manifests.reference_checks import ReferenceChecks
 from gangsched.manifests.resource_quota import relate_quotas
 from gangsched.manifests.server import is_from_server
 from gangsched.manifests.sources import Source, open_sources, shown, unread_folders
@@ -93,7 +93,7 @@ def read_files(
             raise invalid(
                 "found no object; give YAML or JSON with apiVersion and kind", where=", ".join(map(shown, paths))
             )
-        objects = reading.objects(beside, Doubts(known_nodes=known_nodes, known_queues=known_queues))
+        objects = reading.objects(beside, ReferenceChecks(known_nodes=known_nodes, known_queues=known_queues))
     if unread := unread_folders(paths):
         more = f" ({len(unread) - 1} more)" if len(unread) > 1 else ""
         decoder.tell(f"{shown(unread[0])}: subfolders are not read; name them with -f{more}")
@@ -191,7 +191,7 @@ class _Reading:
                 entry = pod
         self._entries.append(None if event == "DELETED" else (place, entry))
 
-    def objects(self, beside: Iterable[ClusterObject], doubts: Doubts) -> list[ClusterObject]:
+    def objects(self, beside: Iterable[ClusterObject], checks: ReferenceChecks) -> list[ClusterObject]:
         entries = self._entries
         classes = {
             index: self._decode(entry[0], entry[1])
@@ -202,7 +202,7 @@ class _Reading:
         links = Links(self._context)
         hypernodes: dict[str, tuple[HyperNode, Callable[[], str], bool]] = {}
         for obj in beside:
-            doubts.add(obj, "", str)
+            checks.add(obj, "", str)
         for index, entry in enumerate(entries):
             if entry is None:
                 continue
@@ -218,12 +218,12 @@ class _Reading:
                 if decoded and isinstance(decoded[0], HyperNode):
                     hypernodes[decoded[0].name] = decoded[0], place.line, not is_from_server(content)
             for obj in decoded:
-                doubts.add(obj, place.source.name, place.line)
+                checks.add(obj, place.source.name, place.line)
                 if isinstance(obj, Pod) and obj.terminal and self._decoder.expansions is not None:
                     note_ended_pod(self._context, obj)
             objects += decoded
         relate_quotas(objects)
-        for warning in (*doubts.warnings(), *check_tree(hypernodes)):
+        for warning in (*checks.warnings(), *check_tree(hypernodes)):
             self._decoder.tell(warning)
         return with_claims_first(self._context, links.resolved(objects))
 

@@ -1,4 +1,4 @@
-"""What is odd about objects read together, though each is right: given twice, or naming what is not there."""
+"""Checks a set of valid objects for duplicates, and for references to nodes and queues that are missing."""
 
 from __future__ import annotations
 
@@ -12,12 +12,12 @@ from gangsched_framework.objects import DEFAULT_QUEUE, ClusterObject, Node, Pod,
 _ROOT = "root"
 _MOST_NODES = 3
 _MOST_LINES = 10
-"""Finding a line means reading the text once more."""
+"""Only this many duplicates get a line number, because finding one means reading the file again."""
 
 
 @frozen
-class _Naming:
-    """The first object that names another one, the file it stands in, and how many do."""
+class _Reference:
+    """The first pod that names a missing node, its file, and how many pods name that node."""
 
     label: str
     where: str
@@ -25,19 +25,19 @@ class _Naming:
 
 
 @define
-class Doubts:
-    """Collects objects in their order; ``warnings`` once all are there."""
+class ReferenceChecks:
+    """Call ``add`` for each object in order, and then ``warnings``."""
 
     _given: dict[tuple[str, str, str], int] = field(factory=dict)
     _again: dict[tuple[str, str, str], str] = field(factory=dict)
     _nodes: dict[str, None] = field(factory=dict)
     _known_nodes: Container[str] = field(default=(), alias="known_nodes")
-    _named_nodes: dict[str, _Naming] = field(factory=dict)
+    _named_nodes: dict[str, _Reference] = field(factory=dict)
     _queues: dict[str, tuple[str, str]] = field(factory=dict)
     _known_queues: Container[str] = field(default=(), alias="known_queues")
 
     def add(self, obj: ClusterObject, where: str, place: Callable[[], str]) -> None:
-        """The next object: ``where`` is its file, ``place`` finds the line, too."""
+        """Record an object. ``where`` is its file, and ``place()`` returns its file and line."""
         identity = identity_of(obj)
         before = self._given.get(identity, 0)
         self._given[identity] = before + 1
@@ -46,23 +46,23 @@ class Doubts:
         if isinstance(obj, Pod):
             node = obj.node_name
             if node and node not in self._nodes and node not in self._known_nodes and not obj.terminal:
-                known = self._named_nodes.get(obj.node_name, _Naming(f"Pod/{obj.name}", where, 0))
-                self._named_nodes[obj.node_name] = _Naming(known.label, known.where, known.count + 1)
+                known = self._named_nodes.get(obj.node_name, _Reference(f"Pod/{obj.name}", where, 0))
+                self._named_nodes[obj.node_name] = _Reference(known.label, known.where, known.count + 1)
         elif isinstance(obj, Node):
             self._nodes[obj.name] = None
         elif isinstance(obj, Queue):
             self._queues[obj.name] = (obj.parent, where)
 
     def warnings(self) -> Iterator[str]:
-        """One for each object given again (``kubectl apply`` would take it without a word), node and parent missed."""
+        """One for each duplicate, which ``kubectl apply`` accepts silently, and each missing node or parent queue."""
         for identity, where in self._again.items():
             name = "/".join(filter(None, identity))
             yield f"{where}: {name}: is given {self._given[identity]} times, the last one counts"
-        absent = [(node, naming) for node, naming in self._named_nodes.items() if node not in self._nodes]
-        for node, naming in absent[:_MOST_NODES]:
-            more = f" ({naming.count - 1} more)" if naming.count > 1 else ""
+        absent = [(node, reference) for node, reference in self._named_nodes.items() if node not in self._nodes]
+        for node, reference in absent[:_MOST_NODES]:
+            more = f" ({reference.count - 1} more)" if reference.count > 1 else ""
             text = f"node {node} is not there, so the pod takes no room"
-            yield f"{naming.where}: {naming.label}: spec.nodeName: {text}{more}"
+            yield f"{reference.where}: {reference.label}: spec.nodeName: {text}{more}"
         if len(absent) > _MOST_NODES:
             yield f"pods name {len(absent) - _MOST_NODES} more nodes that are not there; add kubectl get nodes -o yaml"
         for queue, (parent, where) in self._queues.items():
