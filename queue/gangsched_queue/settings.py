@@ -19,7 +19,7 @@ class QueueSettings:
     on_release: bool = False
     """A rejected entity waits for resources to be released, not for a timer. Errors still back off."""
     lane_tree: bool = True
-    """With ``on_release``: False looks at every lane to find the next job."""
+    """An accelerator for ``on_release``. If False, the search for the next job visits every lane."""
     pre_enqueue_cache: bool = True
     """False runs PreEnqueue for every member at every move, as upstream does."""
 

@@ -116,7 +116,7 @@ class FairTenants:
         if prefix is not None:
             self._job_key = lambda entity: prefix(entity) + shares.order.job_key(entity)
         self.entities: dict[EntityKey, Entity] = {}
-        """In order of entry."""
+        """In the order in which they were added."""
         self._class_of: dict[EntityKey, _Class] = {}
         self._stale: dict[EntityKey, None] = {}
         self._tenants: dict[str, _Tenant] = {}
@@ -132,7 +132,7 @@ class FairTenants:
         return key in self.entities
 
     def __iter__(self) -> Iterator[Entity]:
-        """In order of entry."""
+        """In the order in which they were added."""
         return iter(self.entities.values())
 
     def get(self, key: EntityKey) -> Entity | None:

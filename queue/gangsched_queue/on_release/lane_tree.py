@@ -93,7 +93,7 @@ class LaneTree:
                     self._relist(family)
 
     def search(self, wanted: Callable[[Position, Family], bool]) -> Iterator[tuple[Position, Lane]]:
-        """The lanes by the position of their first job, without those in a family that is not ``wanted``."""
+        """Yield the lanes in the order of their first jobs. Skip every family that is not ``wanted``."""
         heap = [(self._top[0][:2], 0, self._top)] if self._top else []
         while heap:
             position, at, siblings = heappop(heap)
@@ -102,7 +102,7 @@ class LaneTree:
                     key, entry, _ = siblings[at + 1]
                     heappush(heap, ((key or position[0], entry), at + 1, siblings))
                 family = siblings[at][2]
-                while len(family.children) == 1:  # an only child gives the more exact answer
+                while len(family.children) == 1:  # a single child's shape is rounded less, so it prunes better
                     family = family.children[0][2]
                 if not wanted(position, family):
                     break

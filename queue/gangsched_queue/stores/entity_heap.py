@@ -139,7 +139,7 @@ class EntityHeap:
         return [entry[2] for entry in sorted(self._live.values(), key=lambda entry: entry[:2])]
 
     def __iter__(self) -> Iterator[Entity]:
-        """In order of entry."""
+        """In the order in which they were added."""
         return (entry[2] for entry in self._live.values())
 
     def _check(self) -> None:

@@ -74,4 +74,4 @@ def node_update_events(old: Node, new: Node) -> tuple[ClusterEvent, ...]:
 
 
 def _allocatable(node: Node) -> tuple[object, ...]:
-    return (node.allocatable, node.written_allocatable)  # a zero that appears is a change, too
+    return (node.allocatable, node.written_allocatable)  # a new resource with the amount 0 is a change too

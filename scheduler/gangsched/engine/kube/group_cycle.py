@@ -40,7 +40,7 @@ from gangsched_framework.placement import Assignment
 from gangsched_framework.status import SUCCESS, Code, Status, error, unschedulable
 from gangsched_framework.values import value
 
-_UNSCHEDULABLE = Code.UNSCHEDULABLE  # looked up once: see gangsched_framework.status
+_UNSCHEDULABLE = Code.UNSCHEDULABLE  # faster to look up than an enum member
 
 
 @value(eq=False)

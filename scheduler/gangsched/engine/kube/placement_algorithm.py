@@ -105,7 +105,7 @@ class PlacementSearch:
 def wanted_placements(framework: Framework, placements: Sequence[Placement]) -> int:
     """How many feasible placements end the search (``percentageOfPlacementsToScore``, KEP-5732)."""
     percentage = framework.profile.percentage_of_placements_to_score
-    if percentage == 0:  # adaptive: all in small clusters, a tenth at 5,000 nodes
+    if percentage == 0:  # adaptive: from 100 % in a small cluster down to 10 % at 5,000 nodes
         nodes = sum(len(placement.rows or ()) for placement in placements)
         percentage = max(_LEAST_PERCENTAGE, 100 - 9 * nodes // 500)
     return max(1, len(placements) * percentage // 100)

@@ -92,7 +92,7 @@ class PodGroupAlgorithm:
             return GroupResult(group, status)
         if len(placements) != 1:
             search = PlacementSearch(transaction, framework, group, self._leaves, state, placements, self._in_placement)
-            # The accelerator answers for a full pass, and its results carry no cycle states.
+            # The accelerator cannot stop at the minimum, nor return the cycle states that preemption needs.
             return search.run(ORACLE if self._minimum_only or transaction.prepare else transaction.accelerator)
         placement = placements[0]  # nothing to compare, so nothing to revert and assume again
         if transaction.trace.on:
