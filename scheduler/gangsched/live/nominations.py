@@ -13,12 +13,10 @@ from gangsched.live.guard import EvictionGuard
 from gangsched.live.nodes import is_unreachable
 from gangsched.live.resources import Key, Ref
 from gangsched.live.setbacks import Reason, Setbacks
-from gangsched_framework.objects import EntityKey, Node, Pod, Taint
-from gangsched_plugins.common.tolerations import untolerated_hard_taint
+from gangsched_framework.objects import EntityKey, Node, Pod
 
 _OVERDUE = 60 * SECOND
 """A pod that outlasts its grace period by this long is stuck, on a finalizer or a dead kubelet."""
-_CORDON = Taint("node.kubernetes.io/unschedulable", "", "NoSchedule")
 
 
 @define(eq=False)
@@ -45,7 +43,7 @@ class Nominations:
             there = stuck.get(node, [])
             before = known.get((pod.uid, node), {each.uid for each in there} & self._guard.stuck)
             self._stuck_before[pod.uid, node] = before
-            if cause := self._why_lost(pod, node, [each for each in there if each.uid not in before]):
+            if cause := self._why_lost(node, [each for each in there if each.uid not in before]):
                 lost[cache.entity_of(pod)][cache.refs[Key("Pod", pod.key)]] = node, cause
         protected_before = self._guard.stuck
         self._guard.stuck = {pod.uid for there in stuck.values() for pod in there}
@@ -69,15 +67,13 @@ class Nominations:
                 stuck.setdefault(pod.node_name, []).append(pod)
         return stuck
 
-    def _why_lost(self, pod: Pod, name: str, stuck: Sequence[Pod]) -> str:
+    def _why_lost(self, name: str, stuck: Sequence[Pod]) -> str:
+        """A cordon or another taint needs no help: the victims end, and the next cycle then looks elsewhere."""
         node = self._cache.objects.get(Key("Node", name))
         if node is None:
             return f"the nominated node {name} was deleted"
         if is_unreachable(node) and stuck:
             return f"the nominated node {name} is unreachable"
-        taints = (*node.taints, _CORDON) if node.unschedulable else node.taints
-        if taint := untolerated_hard_taint(taints, pod.spec.tolerations, comparison=True):
-            return f"the nominated node {name} has the taint {taint.key}"
         if stuck:
             return f"pod {stuck[0].key} on the nominated node {name} is still terminating long after its grace period"
         return ""

@@ -139,6 +139,15 @@ def test_a_preemptor_leaves_a_nominated_node_that_will_not_become_free(loss, tol
     assert len(live.evicted) == size + 1
 
 
+def test_a_gang_whose_nominated_node_is_cordoned_plans_anew_once_its_victims_have_ended():
+    live = SteppedHost(*nodes(3), *running(3), *preemptor(2), preempt=True)
+    live.run()
+    live.put(live.get("n1"), spec={"unschedulable": True})
+    for name in live.evicted:
+        live.remove(name)
+    assert sorted(live.settle().values()) == ["n2", "n3"]
+
+
 def test_a_pod_that_was_stuck_before_does_not_drive_a_preemptor_from_its_node():
     low = running(2)
     low[0]["spec"]["containers"][0]["resources"]["requests"]["cpu"], low[1]["spec"]["priority"] = 3, 1
