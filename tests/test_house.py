@@ -36,7 +36,10 @@ SHARED_BY_PLUGINS = {"common", "fairshare", "names"}
 NAMES_ALL_PLUGINS = "default_registry"
 
 # Files and folders of the top room that may import gangsched_plugins. The engine may not: it knows contracts only.
-MAY_IMPORT_PLUGINS = {"gangsched/api.py", "gangsched/config", "gangsched/conform", "gangsched/replay", "gangsched/why"}
+MAY_IMPORT_PLUGINS = {
+    *("gangsched/api.py", "gangsched/config", "gangsched/conform", "gangsched/replay", "gangsched/why"),
+    "gangsched/host/daemon_sets.py",  # like upstream's controller, it shares the scheduler's selectors and tolerations
+}
 
 # Decisions depend on events, configuration and seed alone, so nothing below may reach for the world outside.
 SANS_IO = ["framework", "queue", "plugins", "scheduler/gangsched/engine"]

@@ -18,7 +18,8 @@ from gangsched_framework.accounting.account import Branch, TenantAccount
 from gangsched_framework.accounting.accounts import Accounts
 from gangsched_framework.accounting.vectors import Vector
 from gangsched_framework.interface import Plugin, Sortable
-from gangsched_framework.objects import DEFAULT_QUEUE, QUEUE_NAME, EntityKey, Group, Pod, Queue
+from gangsched_framework.job_rules import queue_of
+from gangsched_framework.objects import EntityKey, Group, Pod, Queue
 from gangsched_framework.runtime.key_watch import KeyWatch
 
 Key = tuple[Any, ...]
@@ -139,7 +140,7 @@ class FairOrder:
 
     def tenant_of(self, entity: Job) -> str:
         """A root's tenant holds for its tree."""
-        return entity.source.annotations.get(QUEUE_NAME) or DEFAULT_QUEUE
+        return queue_of(entity.source)
 
     def account(self, tenant: str) -> TenantAccount:
         """The tenant's account, valid until the next change. It is empty for an unknown tenant."""

@@ -16,7 +16,7 @@ from gangsched_framework.claims.volumes import VolumeObject
 from gangsched_framework.entity_key import COMPOSITE_POD_GROUP, POD, POD_GROUP, EntityKey, key_of_pod
 from gangsched_framework.hypernodes import HyperNode, NetworkTopology, SubGroupPolicy
 from gangsched_framework.pod_requests import requests_of_assigned
-from gangsched_framework.pod_spec import Container, PodSpec
+from gangsched_framework.pod_spec import Container, LabelSelector, PodSpec
 from gangsched_framework.policies import (
     DEFAULT_QUEUE,
     PREEMPT_LOWER_PRIORITY,
@@ -26,7 +26,6 @@ from gangsched_framework.policies import (
     PriorityClass,
     Queue,
     ResourceQuota,
-    SelectorOwner,
 )
 from gangsched_framework.resources import NOTHING, PodRequests, Resources, StatusAmounts
 from gangsched_framework.values import UNSET, value
@@ -187,6 +186,20 @@ def replace_condition(conditions: tuple[Condition, ...], new: Condition) -> tupl
         if old.type == new.type:
             return (*conditions[:at], new, *conditions[at + 1 :])
     return (*conditions, new)
+
+
+@frozen
+class SelectorOwner:
+    """A Service, ReplicationController, ReplicaSet or StatefulSet: what default spread constraints read.
+
+    A DaemonSet has no selector here, since those constraints ignore it. It has the ``template`` of its pods instead.
+    """
+
+    kind: str
+    namespace: str
+    name: str
+    selector: LabelSelector | None
+    template: Pod | None = None
 
 
 @frozen

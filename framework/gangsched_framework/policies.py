@@ -1,4 +1,4 @@
-"""Cluster-wide policies and selectors the scheduler reads: priority classes, budgets, namespaces, selector owners."""
+"""Cluster-wide policies that the scheduler reads: priority classes, budgets and namespaces."""
 
 from __future__ import annotations
 
@@ -62,16 +62,6 @@ class Namespace:
 
     name: str
     labels: Mapping[str, str] = {}
-
-
-@frozen
-class SelectorOwner:
-    """A Service, ReplicationController, ReplicaSet or StatefulSet: what default spread constraints read."""
-
-    kind: str
-    namespace: str
-    name: str
-    selector: LabelSelector | None
 
 
 @frozen

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 
 from attrs import evolve
 
-from gangsched_framework.objects import Group, Pod, ResourceQuota
+from gangsched_framework.objects import Pod, ResourceQuota
 from gangsched_framework.pod_requests import amounts_of_pod, containers_need
 from gangsched_framework.pod_spec import LabelSelector, PodSpec
 from gangsched_framework.quantity import UNIT
@@ -58,8 +58,3 @@ def limit_usage(spec: PodSpec) -> dict[str, int]:
     both = (tuple(evolve(c, requests=c.limits) for c in each) for each in (spec.containers, spec.init_containers))
     limits = containers_need(PodSpec(next(both), next(both)))
     return {f"limits.{name}": limits[name] for name in (CPU, MEMORY, EPHEMERAL_STORAGE) if name in limits}
-
-
-def created_on_admission(group: Group) -> bool:
-    """Whether the group is that of a job, whose operator creates no pod until Volcano has admitted it."""
-    return group.min_resources is not None and group.workload is not None and group.workload[0].endswith("Job")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Collection, Container, Iterable, Mapping
+from contextlib import closing
 from datetime import timedelta
 from functools import partial
 from itertools import takewhile
@@ -27,7 +28,9 @@ from gangsched.host.api_server import ApiServer
 from gangsched.host.api_server import Source as Source
 from gangsched.host.bindings import Bindings
 from gangsched.host.default import Host
-from gangsched.host.lookup import created_pod
+from gangsched.host.lookup import named_pod
+from gangsched.host.loops import EvictionLoop
+from gangsched.host.playback import Playback
 from gangsched.host.view import ClusterView
 from gangsched.manifests import Decoder
 from gangsched.manifests.context import OperatorGangs
@@ -40,14 +43,15 @@ from gangsched_framework.queue_state import QueueState
 from gangsched_framework.registry import Registry
 from gangsched_framework.saved_state import State
 from gangsched_framework.volcano.tiers import VOLCANO
+from gangsched_plugins import names
 
 if TYPE_CHECKING:
     from gangsched.why.model import Answer
     from gangsched_plugins.fairshare.view import ShareWatch
 
 _PARTS = (
-    *("api_server", "cluster", "config", "core", "decoder", "host", "on_report", "on_skipped", "registry"),
-    *("_carrying_out", "_plugins", "_settings", "_watch"),
+    *("api_server", "cluster", "config", "core", "decoder", "host", "lifecycle", "on_report", "on_skipped"),
+    *("registry", "_plugins", "_settings", "_watch"),
 )
 """The attributes that a copy builds for itself."""
 
@@ -65,6 +69,7 @@ class Engine:
     - ``tracing`` keeps the steps of each cycle in its report. ``logging`` logs each stage through structlog.
     - ``idle`` lets ``run_until`` skip retries that are known to fail.
     - ``operator_gangs``: whether operators such as Kubeflow's create gangs: ``auto``, ``always``, ``never``.
+    - ``finish_by_duration`` ends a pod or a job when its ``gangsched.dev/duration`` has passed, as a replay does.
     - ``on_warning`` receives the configuration's warnings, in place of ``warnings.warn``.
 
     Raises GangschedError for bad input.
@@ -93,6 +98,7 @@ class Engine:
         idle: bool = False,
         operator_gangs: OperatorGangs = "auto",
         on_warning: Callable[[str], object] | None = None,
+        finish_by_duration: bool = False,
     ) -> None:
         one_of("operator_gangs", operator_gangs, get_args(OperatorGangs))
         one_of("node_order", node_order or "name", ("name", "upstream"))
@@ -106,11 +112,12 @@ class Engine:
         settings = config.settings(node_order=order, tracing=tracing, logging=logging, idle=idle)
         self._build(config, settings, registry)
         self.decoder.context.operator_gangs = operator_gangs
+        if finish_by_duration:
+            self.lifecycle.clock.switch_on()
 
     def _build(self, config: SchedulerConfig, settings: Settings, registry: Registry) -> None:
         """Make the parts of an empty engine. A copy is built here too, so every option must be in the arguments."""
         self.config, self._settings, self.registry = config, settings, registry
-        self._carrying_out = False
         self.core = Scheduler.from_config(config, registry, settings=settings, default_volcano=True)
         self.host = Host(self.core)
         bindings = self.host.bindings = Bindings()
@@ -118,6 +125,8 @@ class Engine:
         self.decoder = Decoder()
         self.decoder.heed_gates(self.gates)
         self.api_server = ApiServer(self.host, self.decoder, self._settle, idle=settings.idle)
+        self.lifecycle = self.api_server.lifecycle
+        self.lifecycle.clock.resumes = _expects_victims_to_resume(config)
         self.cluster = ClusterView(self)
         self._watch: ShareWatch | None = None
         self.on_report: list[Callable[[CycleReport], None]] = []
@@ -158,27 +167,34 @@ class Engine:
 
     def advance(self, seconds: int | timedelta) -> None:
         """Move the clock by whole seconds or by a ``timedelta``. Timers fire on the way, but no cycle runs."""
-        self.core.advance(seconds if is_timedelta(seconds) else whole("advance", seconds, "seconds") * SECOND)
+        if is_timedelta(seconds):
+            target = self.now + whole("advance", seconds, "nanoseconds")
+        else:
+            target = self.now + whole("advance", seconds, "seconds") * SECOND
+        self.lifecycle.reconcile()
+        while (end := self.lifecycle.clock.next_due()) is not None and end <= target:
+            self.core.advance(max(0, end - self.now))
+            self.api_server.end_due_work()
+        self.core.advance(target - self.now)
 
     def next_due(self) -> int | None:
-        """The time in nanoseconds at which the next retry or session is due, or None if nothing waits for time."""
-        return self.core.next_due()
+        """The time in nanoseconds of the next retry, session or end of work, or None if nothing waits for time."""
+        due, end = self.core.next_due(), self.lifecycle.clock.next_due()
+        if end is None:
+            return due
+        return max(self.now, end if due is None else min(due, end))
 
     def step(self) -> CycleReport | None:
         """Run one cycle, apply its decisions and return its report. Returns None if nothing is ready now."""
+        self.lifecycle.reconcile()
         # The conditions of skipped retries are written first, or they would replace those of this cycle.
         late = self._settle() if self._settings.idle else ()
         report = self.core.step()
         if report is None:
             return None
-        self._carrying_out = True
-        try:
-            report = report.with_decisions(late + self.host.carry_out(report.decisions))
-        finally:
-            self._carrying_out = False
-        if self.api_server.admission.held:
-            self.api_server.admission.after_cycle(report)
+        report = report.with_decisions(late + self.host.carry_out(report.decisions))
         self._report_skipped()
+        self.lifecycle.end_cycle(report)
         for listener in self.on_report:
             listener(report)
         return report
@@ -202,20 +218,28 @@ class Engine:
         try:
             if not jump and self.now < time:
                 self.run_ready()
-            while not jump and (due := self.core.next_due()) is not None and due < time:
+            while not jump and (due := self.next_due()) is not None and due < time:
                 self._instant(due, None)
             self._instant(time, events)
+            while not jump and self.lifecycle.clock.next_due() == time:  # work of no duration has just started
+                self._instant(time, None)
         finally:
             self.on_skipped.remove(skipped.append)
         return skipped
 
     def _instant(self, time: int, events: Callable[[], object] | None) -> None:
+        self._begin_instant(time, events)
+        self.run_ready()
+
+    def _begin_instant(self, time: int, events: Callable[[], object] | None) -> None:
+        self.lifecycle.reconcile()
         self.core.jump(time)
         self._report_skipped()
+        self.api_server.end_due_work()
         if events is not None:
             events()
+        self.lifecycle.reconcile()
         self.core.flush()
-        self.run_ready()
 
     def _settle(self) -> tuple[Decision, ...]:
         if decisions := self.core.settle():
@@ -233,8 +257,26 @@ class Engine:
         return self._run(max_cycles, wait=False)
 
     def run(self, max_cycles: int | None = None) -> list[CycleReport]:
-        """Run cycles and skip over backoffs, until a whole round changes nothing or ``max_cycles`` have run."""
-        return self._run(max_cycles, wait=True)
+        """Run cycles and skip over backoffs, until a whole round changes nothing or ``max_cycles`` have run.
+
+        With ``finish_by_duration``, it also runs until all work with a duration has ended. It stops at an eviction
+        loop, which ``eviction_loop`` then describes.
+        """
+        if not self.lifecycle.clock.enabled:
+            return self._run(max_cycles, wait=True)
+        with closing(Playback(self)) as playback:
+            reports = latest = self._run(max_cycles, wait=False)
+            while len(reports) != max_cycles and not (latest and self._continues_loop(latest[-1])):
+                if (time := playback.next_instant()) is None:
+                    break
+                playback.pass_time(time)
+                self._begin_instant(max(time, self.now), None)
+                latest = self._run(None if max_cycles is None else max_cycles - len(reports), wait=False)
+                reports += latest
+        return reports
+
+    def _continues_loop(self, report: CycleReport) -> bool:
+        return self.eviction_loop is not None and any(isinstance(each, Evict) for each in report.decisions)
 
     def _run(self, max_cycles: int | None, *, wait: bool) -> list[CycleReport]:
         if max_cycles is not None:
@@ -243,6 +285,7 @@ class Engine:
         tried: dict[EntityKey, None] = {}
         in_front: set[EntityKey | None] = set()
         retried_at = 0
+        self.lifecycle.reconcile()
         while max_cycles is None or len(reports) < max_cycles:
             head = self.core.peek()
             if head is None or (head in tried and head not in in_front and head != SESSION):
@@ -263,6 +306,8 @@ class Engine:
             if report is None:
                 break
             reports.append(report)
+            if self._continues_loop(report):
+                break
             if self._changed(report):
                 tried.clear()
                 in_front.clear()
@@ -379,12 +424,14 @@ class Engine:
             self.host.evict = old.evict
         if changed:
             pending = [pod for pod in self.core.world.pods.values() if not pod.node_name]
-            self.apply(pending)  # an event calls for a session
+            held_groups = dict.fromkeys(pod.group_key for pod in self.lifecycle.admission.held.values())
+            groups = [group for key in held_groups if key and (group := self.core.world.forest.group(key))]
+            self.apply(groups, pending)  # an event calls for a session
             self.core.activate(pending)
 
     def _export(self, call: str) -> State:
         self.core.require_closed(call)
-        if self._carrying_out:
+        if self.host.is_carrying_out:
             raise GangschedError(f"{call}: the cycle's decisions are only half applied; call it from on_report instead")
         return {
             "config": self.config,
@@ -392,6 +439,7 @@ class Engine:
             "core": self.core.export_state(),
             "host": self.host.export_state(),
             "workloads": self.api_server.workloads.export_state(),
+            "lifecycle": self.lifecycle.export_state(),
             "decoder": export_context(self.decoder.context),
         }
 
@@ -401,6 +449,7 @@ class Engine:
         self.core.restore_state(state["core"])
         self.host.restore_state(state["host"])
         self.api_server.workloads.restore_state(state.get("workloads"))
+        self.lifecycle.restore_state(state.get("lifecycle"))
         restore_context(self.decoder.context, state["decoder"])
 
     # --- views --------------------------------------------------------------------------------------------------------
@@ -439,7 +488,17 @@ class Engine:
     def surprises(self) -> list[str]:
         """The surprising rules that have decided a result so far, such as a Volcano constraint that did nothing."""
         watch = next(iter(self.core.frameworks.values())).key_watch  # one QueueSort serves all profiles
-        return (watch.warnings() if watch else []) + (self.core.volcano.surprises() if self.core.volcano else [])
+        return [
+            *(watch.warnings() if watch else ()),
+            *(self.core.volcano.surprises() if self.core.volcano else ()),
+            *self.lifecycle.victims.failed.values(),
+            *(f"eviction loop: {loop}" for loop in self.lifecycle.loops.seen.values()),
+        ]
+
+    @property
+    def eviction_loop(self) -> EvictionLoop | None:
+        """The jobs that keep evicting each other's pods while nothing else changes, or None."""
+        return self.lifecycle.loops.current
 
     @property
     def evicted(self) -> dict[str, EntityKey]:
@@ -455,13 +514,25 @@ class Engine:
         if not isinstance(pod, str | Pod):
             raise GangschedError(f"explain: found a {type(pod).__name__}, but expected a pod or its name")
         key = pod.key if isinstance(pod, Pod) else pod
-        known = created_pod(self.core, self.api_server.admission.held, key)
+        known = named_pod(self.core, self.lifecycle.admission.held, key)
+        if known.key in self.lifecycle.admission.held:
+            return self._with_pods_created(known).explain(known.key)
         if self.core.volcano is not None and known.scheduler_name == VOLCANO:
             self.core.require_closed("explain")
             from gangsched.why.explain_session import explain_in_session
 
             return explain_in_session(self.core, known)
         return explain(self.core, known)
+
+    def _with_pods_created(self, held: Pod) -> Self:
+        """A fork in which the pod's controller has not waited for admission or for an earlier pod."""
+        obstacle = self.lifecycle.admission.rules().obstacle(held)
+        if obstacle is not None and not obstacle.waits_for:
+            raise GangschedError(f"pod {held.key} is not created yet; why() gives the reason")
+        fork = self.fork()
+        admission, jobs = fork.lifecycle.admission, fork.lifecycle.jobs
+        admission.create(pod for pod in jobs.by_job().pods(jobs.name_of(held)) if pod.key in admission.held)
+        return fork
 
     @overload
     def why(self, name: str, *, namespace: str | None = None) -> Answer: ...
@@ -514,3 +585,8 @@ class Engine:
         state = self.core.queue_state()
         self._settle()
         return state
+
+
+def _expects_victims_to_resume(config: SchedulerConfig) -> bool:
+    """Preemption by remaining time assumes that victims keep their progress. Elsewhere they start again."""
+    return any(names.REMAINING_TIME_PREEMPTION in profile.plugin_names() for profile in config.profiles)

@@ -19,6 +19,7 @@ from functools import reduce
 from gangsched_framework.accounting.account import JobAccount, Moved, PodBatch, TenantAccount
 from gangsched_framework.accounting.tentative import Tentative
 from gangsched_framework.accounting.vectors import Vector, minus, plus, stored_amounts, times
+from gangsched_framework.job_rules import queue_of
 from gangsched_framework.objects import DEFAULT_QUEUE, QUEUE_NAME, EntityKey, Node, Pod, PodSpec, Queue
 from gangsched_framework.resources import CPU, MEMORY
 from gangsched_framework.saved_state import State
@@ -227,12 +228,12 @@ class Accounts:
         """The job of a pod, its tenant as ``tenant_name`` says, and whether a group decides that, not the pod."""
         key = pod.group_key
         if key is None:
-            return pod.entity_key, pod.annotations.get(QUEUE_NAME) or DEFAULT_QUEUE, False
+            return pod.entity_key, queue_of(pod), False
         root = self._forest.roots.get(key)
         group = self._forest.group(root) if root is not None else None
         if root is None or group is None:
             return pod.entity_key, pod.annotations.get(QUEUE_NAME) or None, False
-        return root, group.annotations.get(QUEUE_NAME) or DEFAULT_QUEUE, True
+        return root, queue_of(group), True
 
     def _job(self, key: EntityKey, tenant: str, pod: Pod) -> JobAccount:
         """The pod's job. This creates it if needed, and sets its tenant and priority."""

@@ -10,7 +10,7 @@ from sortedcontainers import SortedList
 from gangsched_framework.backfill import Request, request_of
 from gangsched_framework.durations import FOREVER, duration_of
 from gangsched_framework.handle import Handle
-from gangsched_framework.infos import PodGroupInfo
+from gangsched_framework.job_rules import has_minimum
 from gangsched_framework.objects import POD, EntityKey, Pod
 from gangsched_plugins.backfill.running import PodChanges, end_of
 
@@ -81,10 +81,8 @@ class RunningJobs:
 
     def _can_restart(self, key: EntityKey) -> bool:
         """False for a gang that would be below its minimum for good, because some of its pods have finished."""
+        if key.kind == POD:
+            return True
         forest = self._handle.forest
-
-        def complete(tree: PodGroupInfo) -> bool:
-            count = len(forest.pods(tree.key)) if tree.is_leaf else sum(map(complete, tree.children))
-            return count >= tree.group.required
-
-        return key.kind == POD or (forest.root(key) == key and complete(forest.tree(key)))
+        root = forest.group(key) if forest.root(key) == key else None
+        return root is not None and has_minimum(root, forest.child_groups, lambda leaf: len(forest.pods(leaf.key)))

@@ -7,7 +7,8 @@ from typing import Any
 
 from gangsched_framework.fair_order import Job, Key
 from gangsched_framework.handle import Handle
-from gangsched_framework.objects import POD, EntityKey, Pod, PodGroup
+from gangsched_framework.job_rules import has_minimum
+from gangsched_framework.objects import POD, EntityKey, Group, Pod
 from gangsched_plugins import names
 from gangsched_plugins.fairshare.book import Book
 
@@ -33,11 +34,10 @@ class Gang:
         if key.kind == POD:
             return False
         group = self._forest.group(key)
-        if group is None:
-            return False
-        if isinstance(group, PodGroup):
-            return sum(map(self._counts, self._forest.pods(key).values())) >= group.required
-        return sum(map(self._ready, self._forest.children(key))) >= group.required
+        return group is not None and has_minimum(group, self._forest.child_groups, self._count)
+
+    def _count(self, leaf: Group) -> int:
+        return sum(map(self._counts, self._forest.pods(leaf.key).values()))
 
     def _counts(self, pod: Pod) -> bool:
         """Whether a pod counts for the minimum: it is bound or assumed, or waits and requests nothing but a place."""

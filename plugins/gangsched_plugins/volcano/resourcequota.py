@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Mapping
 
+from gangsched_framework.job_rules import is_created_on_admission
 from gangsched_framework.objects import POD, ResourceQuota
 from gangsched_framework.quantity import UNIT
-from gangsched_framework.resource_quota import covers, created_on_admission, quota_usage, used_with
+from gangsched_framework.resource_quota import covers, quota_usage, used_with
 from gangsched_framework.resources import MEMORY
 from gangsched_framework.volcano import (
     PERMIT,
@@ -43,7 +44,7 @@ class Quotas(InTreePlugin):
             tasks, on_nodes = self._session.tasks, self._session.snapshot.table.pods
             pods = [pod for pods in on_nodes for key, pod in pods.items() if key not in tasks]
             for job in self._session.jobs.values():
-                held_back = job.phase == PENDING and created_on_admission(job.group)
+                held_back = job.phase == PENDING and _waits_for_admission(job)
                 pods += [task.pod for task in job.tasks if task.node_name or not held_back]
             self._used[namespace] = [used_with(quota, pods) for quota in self._quotas[namespace]]
         return self._used[namespace]
@@ -60,7 +61,7 @@ class Quotas(InTreePlugin):
                     unit, suffix = (UNIT << 30, "Gi") if name.endswith((MEMORY, "storage")) else (UNIT, "")
                     held, more, limit = (f"{each / unit:g}{suffix}" for each in (used[name], asked[name], hard))
                     text = f"ResourceQuota {quota.name} would need {held} + {more} {name}, above its limit of {limit}"
-                    if job in self._session.changed and not created_on_admission(job.group):
+                    if job in self._session.changed and not _waits_for_admission(job):
                         own = quota_usage(task.pod for task in job.tasks if covers(quota, task.pod))
                         if used[name] - own[name] + asked[name] <= hard:
                             fix = f"raise {name} of ResourceQuota {quota.name} to {(used[name] + asked[name]) / unit:g}"
@@ -84,3 +85,8 @@ def _asked(job: JobInfo) -> Mapping[str, int]:
     limits = {name: amount for name, amount in usage.items() if name.startswith("limits.")}
     requests = {f"requests.{name}": amount for name, amount in written.items()}
     return {**limits, **requests, **dict.fromkeys(("pods", "count/pods"), job.min_available * UNIT), **written}
+
+
+def _waits_for_admission(job: JobInfo) -> bool:
+    """Whether a cluster would have no pods of the job yet. A host without controllers may have added them anyway."""
+    return job.min_resources is not None and all(is_created_on_admission(task.pod) for task in job.tasks)

@@ -85,7 +85,9 @@ class Simulation(Engine):
         if self._mid_cycle:
             self.observer.arrived_during_cycle(self._add_mid_cycle())
         report = cycle.submit()
-        return report.with_decisions(self.host.carry_out(report.decisions))
+        report = report.with_decisions(self.host.carry_out(report.decisions))
+        self.lifecycle.end_cycle(report)
+        return report
 
     def _add_mid_cycle(self) -> Sequence[ClusterObject]:
         entries, self._mid_cycle = self._mid_cycle, ()

@@ -94,6 +94,15 @@ STATE = _keys(
         plugins=[_PLUGINS],
     ),
     workloads=_keys("applied held first_pods succeeded"),
+    lifecycle=_keys(
+        "quotas",
+        victims=_keys("returning count failed leaving gone evictions"),
+        clock=_keys(
+            "enabled resumes restart_cost due",
+            works=[_keys("root duration members running succeeded done setup since rate end")],
+        ),
+        loops=_keys("evictions replacements current seen"),
+    ),
     host=_keys("bindings evicted controllers"),
     decoder=_keys(
         "defaults strict skipped priority_classes global_default runtime_classes training_runtimes operator_gangs "

@@ -63,13 +63,16 @@ def explain(what: str, no_run: bool, output: str, **given: Any) -> None:
         print_text(tree.text()) if output == "table" else print_document(tree.document(), output)
         return
     key = subject.full_name
-    if key in engine.evicted:
+    admission = engine.lifecycle.admission
+    if key in engine.evicted and admission.pod(key) is None:
         raise GangschedError(f"pod {key} was evicted for {engine.evicted[key]}; --no-run explains it before that")
-    if (held := engine.api_server.admission.held.get(key)) is not None:
-        raise GangschedError(f"pod {key} is not created, so no node is asked; see gangsched why pod/{held.key}")
+    if key in admission.held and (obstacle := admission.rules().obstacle(admission.held[key])) is not None:
+        if not obstacle.waits_for:
+            raise GangschedError(f"pod {key} is not created, so no node is asked; see gangsched why pod/{key}")
+        warn([f"pod {key} is explained as if it existed, but it is not created: {obstacle.text}"])
     explanation = engine.explain(key)
     if output == "table":
-        leaf = Inspector(engine.core).pods[key].group_key
+        leaf = engine.cluster.pods[key].group_key
         above = Inspector(engine.core).forest.climb(leaf, 4) if leaf and not explanation.node else ()
         print_text(explain_text(explanation, map(minimum_text, above)))
     else:

@@ -71,6 +71,8 @@ def run(context: click.Context, /, once: bool, output: str, trace: bool, verbose
     skipped = [asdict(workload) for workload in engine.decoder.context.skipped_workloads.values()]
     if machine:
         document = {**view_run(engine, reports).document(), "notModelled": list(rules)}
+        if engine.eviction_loop is not None:
+            document["evictionLoop"] = engine.eviction_loop.document()
         print_document(document | ({"skipped": skipped} if skipped else {}), output)
     elif output == "wide":
         print_text(with_caveats(run_text(view_run(engine, reports)), rules, width))

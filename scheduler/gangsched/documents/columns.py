@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import textwrap
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 
 from gangsched_framework.durations import SECOND
 from gangsched_framework.errors import on_one_line
@@ -62,3 +62,9 @@ def duration(nanoseconds: int) -> str:
 def grouped(number: int) -> str:
     """``12,345``."""
     return f"{number:,}"
+
+
+def listed(names: Iterable[str], most: int = 3) -> str:
+    """``a, b, c and 4 more``."""
+    every = list(names)
+    return ", ".join(every[:most]) + (f" and {len(every) - most:,} more" if len(every) > most else "")

@@ -3,18 +3,19 @@
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Callable, Iterable, Mapping
+from itertools import count
 from typing import Literal
 
 from attrs import frozen
 
-from gangsched.engine.model.decisions import Bind, Evict, SetGroupPhase
-from gangsched.engine.model.report import CycleReport
-from gangsched.engine.scheduler import Scheduler
+from gangsched.host.default import Host
 from gangsched.manifests.context import Context
 from gangsched.manifests.facts import ORDERED, SUSPENDED, Facts, has_server_uid, workload_key
 from gangsched.manifests.limit_range import limit_violations
-from gangsched_framework.objects import ClusterObject, Pod, PodSpec, ResourceQuota
-from gangsched_framework.resource_quota import covers, created_on_admission, quota_usage, used_with
+from gangsched_framework.job_rules import is_created_on_admission
+from gangsched_framework.objects import ClusterObject, Pod, PodGroup, PodSpec, ResourceQuota, SelectorOwner
+from gangsched_framework.resource_quota import covers, quota_usage, used_with
 from gangsched_framework.volcano.infos import PENDING
 from gangsched_framework.volcano.tiers import VOLCANO
 
@@ -30,19 +31,32 @@ class Obstacle:
     text: str
     quota: ResourceQuota | None = None
     resource: str = ""
+    waits_for: str = ""
+    """The key of the one pod or group whose change can end the obstacle. Without it, any change may."""
 
 
 class Admission:
-    """``held`` are the pods that wait to be created, oldest first. Their controllers retry without delay."""
+    """``held`` are the pods that wait to be created, oldest first. Their controllers retry without delay.
 
-    def __init__(self, core: Scheduler, context: Context) -> None:
-        self._core, self._context = core, context
+    A held pod is judged again only after a change that can end its obstacle, so a long backlog costs nothing.
+    """
+
+    def __init__(self, host: Host, context: Context) -> None:
+        self._host, self._core, self._context = host, host.core, context
         self.held: dict[str, Pod] = {}
         self.first_pods: dict[str, None] = {}
         """The pods that were judged before the first cycle, in the order of the input."""
+        self.judges_quotas = True
+        """False in a replay, whose trace says when each pod exists."""
+        self.on_change: list[Callable[[str], object]] = [self._core.world.note_change]
+        """Each is called with the key of a pod that has come to ``held``, has changed there, or has left."""
+        self._age: dict[str, int] = {}
+        self._ages = count()
+        self._to_judge: dict[str, None] = {}
+        self._waiting_for: dict[str, dict[str, None]] = {}  # by Obstacle.waits_for
 
     def rules(self) -> Rules:
-        return Rules(self.held, self._core, Facts(self._context.facts))
+        return Rules(self.held, self._host, Facts(self._context.facts), judges_quotas=self.judges_quotas)
 
     def known(self, obj: ClusterObject) -> ClusterObject | None:
         """The core's copy of the object, or the held pod of its name."""
@@ -55,21 +69,48 @@ class Admission:
     def takes(self, pod: Pod) -> bool:
         """Hold a new pod that a rule applies to, until ``release`` has judged it beside the rest of its input."""
         quotas = self._core.world.resource_quotas
-        if not (self.held or quotas or self._context.facts):
+        if not (self.held or quotas or self._context.facts or pod.scheduler_name == VOLCANO):
             return False
         if pod.node_name or pod.terminal or has_server_uid(pod) or self._core.pod(pod.key) is not None:
-            self.held.pop(pod.key, None)
+            self.drop(pod.key)
             return False
-        covered = any(covers(quota, pod) for quota in quotas.values())
-        if not (covered or pod.key in self.held or self.rules().obstacle(pod)):
+        needs_admission = pod.scheduler_name == VOLCANO and is_created_on_admission(pod)
+        covered = self.judges_quotas and any(covers(quota, pod) for quota in quotas.values())
+        if not (needs_admission or covered or pod.key in self.held or self.rules().obstacle(pod)):
             return False
         if pod.scheduler_name == VOLCANO and self._core.volcano is None:
             self._core.add(pod)  # the core starts its sessions when it first sees a pod of Volcano
             self._core.delete(pod)
-        self.held[pod.key] = pod
+        self._hold(pod)
         if not self._core.has_run:
             self.first_pods[pod.key] = None
         return True
+
+    def _hold(self, pod: Pod) -> None:
+        if pod.key not in self.held:
+            self._age[pod.key] = next(self._ages)
+        self.held[pod.key] = pod
+        self._to_judge[pod.key] = None
+        for listener in self.on_change:
+            listener(pod.key)
+
+    def drop(self, key: str) -> None:
+        """Stop holding the pod, if it is held."""
+        if self.held.pop(key, None) is not None:
+            del self._age[key]
+            for listener in self.on_change:
+                listener(key)
+
+    def create(self, pods: Iterable[Pod]) -> None:
+        """Pass held pods to the core, whatever holds them."""
+        for pod in pods:
+            self.drop(pod.key)
+            self._core.add(pod)
+
+    def restore(self, held: Mapping[str, Pod], first_pods: Mapping[str, None]) -> None:
+        for pod in held.values():
+            self._hold(pod)
+        self.first_pods.update(first_pods)
 
     def start_over(self) -> None:
         """Before the first cycle, judge the input's pods again, as if an edit had been part of the input.
@@ -77,27 +118,53 @@ class Admission:
         Otherwise a later job would keep the quota that it got only because an earlier one was refused.
         """
         for key in () if self._core.has_run else self.first_pods:
-            if (pod := self.held.pop(key, None) or self._core.pod(key)) is not None and not pod.node_name:
+            if (pod := self.pod(key)) is not None and not pod.node_name:
+                self.drop(key)
                 self._core.delete(pod)
-                self.held[key] = pod
+                self._hold(pod)
+        self.retry_all()
         self.release()
 
-    def after_cycle(self, report: CycleReport) -> None:
-        ordered = ORDERED in Facts(self._context.facts).holds.values()
-        kinds = (Evict, SetGroupPhase, Bind) if ordered else (Evict, SetGroupPhase)
-        if any(isinstance(decision, kinds) for decision in report.decisions):
-            self.release()
+    # --- what ends an obstacle ----------------------------------------------------------------------------------------
+
+    def wake(self, key: str) -> None:
+        """The pod or group has changed."""
+        if key in self._waiting_for:
+            self._to_judge.update(self._waiting_for.pop(key))
+
+    def retry_refused(self) -> None:
+        """Something has changed that may free a quota or end a suspension."""
+        self.wake("")
+
+    def retry_all(self) -> None:
+        self._waiting_for.clear()
+        self._to_judge = dict.fromkeys(self.held)
+
+    def note_change(self, obj: ClusterObject) -> None:
+        """The object is about to be created, updated or deleted."""
+        if not self._waiting_for:
+            return
+        self.retry_refused()
+        if isinstance(obj, Pod | PodGroup):
+            self.wake(obj.key)
+        elif isinstance(obj, SelectorOwner) and obj.kind == "StatefulSet":  # it may have another policy now
+            self.retry_all()
 
     def release(self) -> None:
-        """Create the held pods that nothing forbids any more."""
-        if not self.held:
+        """Create the held pods that nothing forbids any more, oldest first."""
+        if not self._to_judge:
             return
         self._explain_refusals()
+        keys = sorted(filter(self.held.__contains__, self._to_judge), key=self._age.__getitem__)
+        self._to_judge = {}
         rules = self.rules()
-        for pod in list(self.held.values()):
-            if rules.obstacle(pod) is None:
+        for key in keys:
+            pod = self.held[key]
+            if (obstacle := rules.obstacle(pod)) is None:
                 rules.charge(pod)
-                self._core.add(self.held.pop(pod.key))
+                self.create([pod])
+            else:
+                self._waiting_for.setdefault(obstacle.waits_for, {})[key] = None
 
     def _explain_refusals(self) -> None:
         """Where a quota or a LimitRange accounts for a cluster's refusal, the pods are free once that rule allows."""
@@ -110,13 +177,15 @@ class Admission:
 class Rules:
     """Judges pods against the cluster as it is now. It is valid until the cluster changes."""
 
-    def __init__(self, held: dict[str, Pod], core: Scheduler, facts: Facts) -> None:
-        self._held, self._core, self._facts = held, core, facts
+    def __init__(self, held: Mapping[str, Pod], host: Host, facts: Facts, *, judges_quotas: bool) -> None:
+        self._held, self._core, self._facts = held, host.core, facts
+        self._has_controllers = host.controllers.enabled
+        self._quotas = host.core.world.resource_quotas if judges_quotas else {}
         self._used: dict[tuple[str, str], Counter[str]] = {}
         self._violations: dict[tuple[str, PodSpec], str] = {}
 
     def quotas_of(self, pod: Pod) -> list[ResourceQuota]:
-        return [quota for quota in self._core.world.resource_quotas.values() if covers(quota, pod)]
+        return [quota for quota in self._quotas.values() if covers(quota, pod)]
 
     def used(self, quota: ResourceQuota) -> Counter[str]:
         key = quota.namespace, quota.name
@@ -129,24 +198,42 @@ class Rules:
             self.used(quota).update(quota_usage([pod]))
 
     def obstacle(self, pod: Pod) -> Obstacle | None:
-        return self._of_controller(pod) or self.of_api_server(pod)
+        """The first rule that holds the pod. Its controller's rules come first, since it sends the request."""
+        return self._of_workload(pod) or self._of_order(pod) or self._of_enqueue(pod) or self.of_api_server(pod)
 
     def of_api_server(self, pod: Pod) -> Obstacle | None:
         return self._of_limit_range(pod) or self._of_quota(pod)
 
-    def _of_controller(self, pod: Pod) -> Obstacle | None:
-        hold = self._facts.holds.get(workload_key(pod))
-        if hold == SUSPENDED:
+    def _of_workload(self, pod: Pod) -> Obstacle | None:
+        if self._facts.holds.get(workload_key(pod)) == SUSPENDED:
             return Obstacle("suspended", "its workload is suspended")
         if workload_key(pod) in self._facts.refused:
             return Obstacle("refused", "the cluster has refused to create it")
-        stem, _, ordinal = pod.key.rpartition("-")
-        # Pods without a group or claims are alike and are tried in order, so holding them would change no binding.
-        if hold == ORDERED and (pod.group_name or pod.spec.has_claims) and ordinal.isdecimal():
-            key = f"{stem}-{int(ordinal) - 1}"
-            if (before := self._held.get(key) or self._core.pod(key)) is not None and not before.node_name:
-                return Obstacle("ordered", f"podManagementPolicy OrderedReady waits until {before.name} is ready")
         return None
+
+    def _of_order(self, pod: Pod) -> Obstacle | None:
+        """An OrderedReady StatefulSet creates a pod when the one before it is ready. A bound pod counts as ready."""
+        if not self._has_controllers or self._facts.holds.get(workload_key(pod)) != ORDERED:
+            return None
+        stem, _, ordinal = pod.key.rpartition("-")
+        key = f"{stem}-{int(ordinal) - 1}" if ordinal.isdecimal() else ""
+        before = self._held.get(key) or self._core.pod(key)
+        if before is None or before.node_name:
+            return None
+        text = f"podManagementPolicy OrderedReady waits until {before.name} is ready"
+        return Obstacle("ordered", text, waits_for=key)
+
+    def _of_enqueue(self, pod: Pod) -> Obstacle | None:
+        """A session admits the pod's group in its action enqueue or, if it has none, in allocate."""
+        if not self._has_controllers or self._core.volcano is None or pod.scheduler_name != VOLCANO:
+            return None
+        group = self._core.world.forest.group(pod.group_key) if pod.group_key else None
+        # Without minResources, nothing shows a session that a group without pods is Volcano's.
+        if group is None or not group.min_resources or not is_created_on_admission(pod):
+            return None
+        if (group.phase or PENDING) != PENDING:
+            return None
+        return Obstacle("enqueue", "Volcano has not admitted its PodGroup", waits_for=group.key)
 
     def _of_limit_range(self, pod: Pod) -> Obstacle | None:
         key = pod.namespace, pod.spec
@@ -155,26 +242,13 @@ class Rules:
         return Obstacle("invalid", self._violations[key]) if self._violations[key] else None
 
     def _of_quota(self, pod: Pod) -> Obstacle | None:
-        quotas = self.quotas_of(pod)
-        if quotas and self._awaits_enqueue(pod):
-            return Obstacle("enqueue", "Volcano has not admitted its PodGroup")
-        for quota in quotas:
+        for quota in self.quotas_of(pod):
             if unset := [name for name in _MUST_BE_SET if name in quota.hard and not _sets(pod.spec, name)]:
                 return Obstacle("invalid", f"ResourceQuota {quota.name} needs {', '.join(unset)} on every container")
             for name, value in quota_usage([pod]).items():
                 if value and name in quota.hard and self.used(quota)[name] + value > quota.hard[name]:
                     return Obstacle("quota", f"it would exceed {name} of ResourceQuota {quota.name}", quota, name)
         return None
-
-    def _awaits_enqueue(self, pod: Pod) -> bool:
-        """Such a pod must not take quota from the jobs that are admitted before its own."""
-        volcano = self._core.volcano
-        if volcano is None or pod.scheduler_name != VOLCANO or "enqueue" not in volcano.config.actions:
-            return False
-        group = self._core.world.forest.group(pod.group_key) if pod.group_key else None
-        if group is None or not group.min_resources:
-            return False
-        return created_on_admission(group) and volcano.phase_of(group.key) == PENDING
 
 
 def _sets(spec: PodSpec, name: str) -> bool:

@@ -15,11 +15,12 @@ from attrs import Factory, define, evolve, frozen
 
 from gangsched.documents.errors import invalid
 from gangsched.engine.model.group_gate import refuse_group
-from gangsched.host.admission import Admission
 from gangsched.host.default import Host
+from gangsched.host.lifecycle import Lifecycle
 from gangsched.host.lookup import Found, find, suggestion
+from gangsched.host.owners import expansion_key, owner_keys
+from gangsched.host.rollout import Plan
 from gangsched.host.updates import merged, sharing_equal_parts, with_creation_time
-from gangsched.host.workloads import Plan, Workloads, expansion_key, owner_keys
 from gangsched.manifests import Decoder, read_files
 from gangsched.manifests.context import GROUPS
 from gangsched.manifests.expansion import Earlier, Expansion, Expansions, identity_of
@@ -58,8 +59,8 @@ class ApiServer:
 
     def __init__(self, host: Host, decoder: Decoder, settle: Callable[[], object], *, idle: bool) -> None:
         self._host, self._core, self._decoder, self._settle, self._idle = host, host.core, decoder, settle, idle
-        self.admission = Admission(host.core, decoder.context)
-        self.workloads = Workloads(host.core, self.admission)
+        self.lifecycle = Lifecycle(host, decoder, settle)
+        self.admission, self.workloads = self.lifecycle.admission, self.lifecycle.workloads
 
     def apply(self, sources: Iterable[Source | Iterable[Source]]) -> None:
         given = _flat(sources)
@@ -105,7 +106,7 @@ class ApiServer:
         plan.warnings += _also_dumped(entries, read)
         self._remove(plan.deleted)
         for key in read.latest if resubmit else ():
-            workloads.forget(key)
+            self._forget_workload(key)
         workloads.applied.update(plan.records)
         workloads.note_dump(read.dumped, (obj for obj, _ in entries if isinstance(obj, Pod) and has_server_uid(obj)))
         for obj, replace in sorted(entries, key=lambda entry: not isinstance(entry[0], ResourceQuota)):
@@ -147,27 +148,31 @@ class ApiServer:
             obj = sharing_equal_parts(known, obj)
             if not replace and obj.workload is None:  # kubectl apply keeps the ownerReferences
                 obj = evolve(obj, workload=known.workload, owner=known.owner)
-        if isinstance(obj, Pod) and obj.status.phase == "Succeeded" and (ended := self.admission.pod(obj.key)):
-            self.workloads.succeeded(ended)
         if isinstance(obj, Node) and known is None and not obj.allocatable.pods and obj.allocatable != NOTHING:
             self._decoder.tell("a node's capacity has no `pods`, so it takes no pod; 110 is the usual number")
         obj = with_creation_time(known, obj, core.now) if replace or known is None else merged(known, obj)
-        if not (isinstance(obj, Pod) and self.admission.takes(obj)):
-            core.add(obj)
+        self.lifecycle.put(obj)
 
     def delete(self, sources: Sequence[Source | Iterable[Source]]) -> None:
-        if len(sources) == 1 and isinstance(sources[0], ClusterObject):  # a replay's case: there is nothing to decode
-            self._delete(*self._read("delete", sources))
-            self.admission.release()
+        if len(sources) == 1 and isinstance(sources[0], ClusterObject):  # there is nothing to decode
+            self.lifecycle.delete(*self._read("delete", sources))
+            self._end_request()
             return
         with self._decoder.reverting_classes():
             objects, keys = self._to_delete(sources)
+        groups = {obj.key for obj in objects if isinstance(obj, Group)}
         for obj in objects:
-            self._delete(obj)
+            if isinstance(obj, Pod) and (obj.group_key in groups or any(key in keys for key in owner_keys(obj))):
+                self.lifecycle.victims.forget(obj.key)  # its job goes too, so nothing replaces it
+            self.lifecycle.delete(obj)
         for key in keys:
-            self.workloads.forget(key)
+            self._forget_workload(key)
             self._decoder.context.forget_object(key.removeprefix("Volcano"))
-        self.admission.release()
+        self._end_request()
+
+    def _forget_workload(self, key: str) -> None:
+        self.workloads.forget(key)
+        self.lifecycle.victims.forget_workload(key)
 
     def _to_delete(self, sources: Iterable[Source | Iterable[Source]]) -> tuple[list[ClusterObject], list[str]]:
         """The objects, and the keys of the workloads."""
@@ -203,13 +208,20 @@ class ApiServer:
                 self._put(obj.with_status(evolve(obj.status, phase="Succeeded")), replace=True)
                 self._settle()
             elif isinstance(obj, Group):
-                self._delete(obj)
+                self.lifecycle.delete(obj)
         if isinstance(found, Expansion):
-            self.workloads.finished(found)
+            self.workloads.finished(found.key)
         self._end_request()
 
+    def end_due_work(self) -> None:
+        """End the work whose duration has passed. A Job then starts its next completion, as after ``finish``."""
+        if self.lifecycle.end_due_work():
+            self._end_request()
+
     def _end_request(self) -> None:
-        self.admission.release()
+        self.admission.retry_refused()  # a manifest may have changed a rule without changing an object
+        self.lifecycle.has_work = True
+        self.lifecycle.reconcile()
         while ended := self.workloads.with_ended_pods:
             del ended[key := next(iter(ended))]
             self._start_next_completion(key)
@@ -253,14 +265,9 @@ class ApiServer:
 
     def _remove(self, objects: Sequence[ClusterObject]) -> None:
         for obj in sorted(objects, key=lambda obj: not isinstance(obj, Pod)):
-            self._delete(obj)
-
-    def _delete(self, obj: ClusterObject) -> None:
-        if isinstance(obj, Pod):
-            self.admission.held.pop(obj.key, None)
-        self._core.delete(obj)
-        self._settle()
-        self._decoder.forget(type(obj).__name__, obj.name, getattr(obj, "namespace", ""))
+            if isinstance(obj, Pod):
+                self.lifecycle.victims.forget(obj.key)  # its workload no longer wants it
+            self.lifecycle.delete(obj)
 
     @contextmanager
     def _collecting(self, expansions: Expansions) -> Iterator[Expansions]:

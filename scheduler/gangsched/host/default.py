@@ -22,7 +22,7 @@ from gangsched.engine.model.decisions import (
     SetGroupPhase,
 )
 from gangsched.engine.scheduler import Scheduler
-from gangsched.host.controllers import ClaimControllers
+from gangsched.host.claims import ClaimControllers
 from gangsched_framework.errors import GangschedError, PluginError
 from gangsched_framework.objects import POD_GROUP, Condition, EntityKey, PodStatus, replace_condition
 from gangsched_framework.saved_state import State
@@ -88,6 +88,11 @@ class Host:
         self.evict: Callable[[Evict], None] = self.delete_victim
         self.bindings: dict[str, str] = {}
         self.evicted: dict[str, EntityKey] = {}
+        self.is_carrying_out = False
+        """True while a cycle's decisions are half applied, as in ``bind_call`` and ``evict``."""
+        self.on_victim: Callable[[Evict], None] | None = None
+        self.on_carried_out: Callable[[Sequence[Decision]], None] | None = None
+        """By these two, an engine's controllers hear of each victim before ``evict``, and of a cycle afterwards."""
         self._pods = core.world.pods
         self._clock = core.clock
         self._update_status = core.update_status
@@ -116,7 +121,18 @@ class Host:
                 self.bindings[lone.pod] = lone.node
                 event = self.core.bound(lone.pod, lone.uid)
                 self._confirm(lone)
+                if self.on_carried_out is not None:
+                    self.on_carried_out(decisions)
                 return lone, event
+        was_carrying_out, self.is_carrying_out = self.is_carrying_out, True  # a callback may make us write again
+        try:
+            return self._carry_out(decisions)
+        finally:
+            self.is_carrying_out = was_carrying_out
+            if self.on_carried_out is not None:
+                self.on_carried_out(decisions)
+
+    def _carry_out(self, decisions: Sequence[Decision]) -> tuple[Decision, ...]:
         binds: list[Bind] = []
         evictions: list[Evict] = []
         writes: list[Bind | PodWrite] = []
@@ -143,6 +159,8 @@ class Host:
             writes += [each for each in added if isinstance(each, SetCondition)]
         try:
             for eviction in evictions:
+                if self.on_victim is not None:
+                    self.on_victim(eviction)
                 self.evict(eviction)
         except PluginError:  # it heard of the deletion, and has ended the core
             raise

@@ -6,7 +6,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import get_args
 
 from gangsched.engine.scheduler import Scheduler
-from gangsched.host.workloads import Workloads, expansion_key
+from gangsched.host.names import VOLCANO_JOB, allows_kind, readings
+from gangsched.host.owners import expansion_key
+from gangsched.host.workloads import Workloads
 from gangsched.manifests.expansion import Expansion, identity_of
 from gangsched.manifests.kinds import KINDS
 from gangsched_framework.claims.devices import DeviceObject
@@ -14,30 +16,6 @@ from gangsched_framework.claims.volumes import VolumeObject
 from gangsched_framework.errors import GangschedError, did_you_mean
 from gangsched_framework.objects import COMPOSITE_POD_GROUP, POD_GROUP, ClusterObject, EntityKey, Group, Pod
 
-SHORT_NAMES = {
-    "po": "pod",
-    "no": "node",
-    "pg": "podgroup",
-    "cpg": "compositepodgroup",
-    "deploy": "deployment",
-    "rs": "replicaset",
-    "sts": "statefulset",
-    "lws": "leaderworkerset",
-    "quota": "resourcequota",
-    "sparkapp": "sparkapplication",
-    "vcjob": "volcanojob",
-    "vj": "volcanojob",
-    "cj": "cronjob",
-    "ds": "daemonset",
-    "rc": "replicationcontroller",
-    "ns": "namespace",
-    "svc": "service",
-    "pdb": "poddisruptionbudget",
-    "pc": "priorityclass",
-    "pv": "persistentvolume",
-    "pvc": "persistentvolumeclaim",
-    "sc": "storageclass",
-}
 _WORKLOADS = tuple(dict.fromkeys(kind.shape for kind in KINDS if kind.expand))
 _STORED = {kind.__name__.lower(): kind for kind in get_args(VolumeObject | DeviceObject)}
 
@@ -63,12 +41,10 @@ def find(core: Scheduler, workloads: Workloads, held: Mapping[str, Pod], text: s
     return found[0] if found else None
 
 
-def created_pod(core: Scheduler, held: Mapping[str, Pod], name: str) -> Pod:
-    """The pod ``[NAMESPACE/]NAME``. Raises GangschedError if the scheduler does not have it."""
+def named_pod(core: Scheduler, held: Mapping[str, Pod], name: str) -> Pod:
+    """The created or held pod ``[NAMESPACE/]NAME``. Raises GangschedError if there is none."""
     key = name if "/" in name else f"default/{name}"
-    if key in held:
-        raise GangschedError(f"pod {key} is not created yet; why() gives the reason")
-    if (pod := core.pod(key)) is None:
+    if (pod := core.pod(key) or held.get(key)) is None:
         raise GangschedError(f"pod {key} is not known{did_you_mean(key, sorted(core.world.pods))}")
     return pod
 
@@ -85,27 +61,17 @@ def suggestion(core: Scheduler, workloads: Workloads, text: str) -> str:
 def _matches(
     core: Scheduler, workloads: Mapping[str, Expansion], kinds: Sequence[str], held: Mapping[str, Pod], text: str
 ) -> Iterator[Found]:
-    match text.split("/"):
-        case [name]:
-            readings = [("", "")]
-        case [first, name] if first:
-            readings = [(first, ""), ("", first)]
-        case [first, second, name]:
-            readings = [(first, second)]
-        case _:
-            return
-    for kind, namespace in readings:
+    for reading in readings(text):
+        _, namespace, name = reading
         key = f"{namespace or 'default'}/{name}"
         named: dict[str, Found | None] = {own.lower(): workloads.get(f"{own}/{key}") for own in kinds}
         named.update(_named(core, held, namespace, name))
-        kind = "vcjob" if kind.endswith(".batch.volcano.sh") else kind.lower().partition(".")[0]
-        kind = SHORT_NAMES.get(kind, kind)
-        if kind in ("job", "jobs") and named["job"] is None:
-            kind = "volcanojob"
-        if kind:  # a Service or a claim often has the name of its workload, so these need their kind
+        if reading.kind in ("job", "jobs") and named["job"] is None:
+            reading = reading._replace(kind=VOLCANO_JOB)
+        if reading.kind:  # a Service or a claim often has the name of its workload, so these need their kind
             named = {**_others(core, namespace, name), **named}
-        for own, each in named.items():
-            if each is not None and kind in ("", own, f"{own}s", f"{own}es"):
+        for kind, each in named.items():
+            if each is not None and allows_kind(reading, kind):
                 yield each
 
 

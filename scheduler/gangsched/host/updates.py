@@ -15,6 +15,7 @@ from gangsched_framework.claims.devices import ResourceClaim
 from gangsched_framework.claims.volumes import PersistentVolume, PersistentVolumeClaim
 from gangsched_framework.durations import SECOND
 from gangsched_framework.errors import InputError
+from gangsched_framework.job_rules import follows_its_pods
 from gangsched_framework.objects import ClusterObject, CompositePodGroup, Group, Node, Pod, PodGroup, Queue
 from gangsched_framework.values import Unset
 
@@ -95,7 +96,8 @@ def updated_group(current: Group, new: Group) -> Group:
         "priorityClassName": (current.priority_class_name, new.priority_class_name),
         "preemptionPolicy": (current.preemption_policy, new.preemption_policy),
     }
-    if current.priority is not None and new.priority is not None:  # one may come from a default class added since
+    # A priority may be missing because the default class was added since.
+    if current.priority is not None and new.priority is not None and not follows_its_pods(current):
         fixed["priority"] = (current.priority, new.priority)
     _refuse_changes(current, fixed)
     return evolve(

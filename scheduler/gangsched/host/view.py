@@ -3,17 +3,21 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from functools import cached_property
+from itertools import filterfalse
 from types import MappingProxyType
-from typing import Protocol
+from typing import Any, Protocol
 
 from attrs import evolve, frozen
 
 from gangsched.engine.cluster.world import World
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host.api_server import ApiServer
-from gangsched.host.workloads import Workloads, expansion_key
+from gangsched.host.jobs import JobIndex, state_of
+from gangsched.host.owners import expansion_key
+from gangsched.host.workloads import Workloads
 from gangsched.manifests.expansion import Expansion
-from gangsched_framework.objects import DEFAULT_QUEUE, QUEUE_NAME, Group, Node, Pod, Queue
+from gangsched_framework.objects import Group, Node, Pod, Queue
 from gangsched_framework.resources import Resources
 
 __all__ = ["ClusterView", "JobView", "NodeView"]
@@ -33,7 +37,7 @@ class NodeView:
         """The node's name."""
         return self.node.name
 
-    @property
+    @cached_property
     def free(self) -> Resources:
         """Allocatable minus the pods' requests. ``get`` takes full names such as ``nvidia.com/gpu``.
 
@@ -56,7 +60,7 @@ class JobView:
     pods: tuple[Pod, ...]
     """Its pods that have not ended."""
 
-    @property
+    @cached_property
     def bound(self) -> int:
         """How many of the pods have a node."""
         return sum(bool(pod.node_name) for pod in self.pods)
@@ -64,7 +68,7 @@ class JobView:
     @property
     def state(self) -> str:
         """``waiting``, ``partly running`` or ``running``."""
-        return "waiting" if not self.bound else "running" if self.bound == len(self.pods) else "partly running"
+        return state_of(self.bound, len(self.pods))
 
 
 class _Engine(Protocol):
@@ -77,7 +81,9 @@ class ClusterView:
 
     def __init__(self, engine: _Engine) -> None:
         self._engine = engine
-        self._nodes: tuple[int, Mapping[str, NodeView]] = (-1, {})
+        # A view is made again only when its pods have changed.
+        self._node_views: dict[str, NodeView] = {}
+        self._job_views: dict[str, JobView] = {}
 
     def __reduce__(self) -> tuple[object, ...]:
         """The copy of an agent that holds this view must see the copy of the engine."""
@@ -92,16 +98,19 @@ class ClusterView:
         return self._engine.api_server.workloads
 
     @property
+    def _index(self) -> JobIndex:
+        return self._engine.api_server.lifecycle.jobs
+
+    @property
     def nodes(self) -> Mapping[str, NodeView]:
         """The nodes by name, with their pods and free resources."""
-        world = self._world
-        if self._nodes[0] != world.version:
-            pods: dict[str, list[Pod]] = {}
-            for pod in world.pods.values():
-                pods.setdefault(pod.node_name or world.assumed_node(pod), []).append(pod)
-            views = {name: NodeView(node, tuple(pods.get(name, ()))) for name, node in world.nodes.items()}
-            self._nodes = world.version, MappingProxyType(views)
-        return self._nodes[1]
+        by_node, known = self._index.by_node(), self._node_views
+        _drop_changed(known, by_node.take_changed())
+        views = self._node_views = {}
+        for name, node in self._world.nodes.items():
+            view = known.get(name)
+            views[name] = view if view is not None and view.node is node else NodeView(node, tuple(by_node.pods(name)))
+        return MappingProxyType(views.copy())
 
     @property
     def pods(self) -> Mapping[str, Pod]:
@@ -121,16 +130,13 @@ class ClusterView:
     @property
     def jobs(self) -> Mapping[str, JobView]:
         """The jobs that have pods, by ``kind/namespace/name``."""
-        forest = self._world.forest
-        jobs: dict[str, tuple[str, list[Pod]]] = {}
-        for pod in self.pods.values():
-            root = pod.group_key and (forest.root(pod.group_key) or pod.group_key)
-            name = expansion_key(pod).lower().replace("volcanojob/", "vcjob/", 1) or str(root or pod.entity_key)
-            if name not in jobs:
-                owner = (forest.group(root) if root else None) or pod
-                jobs[name] = owner.annotations.get(QUEUE_NAME) or pod.annotations.get(QUEUE_NAME) or DEFAULT_QUEUE, []
-            jobs[name][1].append(pod)
-        return MappingProxyType({name: JobView(name, queue, tuple(pods)) for name, (queue, pods) in jobs.items()})
+        by_workload, views = self._index.by_workload(), self._job_views
+        _drop_changed(views, by_workload.take_changed())
+        names = by_workload.labels()
+        for name in filterfalse(views.__contains__, names):
+            pods = by_workload.pods(name)
+            views[name] = JobView(name, self._index.queue_of(pods[0]), tuple(pods))
+        return MappingProxyType({name: views[name] for name in names})
 
     @property
     def workloads(self) -> Mapping[str, Expansion]:
@@ -140,3 +146,10 @@ class ClusterView:
     def workload_of(self, obj: Pod | Group) -> Expansion | None:
         """The applied workload that created a pod or group."""
         return self._workloads.applied.get(expansion_key(obj))
+
+
+def _drop_changed(views: dict[str, Any], changed: list[str] | None) -> None:
+    if changed is None:
+        views.clear()
+    for name in changed or ():
+        views.pop(name, None)

@@ -19,6 +19,7 @@ from gangsched.live.resources import Key, Ref
 from gangsched.manifests import Decoder, InputError
 from gangsched.manifests.pods import UNREADABLE_GROUP
 from gangsched_framework.errors import GangschedError, GangschedWarning, PluginError
+from gangsched_framework.job_rules import follows_its_pods, priority_with_pods
 from gangsched_framework.objects import (
     KUBE_GROUP_API,
     ClusterObject,
@@ -251,9 +252,8 @@ class Cache:
         elif not isinstance(obj, PodGroup | CompositePodGroup):
             self.engine.core.update(obj)
         elif obj.uid not in self._skipped:
-            # A victim counts with its group's priority, and only a native group must agree with its pods.
-            if obj.api_group != KUBE_GROUP_API and (highest := self._priorities.get(obj.key)) is not None:
-                obj = evolve(obj, priority=max(highest, obj.effective_priority) if obj.priority_class_name else highest)
+            if follows_its_pods(obj) and (highest := self._priorities.get(obj.key)) is not None:
+                obj = evolve(obj, priority=priority_with_pods(obj, highest))
             named = self.objects.get(Key("PriorityClass", obj.priority_class_name))
             if obj.api_group != KUBE_GROUP_API and named is not None:  # no admission plugin copies it to these groups
                 obj = evolve(obj, preemption_policy=named.preemption_policy)

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Container, Iterator
 
 from gangsched.manifests.groups import VOLCANO_API
+from gangsched_framework.job_rules import count_with_tasks, has_minimum
 from gangsched_framework.objects import CompositePodGroup, EntityKey, Group, Pod, PodGroup
-from gangsched_framework.task_minimums import missing_by_task
 
 
 class Gangs:
@@ -89,15 +89,13 @@ class Gangs:
         return bool(pod.node_name) or pod.uid in self._bound
 
     def _is_met(self, group: Group, placed: Container[str] = ()) -> bool:
-        if isinstance(group, CompositePodGroup):
-            children = self._children.get(group.key, {}).values()
-            return sum(self._is_met(child, placed) for child in children) >= group.required
-        bound = (pod for pod in self._pods(group.key) if self._has_node(pod) or pod.uid in placed)
-        if group.api_group == VOLCANO_API:
-            counted = [pod for pod in bound if pod.terminal or not pod.deleting]
-        else:
-            counted = [pod for pod in bound if not pod.terminal]
-        return len(counted) >= group.required and not missing_by_task(group, counted)
+        def count(leaf: Group) -> int:
+            bound = (pod for pod in self._pods(leaf.key) if self._has_node(pod) or pod.uid in placed)
+            if leaf.api_group == VOLCANO_API:
+                return count_with_tasks(leaf, [pod for pod in bound if pod.terminal or not pod.deleting])
+            return count_with_tasks(leaf, [pod for pod in bound if not pod.terminal])
+
+        return has_minimum(group, lambda parent: self._children.get(parent.key, {}).values(), count)
 
     def _priority(self, root: EntityKey) -> int:
         return max(self.groups[root].effective_priority, *(pod.priority for pod in self._pods(root)))

@@ -19,7 +19,7 @@ from gangsched.manifests.marks import warn_of_marks
 from gangsched.manifests.metadata import Metadata, Scope, read_metadata
 from gangsched.manifests.observations import observe, warn_of_edit
 from gangsched.manifests.odd_objects import read_odd, summable
-from gangsched.manifests.own_annotations import warn_of_unread
+from gangsched.manifests.own_annotations import not_handed_on, warn_of_unread
 from gangsched.manifests.pods import PodReader
 from gangsched.manifests.server import is_from_server, trimmed_pod, wants_pods
 from gangsched.manifests.skipped import skip
@@ -186,7 +186,7 @@ class Decoder:
         key = key_of_manifest(manifest)
         if self.expansions.names_only:
             kind = None if manifest.get("kind") == "LimitRange" else kind_of(context, manifest)
-            if manifest["kind"] not in KIND_NAMES:  # a dump may hold the pods of a DaemonSet, say
+            if manifest["kind"] not in KIND_NAMES:  # a dump may hold the pods of a CronJob, say
                 self.expansions.add(Expansion(key))
             context.forget_object(key)
             return kind
@@ -247,7 +247,7 @@ class Decoder:
         self._context.check(kind.shape, manifest)
         meta = read_metadata(self._context, kind.scope, manifest, now, current)
         self._context.label = f"{kind.scope.kind}/{meta.name}"
-        if meta.annotations:
+        if meta.annotations and kind.expand is None:
             warn_of_unread(self._context, kind.scope.kind, meta.annotations)
         key = f"{kind.shape}/{meta.namespace}/{meta.name}"
         objects: list[ClusterObject] = []
@@ -271,12 +271,15 @@ class Decoder:
                 self.expansions.add(Expansion(key, meta.uid, named, tuple(objects)))
         elif kind.expand is not None and self.expansions is not None:
             self.expansions.dumped[key] = not wants_pods(manifest)
+        if meta.annotations and kind.expand is not None:
+            warn_of_unread(self._context, kind.scope.kind, not_handed_on(meta.annotations, objects))
         return objects
 
     def _to_delete(self, kind: Kind, manifest: Raw, expansions: Expansions) -> list[ClusterObject] | None:
         """What a deletion needs of a pod, workload or runtime, whose spec does not matter. None for other kinds."""
         context = self._context
-        if kind.shape not in ("Pod", "RuntimeClass", "TrainingRuntime") and kind.expand is None:
+        is_workload = kind.expand is not None or kind.shape == "DaemonSet"
+        if kind.shape not in ("Pod", "RuntimeClass", "TrainingRuntime") and not is_workload:
             return None
         if dig(manifest, "metadata", "generateName") and not dig(manifest, "metadata", "name"):
             context.tell(f"{label_of(manifest)}: generateName names no object, so nothing is deleted; give its name")
@@ -284,7 +287,7 @@ class Decoder:
         meta = read_metadata(context, kind.scope, manifest, 0, None)
         if kind.shape == "Pod":
             return [Pod(namespace=meta.namespace, name=meta.name, uid=meta.uid, spec=PodSpec())]
-        if kind.expand is not None:
+        if is_workload:
             expansions.add(Expansion(f"{kind.shape}/{meta.namespace}/{meta.name}"))
             return [SelectorOwner(kind.shape, meta.namespace, meta.name, None)] if kind.read else []
         if kind.shape == "RuntimeClass":

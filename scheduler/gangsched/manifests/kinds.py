@@ -27,6 +27,7 @@ from gangsched.manifests.queues import read_queue, read_volcano_pod_group
 from gangsched.manifests.releases import GROUP_VERSIONS, versions_of
 from gangsched.manifests.resource_quota import read_resource_quota
 from gangsched.manifests.skipped import skip
+from gangsched.manifests.workloads.daemon_set import read_daemon_set
 from gangsched.manifests.workloads.deployment import expand_deployment
 from gangsched.manifests.workloads.job import expand_job
 from gangsched.manifests.workloads.job_set import expand_job_set
@@ -124,6 +125,7 @@ KINDS = (
     _kind("ReplicationController", "v1", read_selector_owner, expand_replica_set),
     _kind("ReplicaSet", "apps/v1", read_selector_owner, expand_replica_set),
     _kind("StatefulSet", "apps/v1", read_selector_owner, expand_stateful_set),
+    _kind("DaemonSet", "apps/v1", read_daemon_set),
     _kind("Deployment", "apps/v1", None, expand_deployment),
     _kind("Job", "batch/v1", None, expand_job),
     _kind("JobSet", "jobset.x-k8s.io/v1alpha2", None, expand_job_set),
@@ -167,7 +169,7 @@ _OTHERS: Mapping[str, tuple[str, ...]] = {
         *("Binding", "ComponentStatus", "ConfigMap", "Endpoints", "Event"),
         *("PodTemplate", "Secret", "ServiceAccount"),
     ),
-    "apps": ("ControllerRevision", "DaemonSet"),
+    "apps": ("ControllerRevision",),
     "batch": ("CronJob",),
     "node.k8s.io": (),
     "policy": (),

@@ -18,6 +18,7 @@ from gangsched.manifests.observations import fails_to_create
 from gangsched.manifests.server import is_from_server, runs_elsewhere, wants_pods
 from gangsched.manifests.uncreated import is_suspended, lacks_pods, reports_pods, uncreated
 from gangsched_framework.errors import InputError
+from gangsched_framework.job_rules import priority_with_pods
 from gangsched_framework.objects import (
     ClusterObject,
     CompositePodGroup,
@@ -91,8 +92,8 @@ class Links:
                     self._expected.pop((obj.namespace, *top), None)
                 if top != obj.workload:
                     objects[index] = obj = evolve(obj, workload=top)
-            if isinstance(obj, PodGroup) and obj.api_group == COSCHEDULING_API and not obj.priority_class_name:
-                objects[index] = evolve(obj, priority=priorities.get(obj.key, obj.priority))
+            if isinstance(obj, PodGroup) and obj.api_group == COSCHEDULING_API and obj.key in priorities:
+                objects[index] = evolve(obj, priority=priority_with_pods(obj, priorities[obj.key]))
             elif isinstance(obj, PodDisruptionBudget) and (obj.namespace, obj.name) in self._budgets:
                 selected = [
                     pod for pod in pods[obj.namespace].values() if obj.selector and obj.selector.matches(pod.labels)

@@ -76,6 +76,13 @@ def note_order(context: Context, manifest: Raw) -> None:
         Facts(context.facts).note_hold(key_of_manifest(manifest), "" if parallel else ORDERED)
 
 
+def note_controller(context: Context, manifest: Raw) -> None:
+    """For a replay: note how a workload of the trace orders its pods, and what a Volcano Job does after an eviction."""
+    note_order(context, manifest)
+    if text_at(manifest, "apiVersion").startswith("batch.volcano.sh/"):
+        Facts(context.facts).keep(_trimmed(manifest))
+
+
 def warn_of_edit(context: Context, manifest: Raw, old: Raw | None = None) -> None:
     """A dumped workload with a new spec but the same resourceVersion was edited by a user, who expects an effect.
 

@@ -2,20 +2,25 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 
 from gangsched.documents.errors import Step, closest, printable
 from gangsched.manifests.context import Context
 from gangsched_framework.durations import DURATION as DURATION
 from gangsched_framework.durations import TIME_LIMIT
 from gangsched_framework.errors import path_text
+from gangsched_framework.objects import ClusterObject, Group
 
 PREFIX = "gangsched.dev/"
 
 DELETE_WHEN_FINISHED = f"{PREFIX}delete-when-finished"
 """Annotation ``"true"`` of a PodGroup: when all its pods have succeeded, the group and its pods are deleted."""
 
-_READ_ON = {DURATION: ("Pod",), TIME_LIMIT: ("Pod",), DELETE_WHEN_FINISHED: ("PodGroup", "Job", "JobSet")}
+_READ_ON = {
+    DURATION: ("Pod", "PodGroup", "CompositePodGroup"),
+    TIME_LIMIT: ("Pod",),
+    DELETE_WHEN_FINISHED: ("PodGroup", "Job", "JobSet"),
+}
 """The kinds; jobs hand theirs on to the group they make."""
 
 
@@ -34,3 +39,10 @@ def warn_of_unread(context: Context, kind: str, annotations: Mapping[str, object
             why = f"; did you mean {PREFIX}{meant}?" if meant else ""
         where = path_text((*path, "metadata", "annotations", printable(key)))
         context.warn_once(f"annotation {kind} {key}", f"{where}: decides nothing{why}")
+
+
+def not_handed_on(annotations: Mapping[str, str], made: Iterable[ClusterObject]) -> Mapping[str, str]:
+    """A workload's annotations without its duration, if a group that it has ``made`` carries that."""
+    if any(isinstance(obj, Group) and DURATION in obj.annotations for obj in made):
+        return {key: text for key, text in annotations.items() if key != DURATION}
+    return annotations

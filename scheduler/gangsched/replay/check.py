@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator
 from gangsched.manifests.groups import VOLCANO_API
 from gangsched.replay.ledger import Ledger, PodRecord, amounts, requested
 from gangsched_framework.errors import GangschedError
+from gangsched_framework.job_rules import has_minimum
 from gangsched_framework.objects import EntityKey, Group
 from gangsched_framework.resources import NOTHING
 from gangsched_framework.volcano.tiers import VOLCANO
@@ -45,12 +46,11 @@ def _check_volcano_gang(ledger: Ledger, record: PodRecord) -> None:
 
 def is_placed(ledger: Ledger, key: EntityKey) -> bool:
     """Whether enough pods of a leaf run, or enough children of a composite group are placed."""
-    group = ledger.groups[key]
-    gang = ledger.gangs.get(key)
-    if gang is not None:
-        return gang.running >= group.required
-    children = (child for child in ledger.children.get(key, ()) if is_placed(ledger, child))
-    return sum(1 for _ in children) >= group.required
+
+    def children(parent: Group) -> Iterator[Group]:
+        return (ledger.groups[child] for child in ledger.children.get(parent.key, ()))
+
+    return has_minimum(ledger.groups[key], children, lambda leaf: ledger.gangs[leaf.key].running)
 
 
 def _chain(ledger: Ledger, key: EntityKey | None) -> Iterator[Group]:

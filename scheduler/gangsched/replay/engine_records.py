@@ -12,7 +12,8 @@ from gangsched.replay.records import JobRecord, NeverPlaced, PodRun, Records
 from gangsched.replay.unplaced import Reasons
 from gangsched.traces.annotations import JOB_NAME, recorded_wait_of, source_of
 from gangsched_framework.job_columns import columns_of
-from gangsched_framework.objects import DEFAULT_QUEUE, QUEUE_NAME
+from gangsched_framework.job_rules import queue_of
+from gangsched_framework.objects import QUEUE_NAME
 
 
 def records_of(result: ReplayResult, extra_columns: Sequence[str] = ()) -> Records:
@@ -52,9 +53,9 @@ def _gang(gang: GangRecord, columns: Sequence[str], reasons: Reasons) -> JobReco
         key=group.key.full_name,
         name=group.annotations.get(JOB_NAME, "") if gang.name == group.name else gang.name,
         row=gang.row,
-        queue=queue or (gang.first_pod.annotations.get(QUEUE_NAME) if gang.first_pod else None) or DEFAULT_QUEUE,
+        queue=gang.queue or queue_of(group),
         own_queue=queue,
-        priority=group.effective_priority,
+        priority=group.effective_priority if gang.priority is None else gang.priority,
         pods=gang.pods,
         minimum=group.required,
         gpus=gang.gpus,
@@ -77,7 +78,7 @@ def _pod(first: PodRecord, last: PodRecord, columns: Sequence[str], reasons: Rea
         key=str(pod.entity_key),
         name=pod.annotations.get(JOB_NAME, ""),
         row=source_of(pod)[1],
-        queue=queue or DEFAULT_QUEUE,
+        queue=queue_of(pod),
         own_queue=queue,
         priority=pod.priority,
         pods=1,
@@ -128,5 +129,5 @@ class _LedgerPods:
         return tuple(
             NeverPlaced(each.pod.key, each.created, self._reasons.of_pod(each), each.pod.annotations.get(JOB_NAME, ""))
             for each in self._result.ledger.all_pods()
-            if each.bound is None and (each.gang is None or each.gang.placed is not None)
+            if each.bound is None and not each.unneeded and (each.gang is None or each.gang.placed is not None)
         )

@@ -1,24 +1,16 @@
-"""What a replay does with victims: a grace period, then a restart, a resumption or the loss."""
+"""Tells an engine what a replay's options say about victims, and keeps a record of them."""
 
 from __future__ import annotations
 
-from collections import Counter
 from typing import Literal
 
-from attrs import define, evolve, field, frozen
+from attrs import define, field, frozen
 
 from gangsched.api import Engine
-from gangsched.engine.inspection import Inspector
 from gangsched.engine.model.decisions import Evict
-from gangsched.replay.departures import Departures
 from gangsched.replay.ledger import Ledger, PodRecord
-from gangsched_framework.durations import DURATION, LATEST, TIME_LIMIT, duration_of, estimate_of
-from gangsched_framework.errors import GangschedError
-from gangsched_framework.objects import Pod, PodStatus
+from gangsched_framework.objects import Pod
 from gangsched_framework.state.hierarchy import Forest, HierarchyError
-from gangsched_plugins import names
-
-MAX_EVICTIONS_IN_A_ROW = 1000
 
 Fate = Literal["restart", "resume", "lost"]
 """``restart``: a new pod of the name runs from the beginning. ``resume``: it runs only for the time that was left.
@@ -26,9 +18,8 @@ Fate = Literal["restart", "resume", "lost"]
 
 
 def default_fate(engine: Engine) -> Fate:
-    """Preemption by remaining time assumes that victims keep their progress. Elsewhere they restart."""
-    enabled = (name for profile in engine.config.profiles for name in profile.plugin_names())
-    return "resume" if names.REMAINING_TIME_PREEMPTION in enabled else "restart"
+    """Victims restart, unless the policy assumes that they keep their progress."""
+    return "resume" if engine.lifecycle.clock.resumes else "restart"
 
 
 @frozen(eq=False)
@@ -52,7 +43,7 @@ class Victim:
 
 @define(eq=False)
 class Evictions:
-    """Carries out the evictions of one replay and remembers them.
+    """The evictions of one replay.
 
     ``grace`` in nanoseconds: so long a victim keeps running, marked as being deleted. ``count`` is the number of cycles
     that evicted somebody. A pod that resumes spends ``restart_cost`` nanoseconds before it makes progress again.
@@ -60,96 +51,32 @@ class Evictions:
 
     engine: Engine
     ledger: Ledger
-    departures: Departures
     fate: Fate = "restart"
     grace: int = 0
     count: int = 0
     victims: list[Victim] = field(factory=list)
-    in_a_row: Counter[str] = field(factory=Counter)
-    """Evictions of each pod after the trace's last event, since a pod last finished."""
     restart_cost: int = field(default=0, kw_only=True)
-    _progress: dict[PodRecord, int] = field(factory=dict, init=False)
-    """For each run that resumes: how much of the duration the runs before it have done."""
 
-    def run_time(self, record: PodRecord) -> int:
-        """How long a pod that has a duration runs once it is bound."""
-        assert record.duration is not None
-        done = self._progress.get(record)
-        return record.duration if done is None else max(0, record.duration - done) + self.restart_cost
+    def __attrs_post_init__(self) -> None:
+        lifecycle = self.engine.lifecycle
+        # A trace seldom names its pods' controllers, so the fate holds for every victim.
+        lifecycle.victims.returning = "none" if self.fate == "lost" else "all"
+        lifecycle.clock.resumes = self.fate == "resume"
+        lifecycle.clock.restart_cost = self.restart_cost
+        self.engine.host.evict = self._evict
 
-    def _progress_in_run(self, record: PodRecord, until: int) -> int:
-        ran = 0 if record.bound is None else until - record.bound
-        return ran - self.restart_cost if record in self._progress else ran
-
-    def refuse_livelock(self, victims: list[str]) -> None:
-        """Under some Volcano configurations a restarted victim takes its node back and is evicted again, for ever."""
-        self.in_a_row.update(victims)
-        for key in victims:
-            if self.in_a_row[key] >= MAX_EVICTIONS_IN_A_ROW:
-                raise GangschedError(
-                    f"pod {key} was evicted {MAX_EVICTIONS_IN_A_ROW:,} times while no pod finished, so this replay "
-                    "may never end; change the configuration, or use --until or --evicted lost"
-                )
-
-    def carry_out(self, evict: Evict) -> None:
-        """The host's ``evict``: the victim is marked, or leaves the core at once when there is no grace period."""
-        core = self.engine.core
+    def _evict(self, evict: Evict) -> None:
+        core, lifecycle = self.engine.core, self.engine.lifecycle
         pod = core.pod(evict.pod)
         assert pod is not None  # decided in this very instant
-        priority = _priority(pod, Inspector(core).forest)
-        record, repeated = self.ledger.pods[pod.key], None
+        repeated = None
         if self.fate == "resume":  # a restart that is cut short costs only the time spent on it
-            repeated = self.restart_cost + min(0, self._progress_in_run(record, core.now + self.grace))
-        self.victims.append(Victim(record, priority, core.now, repeated))
+            repeated = self.restart_cost - lifecycle.clock.setup_left(pod.key, core.now + self.grace)
+        self.victims.append(Victim(self.ledger.pods[pod.key], _priority(pod, core.world.forest), core.now, repeated))
         if self.grace:
-            end = core.now + self.grace  # as the API server, which shows the end of the grace period
-            core.update(evolve(pod, deletion_timestamp=end))
-            self.departures.expect(end, pod.key, pod.uid, evicted=True)
+            lifecycle.terminate(pod, self.grace)
         else:
             self.engine.host.delete_victim(evict)
-
-    def gone(self, key: str) -> Pod:
-        """A victim's time is over: its room is free, and what follows it appears. Returns the pod that has gone.
-
-        Not while its cycle's decisions are still being written: a new pod of the name must not get them.
-        """
-        record = self.ledger.pods[key]
-        old = record.pod
-        self.engine.delete(old)
-        if self.fate == "lost":
-            self.ledger.pod_lost(key)
-            return old
-        core = self.engine.core
-        new = evolve(
-            old,
-            uid=f"Pod|{key}#restart-{len(self.victims)}",
-            creation_timestamp=core.now,
-            deletion_timestamp=None,
-            generation=1,
-            node_name="",
-            status=PodStatus(),
-        )
-        self.ledger.pod_restarted(new)
-        if self.fate == "resume":
-            gained = max(0, self._progress_in_run(record, core.now))
-            self._progress[self.ledger.pods[key]] = self._progress.pop(record, 0) + gained
-        core.add(self.as_resumed(new))
-        return old
-
-    def as_resumed(self, pod: Pod) -> Pod:
-        """The pod as the scheduler sees it: if it resumes, its duration and time limit are the time that is left.
-
-        The ledger keeps the trace's own values.
-        """
-        done = self._progress.get(self.ledger.pods[pod.key])
-        if done is None:
-            return pod
-        left = {
-            name: f"{min(LATEST, max(0, whole - done) + self.restart_cost)}ns"
-            for name, whole in ((DURATION, duration_of(pod)), (TIME_LIMIT, estimate_of(pod)))
-            if name in pod.annotations
-        }
-        return evolve(pod, annotations={**pod.annotations, **left})
 
 
 def _priority(pod: Pod, forest: Forest) -> int:

@@ -35,6 +35,7 @@ class PodRecord:
     restarts: int = 0
     why: str = ""
     gang: GangRecord | None = None
+    unneeded: bool = False
     arrived: int = field(init=False)
 
     def __attrs_post_init__(self) -> None:
@@ -71,8 +72,13 @@ class GangRecord:
     gpus: float = 0
     duration: int | None = None
     first_pod: Pod | None = None
+    queue: str = ""
+    priority: int | None = None
+    """Both as the engine's index gave them when the gang was placed, or when the replay ended."""
     name: str = field(init=False)
     row: int | None = field(init=False)
+    unneeded: int = field(init=False, default=0)
+    """The pods that were still waiting when the job ended."""
     milli_cpu: int = field(init=False, default=0)
     recorded_wait: int | None = field(init=False)
     columns: Mapping[str, str] = field(init=False)
@@ -252,10 +258,17 @@ class Ledger:
         if gang is None:
             return None
         gang.succeeded += 1
-        if gang.succeeded < gang.pods or gang.placed is None:
+        if gang.succeeded + gang.unneeded < gang.pods or gang.placed is None:
             return None
         gang.finished = self.now
         return gang
+
+    def pod_unneeded(self, key: str) -> None:
+        """A waiting pod goes, because its job has done its work without it."""
+        record = self.pods[key]
+        record.gone, record.unneeded = self.now, True
+        if gang := self.gang_of(record.pod):
+            gang.unneeded += 1
 
     def pod_restarted(self, new: Pod) -> None:
         """An evicted pod is gone and ``new`` of the same name waits in its place."""
@@ -274,7 +287,7 @@ class Ledger:
         record = self.pods[key]
         if record.pod.group_key:
             del self.members[record.pod.group_key][key]
-        if record.finished is None:
+        if record.finished is None and not record.unneeded:
             self._stop(record)
             record.gone = self.now if record.gone is None else record.gone
             if gang := self.gang_of(record.pod):

@@ -10,7 +10,7 @@ from gangsched.engine.inspection import Inspector
 from gangsched.engine.model.report import CycleReport
 from gangsched.engine.slow_paths import unrepeatable
 from gangsched.manifests import Decoder
-from gangsched.manifests.facts import ORDERED, Facts, has_server_uid, workload_key
+from gangsched.manifests.facts import Facts, has_server_uid
 from gangsched.manifests.limit_range import limit_violations
 from gangsched.traces.events import TraceEvent
 from gangsched.why.input_notes import unheeded_by_volcano, unheeded_queues
@@ -88,5 +88,3 @@ class Notes:
             yield "a ResourceQuota"
         if facts.keys("LimitRange") and any(any(limit_violations(facts, pod.namespace, pod.spec)) for pod in pods):
             yield "the bounds of a LimitRange"
-        if facts.holds and any(facts.holds.get(workload_key(pod)) == ORDERED for pod in pods):
-            yield "a StatefulSet's podManagementPolicy OrderedReady"

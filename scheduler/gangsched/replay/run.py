@@ -16,6 +16,7 @@ from gangsched.config import FeatureGates, SchedulerConfig, describe, load_confi
 from gangsched.config.plugin_loading import plugin_sources
 from gangsched.documents.errors import invalid
 from gangsched.engine.inspection import Inspector
+from gangsched.host.playback import LOOP_EVICTIONS_PLAYED
 from gangsched.manifests.sources import manifests_in
 from gangsched.replay import result_tables as tables
 from gangsched.replay.caveats import caveats
@@ -55,6 +56,10 @@ from gangsched_framework.volcano.tiers import VOLCANO
 LONG_REPLAY = 5000
 """From this many jobs on, a note says why a table is replayed on the engine."""
 
+_SKIPPED_LOOPS = (
+    f"after {LOOP_EVICTIONS_PLAYED:,} evictions in loops, the replay jumped over each loop to the next arrival or end, "
+    "so it counts too few victims; change the configuration, or use --evicted lost"
+)
 _ENGINE_OPTIONS = ("policy", "retry", "plugins", "node_order", "group_scheduling", "tracing", "logging", "idle")
 
 
@@ -227,6 +232,8 @@ def _play_events(
         engine.core.skip_below_minimum()
     notes.watch_retries(complaints.tell)
     result = player.play(notes.watching(for_engine(source, engine, options.policy)), present)
+    if result.skipped_loops:
+        complaints.tell(WARNING + _SKIPPED_LOOPS)
     of_table = (source.reader.left_out, source.extra_columns) if isinstance(source, TableTrace) else (None, ())
     skipped = tuple(source.decoder.context.skipped_workloads.values())
     return Replay(evolve(summarise(result, series, *of_table), skipped=skipped), None if series is None else series.log)

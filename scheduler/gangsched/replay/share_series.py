@@ -32,6 +32,8 @@ class ShareSeries:
         self._waited: dict[str, None] = {}
         self._bound: list[str] = []
         engine.on_report.append(self._on_report)
+        self._held = engine.lifecycle.admission.held
+        engine.lifecycle.admission.on_change.append(self._count_held)
         accounts = self._watch.accounts
         accounts.on_requested.append(self._on_change)
         accounts.on_allocated.append(self._on_change)
@@ -61,6 +63,12 @@ class ShareSeries:
 
     def _on_change(self, job: JobAccount, _grew: bool = False) -> None:
         self._changed[job.tenant.name] = None
+
+    def _count_held(self, key: str) -> None:
+        """A queue whose jobs wait for admission asks for more than it holds, although their pods do not exist yet."""
+        self._watch.accounts.drop(key)
+        if key in self._held:
+            self._watch.accounts.add(self._held[key])
 
     def _on_setting(self) -> None:
         self._setting = None

@@ -10,12 +10,12 @@ from typing import Any
 from attrs import define, field
 
 from gangsched.engine.inspection import Inspector
+from gangsched.host.names import Name, means, names_of
 from gangsched.replay.player import Player
 from gangsched.traces.annotations import source_of
 from gangsched.traces.times import seconds
 from gangsched.why.cluster import Cluster
 from gangsched.why.diagnosis import diagnose
-from gangsched.why.names import Name, means, names_of
 from gangsched_framework.objects import POD, EntityKey, Group, Pod
 
 BACKOFF = "backoff"
@@ -117,7 +117,7 @@ def _outcome(player: Player, key: EntityKey) -> str:
 
 def _note_cause(cluster: Cluster, wait: Wait) -> None:
     jobs, key = cluster.jobs, wait.job
-    job = jobs.of_pod(Inspector(cluster.core).pods[key.full_name]) if key.kind == POD else jobs.of_group(key)
+    job = jobs.of_pod(cluster.pods[key.full_name]) if key.kind == POD else jobs.of_group(key)
     goal = jobs.goal(job, key)
     if goal.pending or goal.group:
         finding = diagnose(cluster, goal)

@@ -43,6 +43,8 @@ class TraceEvent:
     obj: ClusterObject | None = None
     optional: bool = False
     """Whether the replay warns and goes on if the event cannot be applied."""
+    workload: Mapping[str, Any] | None = None
+    """On the first object that a workload is expanded to: its manifest, which says how its controller acts."""
 
 
 @frozen

@@ -33,7 +33,7 @@ def was_skipped(manifest: Raw) -> bool:
         return False
     group = api.rpartition("/")[0]
     if group in _CHECKED_GROUPS:
-        return not group and kind in ("PersistentVolume", "PersistentVolumeClaim")
+        return (group, kind) in (("", "PersistentVolume"), ("", "PersistentVolumeClaim"), ("apps", "DaemonSet"))
     return (group, kind) not in _OTHER_KINDS
 
 

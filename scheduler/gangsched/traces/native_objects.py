@@ -13,9 +13,8 @@ from attrs import evolve
 from gangsched.documents.errors import found, invalid, not_one_of
 from gangsched.manifests import Decoder
 from gangsched.manifests.fields import Raw
-from gangsched.manifests.kinds import KIND_NAMES
+from gangsched.manifests.kinds import KIND_NAMES, WORKLOAD_KINDS
 from gangsched.manifests.lists import is_list, list_items, warn_of_partial_page
-from gangsched.manifests.observations import note_order
 from gangsched.manifests.skipped import skip
 from gangsched.traces.annotations import at, time_limit_of
 from gangsched.traces.complaints import Complaints
@@ -62,13 +61,16 @@ class NativeObjects:
                 self._warn_of_kept_pods(line, _named(manifest), identities)
                 if pods := [each for each in identities if each.kind == "Pod"]:
                     self._pods_of[_named(manifest)] = pods
+            workload = manifest if (manifest.get("apiVersion"), manifest.get("kind")) in WORKLOAD_KINDS else None
             for identity, obj, may_fail in zip(identities, objects, optional, strict=True):
-                yield from self._events(TraceEvent(time, line, "update" if update else "add", identity, obj, may_fail))
+                event = TraceEvent(time, line, "update" if update else "add", identity, obj, may_fail, workload)
+                yield from self._events(event)
+                workload = None
 
     def _warn_of_kept_pods(self, line: int, workload: Identity, wanted: Sequence[Identity]) -> None:
-        """A trace lists the events of pods itself, and stored traces rely on that, so no controller acts on them."""
+        """A trace lists the events of pods itself, and stored traces rely on that, so none is scaled away."""
         if (set(self._pods_of.pop(workload, ())) - set(wanted)) & self._newest.keys():
-            problem = at(workload, invalid("no controller runs in a trace"))
+            problem = at(workload, invalid("a trace scales no workload down"))
             self._complaints.warn(line, problem, "its earlier pods stay until they end or the trace deletes them")
 
     def _events(self, event: TraceEvent) -> Iterator[TraceEvent]:
@@ -137,7 +139,6 @@ class NativeObjects:
 
         if manifest.get("kind") == "PodGroup" and (named := _named(manifest)) in self._optional:
             self._decoder.forget(named.kind, named.name, named.namespace)  # another API may take the name
-        note_order(context, manifest)
         reduced = None if was_skipped(manifest) else as_read(manifest)
         if reduced == manifest:
             return decode(manifest)

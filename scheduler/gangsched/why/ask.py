@@ -8,6 +8,8 @@ from itertools import filterfalse
 from attrs import evolve
 
 from gangsched.engine.inspection import Inspector
+from gangsched.host.jobs import state_of
+from gangsched.host.names import Name, means
 from gangsched.manifests.facts import workload_key
 from gangsched.manifests.groups import VOLCANO_API
 from gangsched.manifests.server import wants_pods
@@ -17,11 +19,10 @@ from gangsched.why.cluster import Cluster, Finding
 from gangsched.why.diagnosis import diagnose
 from gangsched.why.forecast import forecast
 from gangsched.why.hypernodes import surprises
-from gangsched.why.jobs import Goal, Job, state_of
+from gangsched.why.jobs import Goal, Job
 from gangsched.why.kueue import Queued
 from gangsched.why.labelled_gangs import too_few_bound
 from gangsched.why.model import Answer, Forecast, Simulator
-from gangsched.why.names import Name, means
 from gangsched.why.observed import (
     blame_controller,
     disagreement,
@@ -140,12 +141,12 @@ class _Question:
             finding = absent
         elif never_created(given, goal.job, goal.pending):
             finding = blame_controller(given, goal)
-            if goal.is_met(cluster.core, cluster.jobs):
+            if goal.is_met(cluster.jobs.index, cluster.jobs):
                 finding.details.append("The model would start it now if they existed.")
             elif (job := cluster.jobs.by_name.get(goal.job.name)) and (later := cluster.jobs.goal(job)).pending:
                 if (then := diagnose(cluster, later)).cause:
                     finding.details.append(f"Once they exist, the next cause is {then.cause}: {then.summary}")
-        elif is_observed(given, goal.job) and goal.is_met(cluster.core, cluster.jobs):
+        elif is_observed(given, goal.job) and goal.is_met(cluster.jobs.index, cluster.jobs):
             finding = disagreement(self.as_read, goal, _victims(cluster, [goal.job], pods))
         else:
             return None

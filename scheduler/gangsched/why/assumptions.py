@@ -57,4 +57,5 @@ def _add_coschedulers(engine: Simulator) -> None:
 def _create_refused(workloads: Collection[str], engine: Simulator) -> None:
     for key in workloads:
         Facts(engine.decoder.context.facts).forget_refusal(key)
+    engine.api_server.admission.retry_all()
     engine.api_server.admission.release()

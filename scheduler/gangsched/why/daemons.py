@@ -3,16 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from contextlib import suppress
 
 from attrs import evolve
 
-from gangsched.manifests.facts import dig
-from gangsched.manifests.uncreated import expand_apart
+from gangsched.host.daemon_sets import runs_on
+from gangsched.host.owners import belongs_to_node
 from gangsched.why.cluster import Cluster
-from gangsched.why.jobs import belongs_to_node
 from gangsched.why.nodes import broken_rules
-from gangsched_framework.errors import InputError
 from gangsched_framework.objects import Node, Pod, PodStatus
 
 
@@ -22,8 +19,8 @@ def daemons_for(cluster: Cluster, node: Node, like: str = "") -> list[Pod]:
     A DaemonSet that is not in the input is known by its pods. Their node affinity names one node, so it counts if it
     runs on the node ``like``, or without one, if its node selector and tolerations allow ``node``.
     """
-    templates = {(pod.namespace, pod.owner): pod for pod in _templates(cluster)}
-    found: dict[object, Pod] = {key: pod for key, pod in templates.items() if not any(broken_rules(pod.spec, node))}
+    templates = {(pod.namespace, pod.owner): pod for pod in cluster.engine.lifecycle.daemon_sets.templates}
+    found: dict[object, Pod] = {key: pod for key, pod in templates.items() if runs_on(pod, node)}
     for pod in filter(belongs_to_node, cluster.view.pods.values()):
         static, key = pod.owner is not None and pod.owner[0] == "Node", (pod.namespace, pod.owner)
         if like and pod.node_name == like:
@@ -32,18 +29,6 @@ def daemons_for(cluster: Cluster, node: Node, like: str = "") -> list[Pod]:
             if all(rule.kind == "affinity" for _, rule in broken_rules(pod.spec, node)):
                 found[key] = pod
     return list(found.values())
-
-
-def _templates(cluster: Cluster) -> list[Pod]:
-    pods = []
-    for manifest in cluster.facts.manifests("DaemonSet"):
-        one = {**manifest, "kind": "ReplicaSet", "spec": {"template": dig(manifest, "spec", "template")}}
-        with suppress(InputError):  # the reader has already named the DaemonSet as skipped
-            for pod in expand_apart(cluster.engine.decoder.context, one, strict=False):
-                if isinstance(pod, Pod) and pod.owner is not None:
-                    owner = "DaemonSet", pod.owner[1]
-                    pods.append(evolve(pod, owner=owner, workload=owner))
-    return pods
 
 
 def on_nodes(daemons: Sequence[Pod], nodes: Sequence[Node]) -> tuple[Pod, ...]:

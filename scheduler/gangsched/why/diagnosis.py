@@ -5,6 +5,7 @@ The attempt alone would mislead: it stops at the first refusal, so a queue's lim
 
 from __future__ import annotations
 
+from gangsched.host.loops import EvictionLoop
 from gangsched.why.admission import not_admitted
 from gangsched.why.attempt import Attempt
 from gangsched.why.cluster import Cluster, Finding
@@ -40,9 +41,21 @@ def diagnose(cluster: Cluster, goal: Goal) -> Finding:
     attempt = cluster.attempt(goal)
     if attempt.error:
         return Finding("invalid", f"{attempt.error}.")
+    if (loop := cluster.engine.lifecycle.loops.current) is not None and goal.job.is_in(loop):
+        return _in_loop(cluster, goal, attempt, loop)
     if attempt.fits and not attempt.queue:
         return Finding(None, "nothing refuses it; it waits for its next attempt, or for evicted pods to end.")
     return _Shortage(cluster, goal, attempt).finding()
+
+
+def _in_loop(cluster: Cluster, goal: Goal, attempt: Attempt, loop: EvictionLoop) -> Finding:
+    """The simulation has stopped right after an eviction, so what is free now says nothing about the job."""
+    shortage = _Shortage(cluster, goal, attempt)
+    details = [f"Evicted each time: {listed(pod for _, _, pod in loop.evictions)}."]
+    if goal.pending and cluster.jobs.in_sessions(goal.pending[0]):
+        details.append("Volcano keeps no room for a preemptor, and the next session serves the victim's job first.")
+    left = shortage.left or shortage.needed
+    return Finding("eviction-loop", f"{loop}.", details, attempt.group, shortage.needed, left, attempt)
 
 
 class _Shortage:

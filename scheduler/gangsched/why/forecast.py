@@ -1,23 +1,25 @@
-"""When a waiting job would start: runs a fork forward, and ends each pod at its known end."""
+"""When a waiting job would start: runs a fork with the clock on, in which each pod ends at its known end."""
 
 from __future__ import annotations
 
 from contextlib import suppress
-from heapq import heappop, heappush
 
 from attrs import evolve
 
 from gangsched.engine.inspection import Inspector
-from gangsched.engine.model.decisions import Bind, Evict
+from gangsched.engine.model.decisions import Bind
 from gangsched.engine.model.report import CycleReport
+from gangsched.host.lifecycle import Observer
+from gangsched.host.owners import belongs_to_node, expansion_key
+from gangsched.host.playback import Playback
 from gangsched.manifests.facts import dig, has_server_uid, items_at, keys_of, text_at, workload_key
 from gangsched.manifests.fields import Raw
 from gangsched.why.cluster import Cluster
-from gangsched.why.jobs import Goal, belongs_to_node, role_of
+from gangsched.why.jobs import Goal, role_of
 from gangsched.why.model import Forecast
 from gangsched_framework.durations import FOREVER, SECOND, duration_of, estimate_of
 from gangsched_framework.errors import InputError
-from gangsched_framework.objects import EntityKey, Pod, PodStatus
+from gangsched_framework.objects import Pod
 
 MAX_CYCLES = 20_000
 _SERVICES = (
@@ -48,7 +50,8 @@ def _keeps_cluster(manifest: Raw | None) -> bool:
 def forecast(given: Cluster, after_run: Cluster, goal: Goal) -> Forecast:
     place = _place(after_run, goal)
     ends = _Ends(given)
-    if not any(ends.of(pod) != FOREVER for pod in after_run.view.pods.values() if pod.node_name):
+    running = [pod for pod in after_run.view.pods.values() if pod.node_name]
+    if not any(ends.of(pod) != FOREVER or _has_timed_root(after_run, pod) for pod in running):
         return evolve(place, reason="no running job has a known end")
     run = _Run(given, ends, goal)
     start = run.play()
@@ -60,6 +63,11 @@ def forecast(given: Cluster, after_run: Cluster, goal: Goal) -> Forecast:
         return evolve(place, reason="its own activeDeadlineSeconds passes before it would start")
     seconds, rest = divmod(start - given.engine.now, SECOND)
     return evolve(place, starts_in_seconds=seconds + rest / SECOND if rest else seconds, after=run.freed_by())
+
+
+def _has_timed_root(cluster: Cluster, pod: Pod) -> bool:
+    root = cluster.root_of(pod)
+    return root is not None and duration_of(root) != FOREVER
 
 
 def _place(cluster: Cluster, goal: Goal) -> Forecast:
@@ -89,12 +97,10 @@ class _Ends:
 
     def of(self, pod: Pod) -> int:
         """The end of a bound pod, or FOREVER."""
-        start, before = pod.status.start_time, self._given.view.pods.get(pod.key)
-        read = before is not None and before.node_name and before.uid == pod.uid and has_server_uid(pod)
-        shift = self._shift if read else 0
         if pod.deletion_timestamp is not None:
-            return FOREVER if read and self._given.is_stuck_terminating(pod) else pod.deletion_timestamp + shift
-        start = self._now if start is None else start + (shift if start else 0)
+            is_stuck = self._is_dumped(pod) and self._given.is_stuck_terminating(pod)
+            return FOREVER if is_stuck else pod.deletion_timestamp + (self._shift if self._is_dumped(pod) else 0)
+        start = self.start_of(pod)
         deadline, repeats = self._workload(pod)
         if repeats:
             return deadline
@@ -105,6 +111,17 @@ class _Ends:
         if pod.spec.active_deadline is not None:
             length = min(length, pod.spec.active_deadline * SECOND)
         return deadline if length == FOREVER else min(deadline, start + length)
+
+    def start_of(self, pod: Pod) -> int:
+        start = pod.status.start_time
+        if start is None:
+            return self._now
+        return start + self._shift if start and self._is_dumped(pod) else start
+
+    def _is_dumped(self, pod: Pod) -> bool:
+        """Whether a cluster has bound the pod, so that its times are the dump's."""
+        before = self._given.view.pods.get(pod.key)
+        return before is not None and bool(before.node_name) and before.uid == pod.uid and has_server_uid(pod)
 
     def of_workload(self, pod: Pod) -> int:
         return self._workload(pod)[0]
@@ -140,78 +157,62 @@ def _count(value: object, *path: str) -> int:
     return found if isinstance(found, int) else 0
 
 
-class _Run:
-    """The rules are those of a replay without arrivals: timers fire on time, and a victim starts anew."""
+class _Run(Observer):
+    """A replay without arrivals. Beyond durations, it knows that deadlines and time limits end pods."""
 
     def __init__(self, given: Cluster, ends: _Ends, goal: Goal) -> None:
         self._given, self._ends, self._goal = given, ends, goal
         self._engine = given.engine.fork()
         self._engine.reconfigure(self._engine.config, idle=True)
-        self._engine.on_report.append(self._on_report)
-        self._view = Inspector(self._engine.core)
-        self._departures: list[tuple[int, str, str]] = []
+        self._clock, self._pods = self._engine.lifecycle.clock, Inspector(self._engine.core).pods
+        self._engine.lifecycle.observers.append(self)
         self._ended: list[tuple[int, Pod]] = []
-        self._tried: set[EntityKey] = set()
-        self._engine.on_skipped.append(lambda retries: self._note_skipped(retries.entity, retries.serial))
         self._own = {pod.key for pod in goal.pending}
-        self._started, self.cycles, self._retries = False, 0, 0
-        for pod in self._view.pods.values():
-            self._expect(pod)
+        self._started = False
+        self.cycles = 0
+        knows_ends = self._clock.enabled
+        self._clock.switch_on(given.pods.values(), ends.start_of)
+        for pod in self._pods.values():
+            if pod.node_name and not (knows_ends and self._clock.end_of(pod.key) != FOREVER):
+                self._plan_end(pod)
 
     def play(self) -> int | None:
         """The time at which the job starts."""
-        engine = self._engine
-        time: int | None = engine.now
+        playback = Playback(self._engine)
+        time: int | None = self._engine.now
         while time is not None and self.cycles <= MAX_CYCLES:
-            engine.run_until(time, self._depart, jump=True)
+            playback.pass_time(time)
+            self._engine.run_until(time, None, jump=True)
             if self._started:
                 return time
-            coming = [max(self._departures[0][0], time)] if self._departures else []
-            if (coming or engine.has_untried(self._tried)) and (due := engine.core.next_due()) is not None:
-                coming.append(due)
-            time = min(coming, default=None)
+            time = playback.next_instant()
         return None
 
     def freed_by(self) -> tuple[str, ...]:
         """The jobs that ended last, and those that left its nodes. If none did, a limit held it, so all count."""
-        nodes = {pod.node_name for key in self._own if (pod := self._view.pods.get(key))}
+        nodes = {pod.node_name for key in self._own if (pod := self._pods.get(key))}
         limited = all(pod.node_name not in nodes for _, pod in self._ended)
         last = self._ended[-1][0] if self._ended else None
         pods = (pod for time, pod in reversed(self._ended) if limited or time == last or pod.node_name in nodes)
         return tuple(dict.fromkeys(self._given.jobs.of_pod(pod).name for pod in pods))
 
-    def _expect(self, pod: Pod) -> None:
-        if pod.node_name and (end := self._ends.of(pod)) != FOREVER:
-            heappush(self._departures, (end, pod.key, pod.uid))
+    def _plan_end(self, pod: Pod) -> None:
+        if self._clock.job_of(pod.key) is not None and not pod.deleting:
+            return  # it ends with its job
+        if (end := self._ends.of(pod)) != self._clock.end_of(pod.key):
+            self._clock.end_at(pod, end)
 
-    def _changed(self) -> None:
-        self._tried.clear()
-        self._retries = self._engine.core.idle_retries
+    def succeeded(self, pod: Pod) -> None:
+        self._ended.append((self._engine.now, pod))
+        if self._engine.now >= self._ends.of_workload(pod):  # a Job that is past its deadline starts no further pod
+            self._engine.lifecycle.workloads.finished(expansion_key(pod))
 
-    def _note_skipped(self, entity: EntityKey, serial: int) -> None:
-        if serial > self._retries:
-            self._tried.add(entity)
-
-    def _depart(self) -> None:
-        while self._departures and self._departures[0][0] <= self._engine.now:
-            _, key, uid = heappop(self._departures)
-            if (pod := self._view.pods.get(key)) is not None and pod.uid == uid:
-                self._changed()
-                self._ended.append((self._engine.now, pod))
-                self._engine.delete(pod)
-                if self._view.in_sessions(pod) and not pod.deleting:  # it still counts towards its gang's minimum
-                    self._engine.apply(pod.with_status(PodStatus("Succeeded")))
-
-    def _on_report(self, report: CycleReport) -> None:
+    def cycle_ended(self, report: CycleReport) -> None:
         self.cycles += 1
-        self._changed() if report.changed else self._tried.add(report.entity)
-        bound = [each.pod for each in report.decisions if isinstance(each, Bind) and each.pod in self._view.pods]
+        bound = [each.pod for each in report.decisions if isinstance(each, Bind) and each.pod in self._pods]
         for key in bound:
-            self._expect(self._view.pods[key])
+            self._plan_end(self._pods[key])
         if not self._started and not self._own.isdisjoint(bound):
             ended = {pod.key for _, pod in self._ended}
             goal = evolve(self._goal, pending=[pod for pod in self._goal.pending if pod.key not in ended])
-            self._started = goal.is_met(self._engine.core)
-        for key in sorted(each.pod for each in report.decisions if isinstance(each, Evict)):
-            new = evolve(self._given.pods[key], node_name="", status=PodStatus(), deletion_timestamp=None)
-            self._engine.apply(evolve(new, uid=f"Pod|{key}#restart-{self.cycles}", creation_timestamp=report.time))
+            self._started = goal.is_met(self._engine.lifecycle.jobs)

@@ -1,29 +1,26 @@
-"""The jobs of a cluster: which pods belong together, what users call them, and which pods they need to start."""
+"""A snapshot of the index of jobs, and which pods each job needs to start."""
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Sequence
 
 from attrs import define, field
 
 from gangsched.engine.inspection import Inspector
-from gangsched.engine.scheduler import Scheduler
-from gangsched.host.workloads import expansion_key
-from gangsched.why.names import Name, means_volcano_job, names_of, select
+from gangsched.host.jobs import JobIndex
+from gangsched.host.loops import EvictionLoop
+from gangsched.host.names import Name, means_volcano_job, names_of, select
+from gangsched.host.owners import expansion_key
+from gangsched_framework.job_rules import count_with_tasks
 from gangsched_framework.objects import COMPOSITE_POD_GROUP, POD, POD_GROUP, EntityKey, Group, Pod
 from gangsched_framework.task_minimums import missing_by_task, task_of
 
-RUNNING, PARTLY_RUNNING, WAITING = "running", "partly running", "waiting"
 _ROLE_LABELS = (
     *("training.kubeflow.org/replica-type", "jobset.sigs.k8s.io/replicatedjob-name", "ray.io/group", "spark-role"),
     *("replica-type", "role", "app.kubernetes.io/component"),
 )
 _ALL_AT_ONCE = ("PyTorchJob", "TFJob", "MPIJob", "JAXJob", "PaddleJob", "XGBoostJob", "MXJob", "TrainJob", "JobSet")
-
-
-def state_of(bound: int, pods: int) -> str:
-    return WAITING if not bound else RUNNING if bound == pods else PARTLY_RUNNING
 
 
 def size_of(pods: Iterable[Pod]) -> tuple[int, ...]:
@@ -41,34 +38,36 @@ class Job:
     pods: list[Pod] = field(factory=list)
     groups: list[Group] = field(factory=list)
 
+    def is_in(self, loop: EvictionLoop) -> bool:
+        """Whether the job evicts or is evicted in the loop."""
+        return not {self.name, *(pod.entity_key for pod in self.pods)}.isdisjoint(loop.jobs)
+
     def names(self) -> set[Name]:
         objects: list[Pod | Group] = [*self.pods, *self.groups]
         return {name for obj in objects for name in names_of(obj)}
 
 
 class Jobs:
-    """An index of a core's jobs. It is valid until the core changes."""
+    """The jobs of an engine as they are now. Its methods are valid until the engine changes."""
 
-    def __init__(self, core: Scheduler, held: Mapping[str, Pod] | None = None) -> None:
-        self.view = Inspector(core)
-        self.pods = {**self.view.pods, **held} if held else self.view.pods
-        """With the ``held`` pods, which are not created yet."""
+    def __init__(self, index: JobIndex) -> None:
+        self.index, self.view = index, Inspector(index.core)
+        self.pods = {**self.view.pods, **index.held} if index.held else self.view.pods
+        """With the pods that admission holds."""
         self.forest = self.view.forest
+        by_job = index.by_job()
         self.by_name: dict[str, Job] = {}
-        self.members: dict[EntityKey, list[Pod]] = {}  # unlike the forest's, with the pods of unknown schedulers
+        for name in by_job.labels():
+            pods = by_job.pods(name)
+            self.by_name[name] = Job(name, index.root_of(pods[0]), pods)
+        by_group = index.by_group()
+        self.members = {EntityKey(key): by_group.pods(key) for key in by_group.labels() if key}
         self._of_group: dict[EntityKey, Job] = {}
-        for pod in self.pods.values():
-            if pod.group_key is not None:
-                self.members.setdefault(pod.group_key, []).append(pod)
-            self.of_pod(pod).pods.append(pod)
         for group in self.forest.groups():
             self.of_group(group.key).groups.append(group)
 
     def of_pod(self, pod: Pod) -> Job:
-        if pod.group_key is not None:
-            return self.of_group(pod.group_key)
-        kind, name = pod.workload or ("pod", pod.name)
-        return self._job(f"{kind.lower()}/{pod.namespace}/{name}", None)
+        return self._job(self.index.name_of(pod), self.index.root_of(pod))
 
     def of_group(self, key: EntityKey) -> Job:
         if key not in self._of_group:
@@ -97,7 +96,7 @@ class Jobs:
         return found, jobs
 
     def in_sessions(self, pod: Pod) -> bool:
-        return self.view.in_sessions(pod)
+        return self.index.in_sessions(pod)
 
     def is_bound(self, pod: Pod) -> bool:
         return bool(self.view.node_of(pod))
@@ -158,7 +157,7 @@ class Jobs:
         pods = [*self._done(key), *filter(counts, self.pending(self.members.get(key, ())))]
         if self.ignores_minimum(key):
             return 0 if pods else group.required
-        return max(group.required - len(pods), self.missing_tasks(group, pods).total())
+        return max(0, group.required - count_with_tasks(group, pods))
 
     @staticmethod
     def missing_tasks(group: Group, pods: Sequence[Pod]) -> Counter[str]:
@@ -203,11 +202,6 @@ class Jobs:
         )
 
 
-def belongs_to_node(pod: Pod) -> bool:
-    """A DaemonSet's pod, or the mirror of a static pod: it neither ends nor moves."""
-    return pod.owner is not None and pod.owner[0] in ("DaemonSet", "Node")
-
-
 def role_of(pod: Pod) -> str:
     """The pod's task or replica type, such as ``worker``; '' if it has none."""
     if (index := pod.labels.get("leaderworkerset.sigs.k8s.io/worker-index")) is not None:
@@ -229,8 +223,9 @@ class Goal:
     asked: EntityKey | None = None
     """The group that the user named, if it is below ``group``. It must reach its minimum too."""
 
-    def is_met(self, core: Scheduler, jobs: Jobs | None = None) -> bool:
-        bound = ((now := core.pod(pod.key)) is not None and bool(now.node_name) for pod in self.pending)
-        return (
-            all(bound) if self.group is None else any(bound) and (jobs or Jobs(core)).started(self.asked or self.group)
-        )
+    def is_met(self, index: JobIndex, jobs: Jobs | None = None) -> bool:
+        """In the engine of ``index``. Pass its ``jobs`` if you have them."""
+        bound = ((now := index.core.pod(pod.key)) is not None and bool(now.node_name) for pod in self.pending)
+        if self.group is None:
+            return all(bound)
+        return any(bound) and (jobs or Jobs(index)).started(self.asked or self.group)

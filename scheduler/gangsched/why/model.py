@@ -12,6 +12,7 @@ from gangsched.documents.columns import duration
 from gangsched.engine.model.report import CycleReport, SkippedRetries
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host.api_server import ApiServer
+from gangsched.host.lifecycle import Lifecycle
 from gangsched.manifests import Decoder
 from gangsched.why.documents import manifest_of, reference
 from gangsched.why.wording import fitted, listed, not_modelled_text
@@ -32,6 +33,7 @@ Cause = Literal[
     "topology",
     "invalid",
     "quota",
+    "eviction-loop",
     "unknown",
 ]
 MAX_LINES = 22
@@ -46,6 +48,7 @@ class Simulator(Protocol):
     registry: Registry
     decoder: Decoder
     api_server: ApiServer
+    lifecycle: Lifecycle
     on_report: list[Callable[[CycleReport], None]]
     on_skipped: list[Callable[[SkippedRetries], None]]
 
@@ -53,7 +56,7 @@ class Simulator(Protocol):
     def reconfigure(self, config: SchedulerConfig, *, idle: bool | None = None) -> None: ...
     def apply(self, *sources: ClusterObject) -> None: ...
     def delete(self, source: ClusterObject | Sequence[ClusterObject]) -> None: ...
-    def run_until(self, time: int, events: Callable[[], object], *, jump: bool) -> object: ...
+    def run_until(self, time: int, events: Callable[[], object] | None, *, jump: bool) -> object: ...
     def has_untried(self, tried: Container[EntityKey]) -> bool: ...
     @property
     def now(self) -> int: ...

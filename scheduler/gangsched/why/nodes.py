@@ -12,8 +12,8 @@ from numpy.typing import NDArray
 
 from gangsched.engine.inspection import Inspector
 from gangsched.engine.scheduler import Scheduler
+from gangsched.host.owners import belongs_to_node
 from gangsched.why.documents import amounts_of
-from gangsched.why.jobs import belongs_to_node
 from gangsched_framework.columns import Mask
 from gangsched_framework.objects import Node, Pod, PodSpec, Taint
 from gangsched_framework.pod_spec import NodeSelectorTerm

@@ -107,11 +107,13 @@ def _own_reports(given: Cluster, obj: Pod | Group) -> list[str]:
 
 def never_created(given: Cluster, job: Job, pending: Sequence[Pod]) -> bool:
     """Whether a cluster lacks all the pods, although no rule of the model holds them. Then no scheduler is to blame."""
-    if (
-        not pending
-        or any(has_server_uid(pod) or pod.key in given.held for pod in pending)
-        or not is_observed(given, job)
-    ):
+    if not pending or any(map(has_server_uid, pending)) or not is_observed(given, job):
+        return False
+    # A pod that waits for an earlier one of its StatefulSet says nothing about why that one is missing.
+    obstacles = (given.rules.obstacle(pod) for pod in pending if pod.key in given.held)
+    if any(obstacle is None or obstacle.kind != "ordered" for obstacle in obstacles):
+        return False
+    if all(pod.key in given.held for pod in pending):
         return False
     if given.jobs.in_sessions(pending[0]):  # an operator creates no pods before Volcano has admitted their group
         admitted = any(group.phase in ("Inqueue", "Running") for group in job.groups)

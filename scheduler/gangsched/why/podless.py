@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from attrs import evolve
 
+from gangsched.host.names import Name, means
 from gangsched.manifests.facts import dig, keys_of, text_at
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.kinds import WORKLOAD_KINDS
@@ -16,7 +17,6 @@ from gangsched.why.cluster import Cluster
 from gangsched.why.creation import SUSPENDED_TEXT
 from gangsched.why.kueue import Queued, is_held
 from gangsched.why.model import Answer, Forecast
-from gangsched.why.names import Name, means
 
 
 def ended_text(manifest: Raw) -> str:

@@ -8,8 +8,9 @@ from typing import TypeVar
 
 from attrs import evolve
 
+from gangsched.host.owners import belongs_to_node
 from gangsched.why.cluster import Cluster
-from gangsched.why.jobs import Goal, belongs_to_node, role_of
+from gangsched.why.jobs import Goal, role_of
 from gangsched.why.model import Change, Remedy, Simulator
 from gangsched.why.nodes import requests_of
 from gangsched.why.rewriting import as_written
@@ -28,6 +29,7 @@ def settled(engine: S, change: Change | None = None) -> S:
     """A fork with the change, on which the scheduler has done all it can."""
     fork = engine.fork()
     fork.core.tracer.on = False
+    fork.lifecycle.clock.switch_off()  # the question is about now, so no job ends
     if change is not None:
         change.apply(fork)
     fork.run()
@@ -47,6 +49,7 @@ class Prover:
         self.small = len(given.view.nodes) + len(given.pods) <= SMALL_CLUSTER
         self._start = after_run if self.alone and not self.small else self.engine
         self._evicted_anyway = after_run.evicted
+        self._loop_anyway = after_run.lifecycle.loops.current
         self._bound_anyway = [given.pods[key] for key in after_run.bindings if key not in self.engine.bindings]
         self.failed: dict[str, Remedy] = {}
         """The first candidate of each kind that did not start the job. A pair begins with one of them."""
@@ -76,7 +79,7 @@ class Prover:
             return None, False
         self.trials += 1
         remedy, fork = evolve(remedy, change=change), settled(start or self._start, change)
-        if not self.goal.is_met(fork.core):
+        if not self.goal.is_met(fork.lifecycle.jobs) or self._starts_loop(fork):
             self.failed.setdefault(remedy.kind, remedy)
             return None, False
         shrinks = any(step.kind == "lower-minimum" for step in (remedy, *remedy.steps))
@@ -85,6 +88,14 @@ class Prover:
         harms_cluster = any(belongs_to_node(pod) or pod.namespace == "kube-system" for pod in evicted)
         remedy = evolve(remedy, evicts=victims, displaces=self._displaced(fork))
         return remedy, not harms_cluster and (not shrinks or self._every_role_runs(fork))
+
+    def _starts_loop(self, fork: Simulator) -> bool:
+        """A loop between other jobs that runs without the change too is no fault of the remedy."""
+        loop = fork.lifecycle.loops.current
+        if loop is None:
+            return False
+        is_new = self._loop_anyway is None or not set(loop.jobs) <= set(self._loop_anyway.jobs)
+        return is_new or self.goal.job.is_in(loop)
 
     def _victims(self, fork: Simulator) -> tuple[str, ...]:
         """Those that are evicted only with the change, or for this job."""

@@ -6,6 +6,7 @@ import re
 import textwrap
 from collections.abc import Iterable, Sequence
 
+from gangsched.documents.columns import listed as listed
 from gangsched_framework.errors import on_one_line
 from gangsched_framework.quantity import UNIT
 from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, HUGE_PAGES, MEMORY, PODS
@@ -61,12 +62,6 @@ def not_modelled_text(rules: Iterable[str]) -> str:
         sentences = [rule for rule in plugins if not plugins[rule]]
         sentences.append(f"Volcano's plugins {', '.join(names)} are not modelled")
     return "Not judged: " + " ".join(f"{rule.removesuffix('.')}." for rule in sentences)
-
-
-def listed(names: Iterable[str], most: int = 3) -> str:
-    """``a, b, c and 4 more``."""
-    every = list(names)
-    return ", ".join(every[:most]) + (f" and {len(every) - most:,} more" if len(every) > most else "")
 
 
 def fitted(paragraphs: Sequence[str], width: int, max_lines: int = 0, shortened: int = 0) -> list[str]:

@@ -127,7 +127,7 @@ def controllers():
 def test_a_healthy_dump_prints_one_line_and_pods_know_their_workload(read):
     assert read([listing(*controllers(), NODE, POD)]).objects[-1].workload == ("Deployment", "web")
     result = CliRunner().invoke(run, ["dump"])
-    assert result.stderr == "read nodes: 1, pods: 1 (0 pending, 0 finished); skipped DaemonSet (1)\n"
+    assert result.stderr == "read nodes: 1, pods: 1 (0 pending, 0 finished)\n"
     assert result.exit_code == 0
 
 

@@ -163,11 +163,7 @@ CASES = (
         pod({FINISHED: "true"}),
         (f'Pod/p: metadata.annotations["{FINISHED}"]: decides nothing, only that of a PodGroup is read',),
     ),
-    Case(
-        "a duration is that of a pod",
-        group({DURATION: "5s"}),
-        (f'PodGroup/g: metadata.annotations["{DURATION}"]: decides nothing, only that of a Pod is read',),
-    ),
+    Case("a group's duration is its job's", group({DURATION: "5s"}), ()),
     Case(
         "a workload's stands in its template",
         job({DURATION: "5s"}, {DURATION: "5s"}),

@@ -174,7 +174,8 @@ def test_each_node_of_a_job_gives_whole_cpus():
     ],
 )
 def test_a_job_runs_on_nodes_that_differ_in_any_resource(tres, nodes, policy):
-    assert waits([slurm(tres)], nodes, policy=policy) == [0]
+    admission = 1 if policy == "volcano" else 0  # one session admits the job, and the next binds it
+    assert waits([slurm(tres)], nodes, policy=policy) == [admission]
 
 
 PARTITIONS = [job(cpu=1, partition=name) for name in "aab"], ["1xcpu=1,partition=a", "1xcpu=1,partition=b"]

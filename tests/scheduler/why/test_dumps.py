@@ -133,7 +133,7 @@ def test_kueues_workload_is_reported_beside_its_quota():
     "junk", [None, 3, "x", [1], {"conditions": 5, "template": 1, "resourceGroups": [{"flavors": 2}]}]
 )
 def test_objects_that_nobody_checks_may_have_any_shape(junk):
-    kinds = ("v1", "Event"), ("apps/v1", "DaemonSet"), (KUEUE, "Workload"), (KUEUE, "ClusterQueue")
+    kinds = ("v1", "Event"), ("batch/v1", "CronJob"), (KUEUE, "Workload"), (KUEUE, "ClusterQueue")
     odd = [
         obj(*kind, "x", spec=junk, status=junk, involvedObject=junk, reason=junk, lastTimestamp=junk) for kind in kinds
     ]

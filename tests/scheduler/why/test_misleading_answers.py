@@ -57,7 +57,14 @@ def test_a_daemon_pod_keeps_its_node_and_its_remedy_edits_the_daemon_set():
     term = {"matchFields": [{"key": "metadata.name", "operator": "In", "values": ["n"]}]}
     tied = {"nodeAffinity": {REQUIRED: {"nodeSelectorTerms": [term]}}}
     daemon = pending(meta=owned_by("apps/v1", "DaemonSet", "d"), affinity=tied)
-    manifests = node("n"), node("m"), priority_class("high", 9), dumped(app("DaemonSet", "d")), running(), daemon
+    manifests = (
+        node("n"),
+        dumped(node("m")),
+        priority_class("high", 9),
+        dumped(app("DaemonSet", "d")),
+        running(),
+        daemon,
+    )
     answer = loaded(*manifests).why("ds/d")
     assert kinds(answer) == ["raise-priority", "wait-for-jobs"]
     assert "It may use 1 node, with 0 of 8 GPUs free." in answer.details

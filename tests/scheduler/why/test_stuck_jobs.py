@@ -179,4 +179,4 @@ def test_a_replay_names_the_admission_rules_that_it_skips(tmp_path):
     bounds = obj("v1", "LimitRange", "l", spec={"limits": [{"type": "Container", "max": {"cpu": 1}}]})
     lines = [{"gangsched_trace": 1}, *({"t": 0, "add": one} for one in (node("n"), quota(1), bounds, ordered))]
     (tmp_path / "trace.jsonl").write_text("".join(json.dumps(line) + "\n" for line in lines))
-    assert stderr(tmp_path, "replay trace.jsonl").count("creates every pod on arrival") == 3
+    assert stderr(tmp_path, "replay trace.jsonl").count("creates every pod on arrival") == 2

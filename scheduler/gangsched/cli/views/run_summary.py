@@ -8,9 +8,10 @@ from collections.abc import Container, Hashable, Iterator, Sequence
 
 from gangsched.api import Engine
 from gangsched.documents.columns import fitted_columns
+from gangsched.host.jobs import PARTLY_RUNNING, RUNNING, WAITING, state_of
 from gangsched.why.ask import waiting_jobs
 from gangsched.why.cluster import Cluster
-from gangsched.why.jobs import PARTLY_RUNNING, RUNNING, WAITING, Job, Jobs, state_of
+from gangsched.why.jobs import Job, Jobs
 from gangsched.why.model import Answer
 from gangsched.why.nodes import shapes_of
 from gangsched.why.podless import waiting_without_pods

@@ -33,6 +33,8 @@ from gangsched_framework.state.node_table import NodeTable
 from gangsched_framework.state.object_store import ObjectStore
 from gangsched_framework.state.snapshot import Snapshot
 
+_FEW_CHANGES = 1000
+
 
 @define(eq=False)
 class World:
@@ -67,6 +69,12 @@ class World:
     nominator: Nominator = field(init=False)
     on_pod_left: list[Callable[[str], object]] = field(factory=list)
     """Called with the key of a pod that is deleted from its node, or shows another one."""
+    changed_pods: dict[str, bool] | None = None
+    """For the host's index of jobs: the keys of the pods that changed since it last looked, and whether each is new.
+
+    None while nobody follows the changes."""
+    changed_groups: dict[EntityKey, None] = field(factory=dict)
+    """The groups that came, went or changed, while ``changed_pods`` is not None."""
     store: ObjectStore = field(factory=ObjectStore)
     on_claims_changed: list[Callable[[Pod | Stored | None, Pod | Stored | None], object]] = field(factory=list)
     """Called with (old, new) after a change in ``store``, and when a pod with claims comes or goes."""
@@ -129,6 +137,8 @@ class World:
 
     def regroup(self, key: EntityKey) -> None:
         """A group came, went, or changed: its pods may count for others now, running ones be of another priority."""
+        if self.changed_pods is not None:
+            self.changed_groups[key] = None
         for leaf in self.forest.leaves_below(key):
             if self.nominator.node_of:
                 self.nominator.regroup(leaf)
@@ -154,6 +164,9 @@ class World:
     def add_pod(self, pod: Pod) -> bool:
         """A pod appears, waiting or assigned. Whether it takes part: False = it waits for another scheduler."""
         self.pods[pod.key] = pod
+        if self.changed_pods is not None:
+            self.changed_pods.pop(pod.key, None)  # new pods stay in the order of their arrival
+            self.changed_pods[pod.key] = True
         if pod.node_name:
             self._on_table(self.table.add_pod, pod, pod.node_name)
         elif pod.scheduler_name not in self.schedulers:
@@ -170,6 +183,8 @@ class World:
         """A pod changes; an assumed pod that shows its node is confirmed. Whether it was assumed."""
         key, node_name = new.key, new.node_name
         self.pods[key] = new
+        if self.changed_pods is not None:
+            self.changed_pods.setdefault(key, False)
         takes_part = node_name != "" or self._takes_part(new)  # no call for a binding seen
         if takes_part and (old.group_key is not None or new.group_key is not None):
             self.forest.update_pod(old, new)
@@ -186,6 +201,8 @@ class World:
         """A pod without a node shows another status, and is otherwise as it was. Whether it is assumed."""
         key = pod.key
         self.pods[key] = pod
+        if self.changed_pods is not None:
+            self.changed_pods.setdefault(key, False)
         if pod.group_key is not None:
             self.forest.renew_pod(pod)
         return key in self._assumed
@@ -201,6 +218,8 @@ class World:
         del self._assumed[key]
         self.version += 1
         self.pods[key] = new
+        if self.changed_pods is not None:
+            self.changed_pods.setdefault(key, False)
         if new.group_key is not None:
             self.forest.renew_pod(new)
         self.table.replace_pod(new, node_name, old)
@@ -209,12 +228,22 @@ class World:
     def delete_pod(self, pod: Pod) -> None:
         """A pod is gone, and its reservation with it: no binding under way can succeed any more."""
         known = self.pods.pop(pod.key, None)
+        self.note_change(pod.key)
         self.forest.delete_pod(pod)
         node_name = self._assumed.pop(pod.key, "") or ("" if known is None else known.node_name)
         if node_name:
             self._leave(pod, node_name)
         if self.accounts is not None:
             self.accounts.drop(pod.key)
+
+    def note_change(self, key: str) -> None:
+        """Add a pod to ``changed_pods``, or stop following if the reader has fallen behind by more than a rebuild."""
+        if self.changed_pods is None:
+            return
+        self.changed_pods.setdefault(key, False)
+        if len(self.changed_pods) > 2 * len(self.pods) + _FEW_CHANGES:
+            self.changed_pods = None
+            self.changed_groups.clear()
 
     def _leave(self, pod: Pod, node_name: str) -> None:
         self._on_table(self.table.remove_pod, pod, node_name)
@@ -238,6 +267,8 @@ class World:
                     self.table.remove_pod(pod, node_name)
                 return True
         self._assumed[key] = node_name
+        if self.changed_pods is not None:
+            self.changed_pods.setdefault(key, False)
         if pod.group_key is not None:
             self.forest.assume(pod, node_name)
         if self.accounts is not None:
@@ -251,6 +282,7 @@ class World:
     def forget(self, pod: Pod) -> None:
         """The binding failed: take the reservation back."""
         if self.is_assumed(pod):
+            self.note_change(pod.key)
             self.forest.forget(pod)
             self._on_table(self.table.remove_pod, pod, self._assumed.pop(pod.key))
             if self.accounts is not None:

@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 
 from gangsched.engine.model.results import GroupResult
 from gangsched_framework.infos import PodGroupInfo, QueuedPodInfo
+from gangsched_framework.job_rules import has_minimum
 from gangsched_framework.objects import EntityKey
 from gangsched_framework.state.hierarchy import Forest
 
@@ -20,8 +21,6 @@ def want_room(result: GroupResult, waiting: Mapping[EntityKey, Sequence[QueuedPo
     return len(result.placed()) < sum(map(len, waiting.values()))
 
 
-def _satisfied(group: PodGroupInfo, forest: Forest) -> bool:
-    """Whether what runs already is the group's minimum."""
-    if group.is_leaf:
-        return forest.scheduled_count(group.key) >= group.group.required
-    return sum(_satisfied(child, forest) for child in group.children) >= group.group.required
+def _satisfied(tree: PodGroupInfo, forest: Forest) -> bool:
+    """Whether the pods that already run are the tree's minimum."""
+    return has_minimum(tree.group, forest.child_groups, lambda leaf: forest.scheduled_count(leaf.key))

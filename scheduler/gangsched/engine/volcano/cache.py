@@ -13,7 +13,8 @@ from gangsched.engine.volcano.sub_jobs import locate, split
 from gangsched.engine.volcano.tasks import NewResource, TaskReader
 from gangsched_framework.accounting.vectors import Vector, above, minus, plus, stored_amounts, written_amounts
 from gangsched_framework.hypernodes import NetworkTopology
-from gangsched_framework.objects import DEFAULT_QUEUE, POD, QUEUE_NAME, EntityKey, Pod, PodGroup, Queue
+from gangsched_framework.job_rules import queue_of, session_priority
+from gangsched_framework.objects import DEFAULT_QUEUE, POD, EntityKey, Pod, PodGroup, Queue
 from gangsched_framework.resources import CPU, MEMORY, PODS
 from gangsched_framework.volcano.infos import HOLDING, INQUEUE, PENDING, RUNNING, Counts, JobInfo, NodeInfo, QueueInfo
 from gangsched_framework.volcano.reasons import Refusal
@@ -119,7 +120,6 @@ class SessionCache:
         self._cluster.queues = {
             name: QueueInfo(name, queues[name], zero, zero, zero, zero, zero) for name in sorted(queues)
         }
-        self._default_priority = next((c.value for c in world.priority_classes.values() if c.global_default), 0)
         self._rows = world.table.row_cursor()
         self._used: list[Vector] = []
         self._demands: dict[JobInfo, dict[str, Vector]] = {}
@@ -218,9 +218,7 @@ class SessionCache:
             return None
         if not pods and (world.forest.pods(key) or not (group.phase or group.min_resources)):
             return None  # nothing shows that the group is Volcano's
-        name = (
-            group.annotations.get(QUEUE_NAME) or (pods[0].annotations.get(QUEUE_NAME) if pods else "") or DEFAULT_QUEUE
-        )
+        name = queue_of(group, pods[0] if pods else None)
         queue = self._cluster.queues.get(name)
         if queue is None:
             self.left_out[key] = Refusal("QueueNotFound", f"queue {name} does not exist")
@@ -228,8 +226,7 @@ class SessionCache:
         minimum = self._reader.request(pods[0])[0] if alone else None
         if group.min_resources is not None:
             minimum = self._reader.vector(written_amounts(group.min_resources))
-        known = world.priority_classes.get(group.priority_class_name)
-        priority = known.value if known else self._default_priority if group.priority is None else group.priority
+        priority = session_priority(group, world.priority_classes)
         roles = {role: Counts() for role in group.min_task_member}
         phase = group.phase or PENDING
         return JobInfo(

@@ -1,5 +1,5 @@
 """Workload kinds to the pods and groups their controllers create, one file a kind.
 
-Everything is created at once: there is no controller that waits, scales or restarts. Where a controller draws random
-characters for a name, five digits in order stand instead, as for any ``generateName``.
+An expansion holds all that a workload wants. The host decides when each pod is created, and replaces victims. Where a
+controller draws random characters for a name, five digits in order stand instead, as for any ``generateName``.
 """

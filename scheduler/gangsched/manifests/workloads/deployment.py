@@ -52,7 +52,10 @@ def _earlier_hash(workload: Workload, template: Raw) -> str:
     if old is None or not old.pods:
         return ""
     newest = max(old.pods, key=lambda pod: pod.creation_timestamp)
-    same = has_server_uid(newest) if old.manifest is None else old.manifest["spec"].get("template") == template
+    if old.manifest is None:
+        same = any(map(has_server_uid, old.pods))
+    else:
+        same = old.manifest["spec"].get("template") == template
     return newest.labels.get(HASH_LABEL, "") if same else ""
 
 

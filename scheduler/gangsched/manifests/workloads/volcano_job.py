@@ -20,6 +20,7 @@ from gangsched.manifests.names import DNS_LABEL
 from gangsched.manifests.workloads.workload import Member, Workload
 from gangsched_framework.errors import InputError
 from gangsched_framework.hypernodes import SubGroupPolicy
+from gangsched_framework.job_rules import VOLCANO_JOB_NAME
 from gangsched_framework.objects import ClusterObject, PodGroup
 from gangsched_framework.pod_requests import containers_need
 from gangsched_framework.pod_spec import LabelSelector, PodSpec
@@ -62,7 +63,7 @@ def expand_volcano_job(workload: Workload) -> list[ClusterObject]:
 def _member(workload: Workload, spec: Raw, raw: Raw, number: int) -> Member:
     job, task, queue = workload.meta.name, raw["name"], spec.get("queue") or DEFAULT_QUEUE
     labels = {
-        "volcano.sh/job-name": job,
+        VOLCANO_JOB_NAME: job,
         "volcano.sh/job-namespace": workload.meta.namespace,
         "volcano.sh/queue-name": queue,
         "volcano.sh/task-index": str(number),
@@ -71,7 +72,7 @@ def _member(workload: Workload, spec: Raw, raw: Raw, number: int) -> Member:
     annotations = {
         **({GROUP_ANNOTATION: job} if workload.context.groups else {}),
         QUEUE_ANNOTATION: queue,
-        "volcano.sh/job-name": job,
+        VOLCANO_JOB_NAME: job,
         "volcano.sh/queue-name": queue,
         "volcano.sh/task-index": str(number),
         "volcano.sh/task-spec": task,

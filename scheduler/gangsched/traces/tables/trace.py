@@ -27,8 +27,12 @@ from gangsched_framework.containers import ContainerPort
 from gangsched_framework.errors import InputError
 from gangsched_framework.gpus import GPU_MILLI
 from gangsched_framework.job_columns import COLUMN
+from gangsched_framework.job_rules import VOLCANO_JOB_NAME
 from gangsched_framework.objects import DEFAULT_SCHEDULER, QUEUE_NAME, Node, Pod, PodGroup, PodSpec
+from gangsched_framework.pod_requests import containers_need
 from gangsched_framework.pod_spec import JOB_PORT
+from gangsched_framework.quantity import UNIT
+from gangsched_framework.resources import PODS
 from gangsched_framework.volcano.tiers import VOLCANO
 
 TIME_LIMIT = f"{PREFIX}time-limit"
@@ -173,6 +177,9 @@ class TableTrace:
         name, labels, annotations = f"job-{job.number:06d}", _labels(job.queue), _annotations(job, self.extra_columns)
         gang = self.gang_of(job.size)
         specs = _kept_apart(gang.specs, job.number) if gang.one_per_node else gang.specs
+        is_volcano_job = self.scheduler == VOLCANO and self.decoder.groups
+        if is_volcano_job:
+            annotations[VOLCANO_JOB_NAME] = name
         if self.decoder.groups:
             yield PodGroup(
                 "default",
@@ -185,6 +192,7 @@ class TableTrace:
                 labels=labels,
                 annotations=annotations,
                 creation_timestamp=job.submit,
+                min_resources=_min_resources(gang) if is_volcano_job else None,
             )
         for number, spec in enumerate(specs):
             yield Pod(
@@ -199,6 +207,15 @@ class TableTrace:
                 priority=job.priority or 0,
                 group_name=name if self.decoder.groups else "",
             )
+
+
+@lru_cache(maxsize=4096)
+def _min_resources(gang: Gang) -> Mapping[str, int]:
+    """What Volcano's Job controller writes into the PodGroup: the requests of the first ``minimum`` pods."""
+    total = Counter({PODS: gang.minimum * UNIT})
+    for spec in gang.specs[: gang.minimum]:
+        total.update(containers_need(spec))
+    return dict(total)
 
 
 def _kept_apart(specs: Sequence[PodSpec], job: int) -> Sequence[PodSpec]:

@@ -55,6 +55,7 @@ _BY_CAUSE: Mapping[Cause | None, tuple[Callable[[Cluster, Finding, Prover], Iter
     "pod-too-large": (add_nodes, lower_minimum),
     "capacity": (lower_min_resources, *_FOR_RESOURCES),
     "fragmentation": _FOR_RESOURCES,
+    "eviction-loop": _FOR_RESOURCES,
     "constraint": (uncordon, relax_node_rules, relax_pod_rules, allow_node_group, *_FOR_RESOURCES),
     "topology": (add_nodes, widen_topology, remove_topology, *_FOR_RESOURCES[1:]),
 }

@@ -10,13 +10,14 @@ from typing import Any
 from attrs import evolve
 
 from gangsched.config.scheduler_plugins import COSCHEDULING
+from gangsched.host.owners import belongs_to_node
 from gangsched.manifests.facts import ORDERED, has_server_uid, workload_key
 from gangsched.manifests.groups import COSCHEDULING_API, VOLCANO_API
 from gangsched.manifests.marks import missing_for
 from gangsched.why.cluster import Cluster, Finding
 from gangsched.why.documents import fields_of, quantity
 from gangsched.why.edits import json_patch, written_min_resources
-from gangsched.why.jobs import belongs_to_node, role_of
+from gangsched.why.jobs import role_of
 from gangsched.why.model import Change, Remedy, WorkloadEdit
 from gangsched.why.nodes import Exclusion
 from gangsched.why.proof import Prover

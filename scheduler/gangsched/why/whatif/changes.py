@@ -11,13 +11,14 @@ from attrs import evolve
 
 from gangsched.api import Engine
 from gangsched.engine.inspection import Inspector
+from gangsched.host.names import Name, names_of, select
+from gangsched.host.owners import belongs_to_node
+from gangsched.host.victims import has_controller
 from gangsched.manifests import read_files
 from gangsched.traces.nodes import named_nodes
 from gangsched.why.cluster import Cluster
 from gangsched.why.daemons import daemons_for, on_nodes
 from gangsched.why.documents import amounts_of
-from gangsched.why.jobs import belongs_to_node
-from gangsched.why.names import Name, names_of, select
 from gangsched.why.remedies.edit_hypernodes import joining
 from gangsched.why.remedies.edit_nodes import MAX_NEW_NODES, copies_of
 from gangsched_framework.errors import GangschedError, did_you_mean
@@ -100,7 +101,7 @@ def drain(engine: Engine, name: str) -> dict[str, str]:
     ]
     for pod in pods:
         engine.delete(pod)
-        if (pod.owner or pod.workload) and not pod.deleting:
+        if has_controller(pod) and not pod.deleting:
             engine.apply(evolve(pod, uid=f"{pod.uid}+", node_name="", status=PodStatus()))
     return {pod.key: f"drain of {node.name}" for pod in pods}
 

@@ -9,9 +9,10 @@ from attrs import frozen
 
 from gangsched.api import Engine
 from gangsched.documents.columns import fitted_columns
+from gangsched.host.owners import belongs_to_node
 from gangsched.why.ask import groups_with_pods, waiting_jobs
 from gangsched.why.cluster import Cluster
-from gangsched.why.jobs import Job, belongs_to_node
+from gangsched.why.jobs import Job
 from gangsched.why.model import Answer
 from gangsched.why.wording import listed
 

@@ -97,13 +97,14 @@ def test_an_eviction_uses_up_a_budget_until_a_replacement_runs(guard, tmp_path):
     assert (racks_of(engine, "low"), racks_of(engine, "last")) == ("aa", "a")
 
 
-@pytest.mark.parametrize(("action", "placed"), [("reclaim", ""), ("gangreclaim", "cc")])
-def test_reclaim_evicts_across_racks_in_vain(action, placed):
+@pytest.mark.parametrize(("action", "victims"), [("reclaim", 4), ("gangreclaim", 2)])
+def test_reclaim_evicts_across_racks_in_vain(action, victims):
     queues = queue("p", deserved={"cpu": 1}), queue("q", deserved={"cpu": 3})
     first = [*racks(a=1, b=1, c=2), *queues, vcjob(4, name="low", queue="p", minAvailable=1)]
     engine = after(first, [vcjob(2, RACK, queue="q")], actions=action, tiers=("gang capacity", TIERS[1]))
-    assert (len(engine.evicted), racks_of(engine)) == (2, placed)
-    assert ("reclaim ignores its hard networkTopology" in warned(engine)) == (not placed)
+    # The first two victims of reclaim leave different racks, and come back there.
+    assert (len(engine.evicted), racks_of(engine)) == (victims, "cc")
+    assert ("reclaim ignores its hard networkTopology" in warned(engine)) == (action == "reclaim")
 
 
 def test_gangpreempt_ignores_the_preemption_policy():

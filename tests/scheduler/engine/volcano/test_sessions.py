@@ -7,12 +7,11 @@ import pytest
 from attrs import evolve
 from click.testing import CliRunner
 
-from gangsched import GangschedError, replay_trace
+from gangsched import replay_trace
 from gangsched.cli.run import run
 from gangsched.engine.model.decisions import Bind
 from gangsched.engine.model.report import SESSION
 from gangsched.engine.model.settings import SECOND
-from gangsched.replay import evictions
 from gangsched.report.share_metrics import metrics_text
 from gangsched.why.input_notes import unheeded_by_volcano
 from gangsched_framework.objects import PodStatus, Queue
@@ -223,7 +222,7 @@ def test_a_job_table_is_replayed_by_the_configured_scheduler(tmp_path):
     replay = replay_trace(ROWS, "1x8gpu", config=EXAMPLE / "philly.conf", check=True, out=tmp_path / "run", quiet=True)
     lines = [json.loads(line) for line in (tmp_path / "run" / "decisions.jsonl").read_text().splitlines()]
     started = [(line["entity"][-1], line["first"]) for line in lines if line["outcome"] == "Success"]
-    assert started == [("1", 0), ("2", 0), ("3", 11), ("1", 100)]
+    assert started == [("1", 1), ("2", 1), ("3", 12), ("1", 101)]
     assert len(replay.figures.result.evictions.victims) == 1
     assert "reclaim" in json.loads((tmp_path / "run" / "config.json").read_text())["volcano"]["actions"]
 
@@ -231,13 +230,6 @@ def test_a_job_table_is_replayed_by_the_configured_scheduler(tmp_path):
 def test_another_policy_takes_the_job_table_from_volcano():
     replay = replay_trace(ROWS, "1x8gpu", config=EXAMPLE / "philly.conf", policy="fifo", quiet=True)
     assert (len(replay.bindings), replay.figures.result.evictions.victims) == (3, [])
-
-
-def test_a_replay_that_evicts_in_a_circle_ends_with_an_error(monkeypatch):
-    monkeypatch.setattr(evictions, "MAX_EVICTIONS_IN_A_ROW", 5)
-    rows = [{**row, "gpus": 8} for row in ROWS[1:]]
-    with pytest.raises(GangschedError, match="evicted 5 times while no pod finished"):
-        replay_trace(rows, "1x8gpu", config=conf("allocate, reclaim", "priority conformance"), quiet=True)
 
 
 def test_backfill_binds_the_allocated_tasks_of_a_ready_job_by_name():

@@ -29,7 +29,7 @@ T = TypeVar("T", bound=Stored)
 
 
 class ClaimControllers:
-    """Set ``enabled`` to False if a real cluster's controllers do this work."""
+    """Set ``enabled`` to False if a real cluster's controllers act. That also stops the workload controllers."""
 
     def __init__(self, core: Scheduler) -> None:
         self.enabled = True

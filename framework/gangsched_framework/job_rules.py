@@ -1,0 +1,81 @@
+"""The rules for a job's queue, priority, minimum and admission. The schedulers, the host and every view use these."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Mapping
+
+from gangsched_framework.objects import DEFAULT_QUEUE, KUBE_GROUP_API, POD_GROUP, QUEUE_NAME, Group, Pod, PriorityClass
+from gangsched_framework.state.readiness import VOLCANO_GROUP_API
+from gangsched_framework.task_minimums import missing_by_task
+
+VOLCANO_JOB_NAME = "volcano.sh/job-name"
+"""The label and annotation that Volcano's Job controller gives its pods."""
+
+_TRAINING_OPERATOR_KINDS = ("JAXJob", "MXJob", "PaddleJob", "PyTorchJob", "TFJob", "XGBoostJob")
+
+
+def queue_of(head: Group | Pod, session_pod: Pod | None = None) -> str:
+    """The name of a job's queue. ``head`` is the job's root group, or its pod if it has no group.
+
+    Volcano's controller copies the queue of a pod to the group that it creates for it. So if Volcano's sessions
+    schedule the job, pass one of its pods too: it decides where the group names no queue.
+    """
+    if name := head.annotations.get(QUEUE_NAME):
+        return name
+    if session_pod is not None:
+        return session_pod.annotations.get(QUEUE_NAME) or DEFAULT_QUEUE
+    return DEFAULT_QUEUE
+
+
+def follows_its_pods(group: Group) -> bool:
+    """Whether the group's priority depends on its pods. Only Kubernetes' own groups must agree with their pods."""
+    return group.api_group != KUBE_GROUP_API
+
+
+def priority_with_pods(group: Group, highest_of_pods: int) -> int:
+    """The priority of a Volcano or Coscheduling group in the kube cycle.
+
+    kube-scheduler does not know such a group, and never evicts a pod for one of a lower priority. A victim counts with
+    its group's priority here, so the group must not rank below its pods.
+    """
+    if group.priority_class_name:
+        return max(highest_of_pods, group.effective_priority)
+    return highest_of_pods
+
+
+def session_priority(group: Group, classes: Mapping[str, PriorityClass]) -> int:
+    """The priority of a job in Volcano's sessions: that of its group's class, whatever its pods have."""
+    if (named := classes.get(group.priority_class_name)) is not None:
+        return named.value
+    is_from_pods = group.api_group == VOLCANO_GROUP_API and not group.priority_class_name
+    if group.priority is not None and not is_from_pods:
+        return group.priority
+    return next((each.value for each in classes.values() if each.global_default), 0)
+
+
+def has_minimum(group: Group, children: Callable[[Group], Iterable[Group]], count: Callable[[Group], int]) -> bool:
+    """Whether a PodGroup has enough pods, or a CompositePodGroup has enough children that have their minimum.
+
+    ``count`` gives the pods of a PodGroup that count for the question: those that run, say, or those that exist.
+    """
+    if group.kind == POD_GROUP:
+        return count(group) >= group.required
+    return sum(has_minimum(child, children, count) for child in children(group)) >= group.required
+
+
+def count_with_tasks(group: Group, pods: Collection[Pod]) -> int:
+    """How many of ``pods`` count towards the minimum, if the group also has a minimum for each task."""
+    if not group.min_task_member:
+        return len(pods)
+    return min(len(pods), group.required - missing_by_task(group, pods).total())
+
+
+def is_created_on_admission(pod: Pod) -> bool:
+    """Whether the pod's controller creates it only after Volcano has admitted its PodGroup.
+
+    Volcano's Job controller and Kubeflow's training-operator wait for the phase Inqueue. The controllers of Kubernetes,
+    Kubeflow's Trainer and mpi-operator, KubeRay, Spark and LeaderWorkerSet create their pods at once.
+    """
+    if VOLCANO_JOB_NAME in pod.annotations:
+        return True
+    return pod.workload is not None and pod.workload[0] in _TRAINING_OPERATOR_KINDS

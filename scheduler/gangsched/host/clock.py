@@ -1,0 +1,304 @@
+"""The clock of running work: how far each job has come, and when it will end. It is off unless the caller asks.
+
+A job whose root group has a duration runs as a whole. It progresses only while it has its minimum, at the rate of its
+running pods over all its pods. Any other pod with a duration is a piece of work by itself.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from heapq import heappop, heappush
+from typing import NamedTuple
+
+from attrs import asdict, define, evolve, field
+
+from gangsched.engine.scheduler import Scheduler
+from gangsched_framework.durations import DURATION, FOREVER, LATEST, TIME_LIMIT, duration_of, estimate_of
+from gangsched_framework.job_rules import count_with_tasks, has_minimum
+from gangsched_framework.objects import EntityKey, Group, Pod
+from gangsched_framework.saved_state import State
+
+
+@define(eq=False)
+class Work:
+    """Pods that run and end together. All times are in nanoseconds, and the progress is as of ``since``."""
+
+    root: EntityKey | None
+    """The job's root group; None for a pod with a timer of its own."""
+    duration: int
+    """How long the work takes at full size."""
+    members: dict[str, int] = field(factory=dict)
+    """The time limit of each pod by its key. A victim stays a member, and its replacement takes its place."""
+    running: dict[str, None] = field(factory=dict)
+    succeeded: list[Pod] = field(factory=list)
+    """The pods of the job that ended before it. They still count towards its minimum."""
+    done: int = 0
+    setup: int = 0
+    """What is left of the restart cost. It passes before the work progresses again."""
+    since: int = 0
+    rate: tuple[int, int] = (0, 1)
+    """Progress per time, as a fraction."""
+    end: int | None = None
+
+    def progress_to(self, time: int) -> None:
+        numerator, denominator = self.rate
+        elapsed, self.since = time - self.since, time
+        if numerator:
+            spent_on_setup = min(self.setup, elapsed)
+            self.setup -= spent_on_setup
+            self.done += (elapsed - spent_on_setup) * numerator // denominator
+
+    def time_left(self) -> int:
+        """At the present rate, which must not be 0. Rounded up, so that the work is done by then."""
+        numerator, denominator = self.rate
+        return self.setup - (-max(0, self.duration - self.done) * denominator // numerator)
+
+
+class Departure(NamedTuple):
+    """Pods whose time has come. ``root`` is set if they are a whole job, ``victim_uid`` if a grace period has ended."""
+
+    keys: list[str]
+    victim_uid: str = ""
+    root: EntityKey | None = None
+
+
+class Clock:
+    """Hears of pods as they come, start and stop. ``settle`` then works out the new ends, before time moves on."""
+
+    def __init__(self, core: Scheduler) -> None:
+        self._core, self._forest = core, core.world.forest
+        self.enabled = False
+        self.resumes = False
+        """Whether interrupted work keeps its progress. Otherwise it starts again from the beginning."""
+        self.restart_cost = 0
+        """The nanoseconds that resumed work loses each time."""
+        self._works: dict[str, Work] = {}  # by the key of the root group or of the pod
+        self._work_of: dict[str, Work] = {}  # by the key of each member
+        self._changed: dict[Work, None] = {}
+        # Time, key in _works, and ''. For the end of a grace period: time, the victim's key and its uid.
+        self._due: list[tuple[int, str, str]] = []
+
+    def switch_on(self, pods: Iterable[Pod] = (), start_of: Callable[[Pod], int] | None = None) -> None:
+        """Begin with these pods. ``start_of`` says since when each bound one has run; the default is now."""
+        if self.enabled:
+            return
+        self.enabled = True
+        latest_start: dict[Work, int] = {}
+        for pod in pods:
+            self.add(pod)
+            if start_of is not None and pod.node_name and (work := self._work_of.get(pod.key)) is not None:
+                latest_start[work] = max(start_of(pod), latest_start.get(work, -FOREVER))
+        self.settle()
+        for work, start in latest_start.items():
+            work.since = min(start, work.since)
+            self._changed[work] = None
+        self.settle()
+
+    def switch_off(self) -> None:
+        self.enabled = False
+        self._works, self._work_of, self._changed, self._due = {}, {}, {}, []
+
+    # --- pods ---------------------------------------------------------------------------------------------------------
+
+    def add(self, pod: Pod) -> None:
+        """A new pod, or a waiting one with new annotations."""
+        work = self._job_work(pod) or self._own_work(pod)
+        if work is not self._work_of.get(pod.key):
+            self.forget(pod.key)
+        if work is not None:
+            self._works[work.root or pod.key] = self._work_of[pod.key] = work
+            work.members[pod.key] = estimate_of(pod)
+            self._changed[work] = None
+        if pod.node_name:
+            self.started(pod)
+
+    def _job_work(self, pod: Pod) -> Work | None:
+        key = None if pod.group_key is None else self._forest.root(pod.group_key)
+        root = None if key is None else self._forest.group(key)
+        if root is None or (duration := duration_of(root)) == FOREVER:
+            return None
+        # The pods of a table repeat their job's duration, because backfill reads it there.
+        if duration_of(pod) not in (FOREVER, duration):
+            return None
+        return self._works.get(root.key) or Work(root.key, duration)
+
+    def _own_work(self, pod: Pod) -> Work | None:
+        if (duration := duration_of(pod)) == FOREVER:
+            return None
+        work = self._works.get(pod.key) or Work(None, duration)
+        work.duration = duration
+        return work
+
+    def started(self, pod: Pod) -> None:
+        if (work := self._work_of.get(pod.key)) is not None:
+            work.running[pod.key] = None
+            self._changed[work] = None
+        if work is None or work.root is None:
+            self.recount_job_of(pod)
+
+    def stopped(self, key: str) -> None:
+        """The pod has left its node, for whatever reason."""
+        if (work := self._work_of.get(key)) is not None:
+            work.running.pop(key, None)
+            self._changed[work] = None
+
+    def succeeded(self, pod: Pod) -> None:
+        self.forget(pod.key)
+        if (job := self.recount_job_of(pod)) is not None:
+            job.succeeded.append(pod)
+
+    def recount_job_of(self, pod: Pod) -> Work | None:
+        """A pod counts towards its job's minimum even if it has a timer of its own."""
+        root = None if pod.group_key is None else self._forest.root(pod.group_key)
+        job = None if root is None else self._works.get(root)
+        if job is not None:
+            self._changed[job] = None
+        return job
+
+    def forget(self, key: str) -> None:
+        """The pod is no longer a part of any work."""
+        if (work := self._work_of.pop(key, None)) is None:
+            return
+        del work.members[key]
+        work.running.pop(key, None)
+        if work.members:
+            self._changed[work] = None
+        else:
+            del self._works[work.root or key]
+            self._changed.pop(work, None)
+
+    def job_of(self, key: str) -> EntityKey | None:
+        """The root of the job that the pod ends with, if it has no timer of its own."""
+        work = self._work_of.get(key)
+        return None if work is None else work.root
+
+    def as_resumed(self, pod: Pod) -> Pod:
+        """The pod as the scheduler must see it: if its work resumes, its duration and time limit are what is left."""
+        work = self._work_of.get(pod.key)
+        if work is None or not self.resumes or not (work.done or work.setup):
+            return pod
+        left = {
+            name: f"{min(LATEST, max(0, whole - work.done) + work.setup)}ns"
+            for name, whole in ((DURATION, work.duration), (TIME_LIMIT, work.members[pod.key]))
+            if name in pod.annotations
+        }
+        return evolve(pod, annotations={**pod.annotations, **left})
+
+    def setup_left(self, key: str, time: int) -> int:
+        """How much of the restart cost the pod's work will not have paid by ``time``."""
+        work = self._work_of.get(key)
+        if work is None:
+            return 0
+        return max(0, work.setup - (time - work.since)) if work.rate[0] else work.setup
+
+    # --- ends ---------------------------------------------------------------------------------------------------------
+
+    def end_of(self, key: str) -> int:
+        """When the pod will end if nothing changes, or FOREVER."""
+        self.settle()
+        work = self._work_of.get(key)
+        return FOREVER if work is None or work.end is None else work.end
+
+    def end_at(self, pod: Pod, time: int) -> None:
+        """Give a running pod a timer of its own that expires at ``time``, or never."""
+        self.forget(pod.key)
+        if time == FOREVER:
+            return
+        left = max(0, time - self._core.now)
+        duration = left if duration_of(pod) == FOREVER else max(left, duration_of(pod))
+        work = Work(None, duration, {pod.key: estimate_of(pod)}, {pod.key: None}, done=duration - left)
+        self._works[pod.key] = self._work_of[pod.key] = work
+        self._changed[work] = None
+
+    def end_grace_at(self, victim: Pod, time: int) -> None:
+        heappush(self._due, (time, victim.key, victim.uid))
+
+    def settle(self) -> None:
+        """Count the progress of the changed work up to now, and plan its end."""
+        if not self._changed:
+            return
+        changed, self._changed = self._changed, {}
+        now = self._core.now
+        for work in changed:
+            work.progress_to(now)
+            was_running, work.rate = work.rate[0] > 0, self._rate(work)
+            if work.rate[0]:
+                self._plan_end(work, now + work.time_left())
+                continue
+            work.end = None
+            if was_running and self.resumes:
+                work.setup = self.restart_cost
+            elif was_running:
+                work.done = 0
+
+    def _rate(self, work: Work) -> tuple[int, int]:
+        if not work.running or (work.root is not None and not self._has_minimum(work, work.root)):
+            return 0, 1
+        return len(work.running), len(work.members)
+
+    def _has_minimum(self, work: Work, key: EntityKey) -> bool:
+        def count(leaf: Group) -> int:
+            if not work.succeeded and not leaf.min_task_member:
+                return len(self._forest.scheduled_nodes(leaf.key))
+            succeeded = (pod for pod in work.succeeded if pod.group_key == leaf.key)
+            return count_with_tasks(leaf, [*self._forest.scheduled_pods(leaf.key).values(), *succeeded])
+
+        root = self._forest.group(key)
+        # Pods whose group is deleted run on.
+        return root is None or self._forest.root(key) is None or has_minimum(root, self._forest.child_groups, count)
+
+    def _plan_end(self, work: Work, end: int) -> None:
+        if end != work.end:
+            work.end = end
+            heappush(self._due, (end, work.root or next(iter(work.members)), ""))
+
+    def next_due(self) -> int | None:
+        """The time of the next departure."""
+        self.settle()
+        while self._due and not self._stands(*self._due[0]):
+            heappop(self._due)
+        return self._due[0][0] if self._due else None
+
+    def _stands(self, time: int, key: str, victim_uid: str) -> bool:
+        """An entry stays in the heap when its work is planned again, or its victim leaves early."""
+        if victim_uid:
+            return (pod := self._core.pod(key)) is not None and pod.uid == victim_uid
+        return (work := self._works.get(key)) is not None and work.end == time
+
+    def take_due(self) -> list[Departure]:
+        """What is due now, by the names of the pods. A victim whose work ends with its grace period has succeeded."""
+        departures = []
+        while (time := self.next_due()) is not None and time <= self._core.now:
+            _, key, victim_uid = heappop(self._due)
+            if victim_uid:
+                departures.append(Departure([key], victim_uid))
+                continue
+            work = self._works.pop(key)
+            for member in work.members:
+                del self._work_of[member]
+            departures.append(Departure(sorted(work.members), root=work.root))
+        return sorted(departures, key=lambda each: (each.keys[0], each.victim_uid))
+
+    # --- fork and checkpoint ------------------------------------------------------------------------------------------
+
+    def export_state(self) -> State:
+        self.settle()
+        return {
+            "enabled": self.enabled,
+            "resumes": self.resumes,
+            "restart_cost": self.restart_cost,
+            "works": [asdict(_copy(work), recurse=False) for work in self._works.values()],
+            "due": sorted(entry for entry in set(self._due) if self._stands(*entry)),
+        }
+
+    def restore_state(self, state: State) -> None:
+        self.enabled, self.resumes, self.restart_cost = state["enabled"], state["resumes"], state["restart_cost"]
+        for fields in state["works"]:
+            work = _copy(Work(**fields))
+            self._works[work.root or next(iter(work.members))] = work
+            self._work_of.update(dict.fromkeys(work.members, work))
+        self._due = list(state["due"])
+
+
+def _copy(work: Work) -> Work:
+    return evolve(work, members=dict(work.members), running=dict(work.running), succeeded=list(work.succeeded))

@@ -1,0 +1,166 @@
+"""The DaemonSet controller: keeps a pod of each DaemonSet on every node that it matches."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+
+from attrs import evolve
+
+from gangsched.engine.scheduler import Scheduler
+from gangsched.host.admission import Admission, Rules
+from gangsched.host.jobs import JobIndex
+from gangsched.host.rollout import same_template
+from gangsched.manifests.facts import has_server_uid
+from gangsched_framework.objects import Node, Pod, PodStatus, SelectorOwner, Taint
+from gangsched_framework.pod_spec import NodeAffinity, NodeSelectorTerm, Requirement
+from gangsched_framework.resources import Resources
+from gangsched_plugins.common.selectors import compile_node_terms, matches_any
+from gangsched_plugins.common.tolerations import HARD_EFFECTS, tolerated
+
+_LONGEST_NAME = 253
+
+
+class DaemonSets:
+    """Hears of changed nodes and DaemonSets. At the end of a request, it says which pods must go and come."""
+
+    def __init__(self, core: Scheduler, admission: Admission, jobs: JobIndex) -> None:
+        self._core, self._admission, self._jobs = core, admission, jobs
+        self._templates: dict[str, Pod] = {}  # by the DaemonSet's name in the index
+        self._changed: dict[str, Pod] = {}
+        self._changed_nodes: dict[str, None] = {}
+
+    @property
+    def templates(self) -> list[Pod]:
+        return list(self._templates.values())
+
+    @property
+    def has_work(self) -> bool:
+        return bool(self._changed or self._changed_nodes)
+
+    def restore(self) -> None:
+        """Find the DaemonSets of a restored core, whose pods exist already."""
+        for owner in self._core.world.selector_owners.values():
+            if owner.template is not None:
+                self._templates[_name_of(owner)] = owner.template
+
+    def applied(self, owner: SelectorOwner) -> None:
+        if owner.template is not None:
+            self._templates[_name_of(owner)] = self._changed[_name_of(owner)] = owner.template
+
+    def deleted(self, owner: SelectorOwner) -> list[Pod]:
+        """The pods that go with the DaemonSet."""
+        self._changed.pop(_name_of(owner), None)
+        if self._templates.pop(_name_of(owner), None) is None:
+            return []
+        return self._jobs.by_workload().pods(_name_of(owner))
+
+    def node_changed(self, name: str) -> None:
+        if self._templates:
+            self._changed_nodes[name] = None
+
+    def take_changes(self) -> Iterator[tuple[Pod | None, Pod | None]]:
+        """Pairs of a pod to delete and a pod to create. Carry out each pair before you take the next."""
+        changed, self._changed = self._changed, {}
+        changed_nodes, self._changed_nodes = self._changed_nodes, {}
+        rules = self._admission.rules()
+        for name, template in sorted(self._templates.items(), key=lambda item: (-item[1].priority, item[0])):
+            nodes = sorted({*self._core.world.nodes, *changed_nodes} if name in changed else changed_nodes)
+            if not nodes:
+                continue
+            by_node = {_node_of(pod): pod for pod in self._jobs.by_workload().pods(name) if not pod.deleting}
+            for node_name in nodes:
+                node, current = self._core.node(node_name), by_node.get(node_name)
+                if node is not None and has_server_uid(template) and self._is_dumped(node):
+                    continue
+                stays = current is not None and node is not None and _may_stay(template, node)
+                if stays and current is not None and not (name in changed and _is_outdated(current, template)):
+                    continue
+                if current is not None:
+                    yield current, None
+                if node is not None and runs_on(template, node):
+                    yield None, self._new_pod(template, node, rules)
+
+    def _is_dumped(self, node: Node) -> bool:
+        """On a node of its own cluster, a DaemonSet's real controller has acted, and the dump shows the result."""
+        return (bool(node.uid) and has_server_uid(node)) or any(map(has_server_uid, self._pods_on(node)))
+
+    def _pods_on(self, node: Node) -> list[Pod]:
+        return self._jobs.by_node().pods(node.name)
+
+    def _new_pod(self, template: Pod, node: Node, rules: Rules) -> Pod:
+        """A DaemonSet is there before other work, so a pod that plainly fits is bound at once."""
+        now = self._core.now
+        name = f"{template.name[: max(1, _LONGEST_NAME - len(node.name) - 1)]}-{node.name}"
+        pod = evolve(template, name=name, uid=f"Pod|{template.namespace}/{name}#{now}", creation_timestamp=now)
+        needs_scheduler = pod.spec.has_claims or pod.spec.has_affinity or pod.scheduling_gates
+        if needs_scheduler or rules.obstacle(pod) or not _fits(pod, node, self._pods_on(node)):
+            return pinned(pod, node.name)
+        rules.charge(pod)
+        return pod.bound_to(node.name, PodStatus("Running", start_time=now))
+
+
+def runs_on(template: Pod, node: Node) -> bool:
+    """Whether the controller creates a pod for the node (NodeShouldRunDaemonPod)."""
+    return _selects(template, node) and _tolerates(template, (t for t in node.taints if t.effect in HARD_EFFECTS))
+
+
+def pinned(pod: Pod, node_name: str) -> Pod:
+    """The pod without a node, and with the affinity by which the controller ties it to one."""
+    term = NodeSelectorTerm(match_fields=(Requirement("metadata.name", "In", (node_name,)),))
+    return evolve(pod, node_name="", spec=evolve(pod.spec, node_affinity=NodeAffinity((term,))))
+
+
+def _name_of(owner: SelectorOwner) -> str:
+    return f"daemonset/{owner.namespace}/{owner.name}"
+
+
+def _node_of(pod: Pod) -> str:
+    """The node that the pod is bound or tied to."""
+    if pod.node_name or pod.spec.node_affinity is None:
+        return pod.node_name
+    fields = (each for term in pod.spec.node_affinity.required or () for each in term.match_fields)
+    return next((each.values[0] for each in fields if each.operator == "In" and each.values), "")
+
+
+def _may_stay(template: Pod, node: Node) -> bool:
+    return _selects(template, node) and _tolerates(template, (t for t in node.taints if t.effect == "NoExecute"))
+
+
+def _selects(template: Pod, node: Node) -> bool:
+    spec = template.spec
+    if template.node_name not in ("", node.name):
+        return False
+    if any(node.labels.get(label) != value for label, value in (spec.node_selector or {}).items()):
+        return False
+    terms = None if spec.node_affinity is None else spec.node_affinity.required
+    return terms is None or matches_any(compile_node_terms(terms), node)
+
+
+def _tolerates(template: Pod, taints: Iterable[Taint]) -> bool:
+    return all(tolerated(taint, template.spec.tolerations, comparison=True) for taint in taints)
+
+
+def _is_outdated(pod: Pod, template: Pod) -> bool:
+    if has_server_uid(pod):  # admission has added to it, so only its requests show a new template
+        return pod.incoming != template.incoming
+    unpinned = evolve(
+        pod, node_name=template.node_name, spec=evolve(pod.spec, node_affinity=template.spec.node_affinity)
+    )
+    return not same_template(unpinned, template)
+
+
+def _fits(pod: Pod, node: Node, others: Sequence[Pod]) -> bool:
+    ports = {port[1:] for other in others for port in other.spec.host_ports}
+    if len(others) >= node.allocatable.pods or any(port[1:] in ports for port in pod.spec.host_ports):
+        return False
+    free = node.allocatable
+    for other in others:
+        free = free.plus(other.usage.requested, -1)
+    wanted = pod.incoming.requested
+    return all(amount <= free.get(name) for name, amount in _amounts(wanted) if amount)
+
+
+def _amounts(resources: Resources) -> Iterator[tuple[str, int]]:
+    for name in ("cpu", "memory", "ephemeral-storage"):
+        yield name, resources.get(name)
+    yield from resources.scalars.items()

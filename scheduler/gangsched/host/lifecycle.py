@@ -1,0 +1,347 @@
+"""A job's life between the scheduler's decisions: admitted, running, evicted, back and finished.
+
+    put -> admission -> the core decides -> the host carries it out
+               ^                                      |
+               +---- a pod is evicted, or ends  <-----+
+
+``Engine``, replays and forecasts all change the cluster through this class. It hears of a change at once, and acts in
+``reconcile``, when no cycle is being carried out.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+
+from attrs import evolve
+
+from gangsched.engine.model.decisions import Bind, Decision, Evict, SetGroupPhase
+from gangsched.engine.model.report import CycleReport
+from gangsched.host.admission import Admission
+from gangsched.host.clock import Clock, Departure
+from gangsched.host.daemon_sets import DaemonSets
+from gangsched.host.default import Host
+from gangsched.host.jobs import JobIndex
+from gangsched.host.loops import Loops
+from gangsched.host.victims import Outcome, Victims
+from gangsched.host.workloads import Workloads
+from gangsched.manifests import Decoder
+from gangsched_framework.durations import DURATION
+from gangsched_framework.job_rules import follows_its_pods, priority_with_pods
+from gangsched_framework.objects import ClusterObject, EntityKey, Group, Node, Pod, PodGroup, PodStatus, SelectorOwner
+from gangsched_framework.saved_state import State
+from gangsched_framework.volcano.infos import PENDING
+
+_SUCCEEDED = PodStatus("Succeeded")
+
+
+class Observer:
+    """Hears what the controllers and the clock do by themselves. This base class ignores it."""
+
+    def cycle_ended(self, report: CycleReport) -> None:
+        """The cycle's decisions are carried out, and no controller has reacted yet."""
+
+    def created(self, pod: Pod) -> None:
+        """A DaemonSet has created the pod."""
+
+    def deleted(self, pod: Pod) -> None:
+        """A DaemonSet has deleted the pod."""
+
+    def replaced(self, old: Pod, new: Pod) -> None:
+        """A victim, or a pod that restarts with one, is gone. ``new`` waits in its place."""
+
+    def lost(self, pod: Pod) -> None:
+        """A victim, or a pod of a job that has failed with it, is gone for good."""
+
+    def unneeded(self, pod: Pod) -> None:
+        """The pod was still waiting when its job ended."""
+
+    def succeeded(self, pod: Pod) -> None:
+        """The pod's time is up."""
+
+
+class Lifecycle:
+    """The controllers of one engine. ``settle`` writes the conditions of skipped retries."""
+
+    def __init__(self, host: Host, decoder: Decoder, settle: Callable[[], object]) -> None:
+        self._host, self._core, self._decoder, self._settle = host, host.core, decoder, settle
+        self._forest = host.core.world.forest
+        self.admission = Admission(host, decoder.context)
+        self.jobs = JobIndex(host.core, self.admission.held)
+        self.workloads = Workloads(host.core, self.admission, decoder.context)
+        self.victims = Victims(self.jobs, self.workloads)
+        self.daemon_sets = DaemonSets(host.core, self.admission, self.jobs)
+        self.clock = Clock(host.core)
+        self.loops = Loops()
+        self.observers: list[Observer] = []
+        self.has_work = False
+        """Whether ``reconcile`` has anything to look at."""
+        host.on_victim = self._note_victim
+        host.on_carried_out = self._note_decisions
+        host.core.world.on_pod_left.append(self._note_pod_left)
+
+    # --- changes from outside -----------------------------------------------------------------------------------------
+
+    def put(self, obj: ClusterObject) -> None:
+        """Create the object, or replace the one of its name."""
+        self._note_request(obj)
+        if isinstance(obj, Pod):
+            self._put_pod(obj)
+        elif isinstance(obj, Group):
+            self._put_group(obj)
+        else:
+            self._core.add(obj)
+            if isinstance(obj, Node):
+                self.daemon_sets.node_changed(obj.name)
+            elif isinstance(obj, SelectorOwner):
+                self.daemon_sets.applied(obj)
+
+    def _put_pod(self, pod: Pod) -> None:
+        known = self.admission.pod(pod.key)
+        if pod.terminal:
+            self.victims.forget(pod.key)
+            if known is not None and pod.status.phase == "Succeeded":
+                self.workloads.succeeded(known)
+                self.clock.succeeded(known)
+            self.clock.forget(pod.key)
+        elif pod.group_key is not None:
+            self._raise_group_priority(pod.group_key, pod)
+        if known is not None and known.uid != pod.uid:
+            self.victims.forget(pod.key)
+            self.clock.forget(pod.key)
+            known = None
+        is_timed = self.clock.enabled and not pod.terminal
+        if is_timed and known is not None:
+            pod = self._with_time_left(known, pod)
+        self._create(pod)
+        if is_timed and known is None:
+            self.clock.add(pod)
+        elif is_timed and pod.node_name:
+            self.clock.started(pod)
+
+    def _with_time_left(self, known: Pod, updated: Pod) -> Pod:
+        """A waiting pod takes a new duration, and a running one keeps its end."""
+        if updated.annotations is known.annotations:
+            return updated
+        if not known.node_name:
+            self.clock.add(updated)
+        return self.clock.as_resumed(updated)
+
+    def _create(self, pod: Pod) -> None:
+        if not self.admission.takes(pod):
+            self._core.add(pod)
+
+    def _put_group(self, group: Group) -> None:
+        pods = self._forest.pods(group.key)
+        if pods and follows_its_pods(group):
+            group = evolve(group, priority=priority_with_pods(group, max(pod.priority for pod in pods.values())))
+        is_new = self._forest.group(group.key) is None
+        self._core.add(group)
+        if is_new and self.clock.enabled:
+            self._time_earlier_pods(group)
+
+    def _time_earlier_pods(self, group: Group) -> None:
+        """Pods may arrive before the groups that tie them to a root with a duration."""
+        root = self._forest.group(self._forest.root(group.key) or group.key)
+        if root is not None and DURATION in root.annotations:
+            for leaf in self._forest.leaves_below(group.key):
+                for pod in self._forest.pods(leaf).values():
+                    self.clock.add(pod)
+
+    def _raise_group_priority(self, key: EntityKey, pod: Pod) -> None:
+        group = self._forest.group(key)
+        if group is None or not follows_its_pods(group):
+            return
+        has_pods = bool(self._forest.pods(key))
+        priority = priority_with_pods(group, max(pod.priority, group.effective_priority) if has_pods else pod.priority)
+        if priority != group.effective_priority:
+            if has_pods and not self.jobs.in_sessions(pod):
+                self._core.delete(group)  # the queue reads a group's priority only when the group is created
+            self._core.add(evolve(group, priority=priority))
+
+    def delete(self, obj: ClusterObject) -> None:
+        """Delete the object. A pod stays gone, unless it is a victim whose eviction this completes."""
+        self._note_request(obj)
+        if isinstance(obj, Pod) and obj.key not in self.victims:
+            self.clock.forget(obj.key)
+            self.clock.recount_job_of(obj)
+        elif isinstance(obj, SelectorOwner):
+            for pod in self.daemon_sets.deleted(obj):
+                self._delete_daemon(pod)
+        elif isinstance(obj, Node):
+            self.daemon_sets.node_changed(obj.name)
+        self._remove(obj)
+
+    def _remove(self, obj: ClusterObject) -> None:
+        if isinstance(obj, Pod):
+            self.admission.drop(obj.key)
+        self._core.delete(obj)
+        self._settle()
+        self._decoder.forget(type(obj).__name__, obj.name, getattr(obj, "namespace", ""))
+
+    def _note_request(self, obj: ClusterObject) -> None:
+        self.has_work = True
+        self.admission.note_change(obj)
+        if not (isinstance(obj, Pod) and obj.key in self.victims):  # a custom ``evict`` changes the victim itself
+            self.loops.progressed()
+
+    # --- decisions ----------------------------------------------------------------------------------------------------
+
+    def _note_victim(self, evict: Evict) -> None:
+        if (pod := self._core.pod(evict.pod)) is not None:
+            self.victims.add(pod, evict.by)
+
+    def _note_decisions(self, decisions: Sequence[Decision]) -> None:
+        if not (self.clock.enabled or self.admission.held or self.victims.count):
+            return
+        for decision in decisions:
+            if isinstance(decision, Bind):
+                if (pod := self._core.pod(decision.pod)) is not None and pod.node_name:
+                    self.has_work = True
+                    self.admission.wake(pod.key)
+                    self.loops.bound(pod.key)
+                    self.clock.started(pod)
+            elif isinstance(decision, SetGroupPhase):
+                self.has_work = True
+                self.admission.wake(decision.group)
+
+    def _note_pod_left(self, key: str) -> None:
+        self.has_work = True
+        self.admission.retry_refused()
+        self.clock.stopped(key)
+        self.victims.note_left(key)
+
+    def end_cycle(self, report: CycleReport) -> None:
+        """Call this when the host has carried out a cycle."""
+        for observer in self.observers:
+            observer.cycle_ended(report)
+        self.reconcile()
+
+    def terminate(self, victim: Pod, grace: int) -> None:
+        """Mark the victim as being deleted. It runs on for ``grace`` nanoseconds, which needs the clock."""
+        end = self._core.now + grace  # the API server shows the end of the grace period
+        self._core.update(evolve(victim, deletion_timestamp=end))
+        self.clock.end_grace_at(victim, end)
+
+    # --- controllers --------------------------------------------------------------------------------------------------
+
+    def reconcile(self) -> None:
+        """Let every controller act on what has changed.
+
+        This waits while a cycle is being carried out: a replacement must not get the writes that are meant for the
+        victim of its name.
+        """
+        if not self.has_work or self._host.is_carrying_out:
+            return
+        self._replace_victims()
+        if self.daemon_sets.has_work and self._host.controllers.enabled:
+            self._sync_daemon_sets()
+        self.admission.release()
+        self.clock.settle()
+        self.has_work = False
+
+    def _replace_victims(self) -> None:
+        for victim, by in self.victims.take_gone():
+            if not self._host.controllers.enabled or self.admission.pod(victim.key) is not None:
+                continue  # somebody else's controller replaces it
+            self.clock.recount_job_of(victim)
+            outcome = self.victims.outcome_of(victim, self.clock.job_of(victim.key))
+            self._carry_out(outcome)
+            if outcome.replaced:
+                self.loops.evicted(victim.key, self.jobs.name_of(victim), by)
+
+    def _carry_out(self, outcome: Outcome) -> None:
+        for pod in (*outcome.replaced, *outcome.lost):
+            self.victims.forget(pod.key)  # a second victim of the same job is no second restart
+            self._remove(pod)
+        self.clock.settle()
+        if (group := self._forest.group(outcome.readmitted) if outcome.readmitted else None) is not None:
+            created = max(self._core.now, group.creation_timestamp)
+            self._core.update(evolve(group, phase=PENDING, conditions=(), creation_timestamp=created))
+        for old in outcome.replaced:
+            new = self.victims.replacement(old)
+            self.loops.replaced(new.key)
+            for observer in self.observers:
+                observer.replaced(old, new)
+            self._create(self.clock.as_resumed(new))
+        for pod in outcome.lost:
+            if outcome.ends_job or self.clock.job_of(pod.key) is None:  # else its job goes on at a lower rate
+                self.clock.forget(pod.key)
+            for observer in self.observers:
+                observer.lost(pod)
+        for root in outcome.ended_roots:
+            self._remove_groups(root)
+
+    def _sync_daemon_sets(self) -> None:
+        for old, new in self.daemon_sets.take_changes():
+            if old is not None:
+                self._delete_daemon(old)
+            if new is not None and self.admission.pod(new.key) is None:
+                self._put_pod(new)
+                for observer in self.observers:
+                    observer.created(new)
+
+    def _delete_daemon(self, pod: Pod) -> None:
+        self.victims.forget(pod.key)
+        self.clock.forget(pod.key)
+        self._remove(pod)
+        for observer in self.observers:
+            observer.deleted(pod)
+
+    # --- the clock ----------------------------------------------------------------------------------------------------
+
+    def end_due_work(self) -> bool:
+        """End the work whose time is up, and remove the victims whose grace period is over. Whether there was any."""
+        departures = self.clock.take_due()
+        for departure in departures:
+            self.has_work = True
+            if not departure.victim_uid:
+                self._end_work(departure)
+            elif (victim := self._core.pod(departure.keys[0])) is not None and victim.uid == departure.victim_uid:
+                self._remove(victim)
+                self._replace_victims()
+        return bool(departures)
+
+    def _end_work(self, departure: Departure) -> None:
+        self.loops.progressed()
+        pods = [pod for pod in map(self.admission.pod, departure.keys) if pod is not None]
+        for pod in sorted(pods, key=lambda pod: bool(pod.node_name)):
+            self.victims.forget(pod.key)
+            self._remove(pod)
+            if not pod.deleting:
+                self.workloads.succeeded(pod)
+                self.clock.succeeded(pod)
+            for observer in self.observers:
+                observer.succeeded(pod) if pod.node_name else observer.unneeded(pod)
+            # Volcano counts succeeded pods towards a gang's minimum.
+            if departure.root is None and pod.group_key and isinstance(self._forest.group(pod.group_key), PodGroup):
+                self._core.add(pod.with_status(_SUCCEEDED))
+        if departure.root is not None:
+            self._remove_groups(departure.root)
+
+    def _remove_groups(self, key: EntityKey) -> None:
+        """Remove the groups of a job that has ended. Volcano would admit an empty one again, and keep room for it."""
+        for child in self._forest.children(key):
+            self._remove_groups(child)
+        group = self._forest.group(key)
+        if group is not None and not self._forest.pods(key) and not self._forest.children(key):
+            self._remove(group)
+
+    # --- fork and checkpoint ------------------------------------------------------------------------------------------
+
+    def export_state(self) -> State:
+        return {
+            "quotas": self.admission.judges_quotas,
+            "victims": self.victims.export_state(),
+            "clock": self.clock.export_state(),
+            "loops": self.loops.export_state(),
+        }
+
+    def restore_state(self, state: State | None) -> None:
+        """``state`` is None in a checkpoint of 0.2.0 or earlier."""
+        self.daemon_sets.restore()
+        self.has_work = True
+        if state is not None:
+            self.admission.judges_quotas = state["quotas"]
+            self.victims.restore_state(state["victims"])
+            self.clock.restore_state(state["clock"])
+            self.loops.restore_state(state["loops"])

@@ -1,0 +1,87 @@
+"""Notices eviction loops: a victim comes back, takes its room again, and is evicted again, without end."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from attrs import frozen
+
+from gangsched.documents.columns import listed
+from gangsched_framework.saved_state import State
+
+EVICTIONS_IN_A_LOOP = 10
+"""So many evictions of one pod, with no other progress in between, are a loop. A Job with the default backoffLimit
+fails before that, and so ends its own loop."""
+
+
+@frozen
+class EvictionLoop:
+    """Jobs that evict each other's pods for ever.
+
+    Attributes:
+        evictions: For each pod that is evicted again and again: who evicts it, the pod's job, and its
+            ``namespace/name``.
+    """
+
+    evictions: tuple[tuple[str, str, str], ...]
+
+    @property
+    def jobs(self) -> tuple[str, ...]:
+        """The preemptors and the victims' jobs, as ``kind/namespace/name``."""
+        return tuple(dict.fromkeys(name for by, job, _ in self.evictions for name in (by, job)))
+
+    def __str__(self) -> str:
+        pairs = dict.fromkeys(f"{by} evicts {job}" for by, job, _ in self.evictions)
+        return f"{listed(pairs)} again and again, because the victims come back and take their room again"
+
+    def document(self) -> list[dict[str, Any]]:
+        """For JSON and YAML."""
+        return [{"by": by, "job": job, "pod": pod} for by, job, pod in self.evictions]
+
+
+class Loops:
+    """Counts the evictions of each pod since the last progress.
+
+    Progress is a change from outside, a pod that ends, or the binding of a pod that is no replacement. Each of these
+    can happen only so often in one run, so every endless run is found.
+    """
+
+    def __init__(self) -> None:
+        self.current: EvictionLoop | None = None
+        self.seen: dict[tuple[str, ...], EvictionLoop] = {}
+        """The first loop between each set of jobs."""
+        self._evictions: dict[str, tuple[int, str, str]] = {}  # by pod: the count, the last preemptor and the job
+        self._replacements: dict[str, None] = {}
+
+    def progressed(self) -> None:
+        """The cluster has changed from outside, or a pod has ended."""
+        if self._replacements or self._evictions:
+            self._replacements, self._evictions, self.current = {}, {}, None
+
+    def bound(self, key: str) -> None:
+        if self._evictions and key not in self._replacements:
+            self._evictions, self.current = {}, None
+
+    def replaced(self, key: str) -> None:
+        self._replacements[key] = None
+
+    def evicted(self, key: str, job: str, by: str) -> None:
+        count = self._evictions.get(key, (0,))[0] + 1
+        self._evictions[key] = count, by, job
+        if count >= EVICTIONS_IN_A_LOOP:
+            repeated = ((by, job, pod) for pod, (times, by, job) in self._evictions.items() if times > 1)
+            self.current = EvictionLoop(tuple(sorted(repeated)))
+            self.seen.setdefault(tuple(sorted(self.current.jobs)), self.current)
+
+    def export_state(self) -> State:
+        return {
+            "evictions": self._evictions.copy(),
+            "replacements": self._replacements.copy(),
+            "current": None if self.current is None else self.current.evictions,
+            "seen": [loop.evictions for loop in self.seen.values()],
+        }
+
+    def restore_state(self, state: State) -> None:
+        self._evictions, self._replacements = dict(state["evictions"]), dict(state["replacements"])
+        self.current = None if state["current"] is None else EvictionLoop(state["current"])
+        self.seen = {tuple(sorted(loop.jobs)): loop for loop in map(EvictionLoop, state["seen"])}

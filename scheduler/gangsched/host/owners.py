@@ -1,0 +1,53 @@
+"""Finds the workload that a pod or group belongs to."""
+
+from __future__ import annotations
+
+from gangsched.manifests.groups import VOLCANO_API
+from gangsched.manifests.workloads.deployment import HASH_LABEL
+from gangsched_framework.job_rules import VOLCANO_JOB_NAME
+from gangsched_framework.objects import ClusterObject, Group, Pod
+
+_PARENT_LABELS = {
+    "Job": ("JobSet", "jobset.sigs.k8s.io/jobset-name"),
+    "StatefulSet": ("LeaderWorkerSet", "leaderworkerset.sigs.k8s.io/name"),
+}
+
+
+def expansion_key(obj: Pod | Group) -> str:
+    """The ``Expansion.key`` of the object's workload, or ''."""
+    if obj.workload is None:
+        return ""
+    kind, name = obj.workload
+    if kind == "Job" and _is_of_volcano_job(obj, name):
+        kind = "VolcanoJob"
+    return f"{kind}/{obj.namespace}/{name}"
+
+
+def _is_of_volcano_job(obj: Pod | Group, job: str) -> bool:
+    """Volcano names the group of its own Job ``JOB-UID``, and that of a batch Job ``podgroup-UID``."""
+    if isinstance(obj, Pod):
+        return VOLCANO_JOB_NAME in obj.labels
+    return bool(obj.min_task_member) or (obj.api_group == VOLCANO_API and obj.name.startswith(f"{job}-"))
+
+
+def owner_keys(obj: ClusterObject) -> list[str]:
+    """``expansion_key``, the workload above it if a label names one, and the Job below a CronJob.
+
+    A dump often lacks the owner in between.
+    """
+    if not isinstance(obj, Pod | Group) or obj.workload is None:
+        return []
+    kind, name = obj.workload
+    parent_kind, label = _PARENT_LABELS.get(kind, ("", ""))
+    parent = obj.labels.get(label)
+    if kind == "ReplicaSet" and name.rpartition("-")[2] == obj.labels.get(HASH_LABEL):
+        parent_kind, parent = "Deployment", name.rpartition("-")[0]
+    keys = [expansion_key(obj), *([f"{parent_kind}/{obj.namespace}/{parent}"] if parent else [])]
+    if kind == "CronJob" and isinstance(obj, Pod) and obj.owner:
+        keys.append(f"{obj.owner[0]}/{obj.namespace}/{obj.owner[1]}")
+    return keys
+
+
+def belongs_to_node(pod: Pod) -> bool:
+    """A DaemonSet's pod, or the mirror of a static pod: it neither ends nor moves."""
+    return pod.owner is not None and pod.owner[0] in ("DaemonSet", "Node")

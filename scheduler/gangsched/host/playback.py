@@ -1,0 +1,99 @@
+"""Chooses the instants at which a simulation stops, and knows when it is over.
+
+Replays, forecasts and ``Engine.run`` with the clock on all move time by this rule.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Container
+from typing import Protocol
+
+from gangsched.engine.model.report import CycleReport, SkippedRetries
+from gangsched.engine.scheduler import Scheduler
+from gangsched.host.lifecycle import Lifecycle, Observer
+from gangsched_framework.objects import EntityKey, Pod
+
+LOOP_EVICTIONS_PLAYED = 1000
+"""So many evictions in loops are played in full. Most loops are short, since a job ends or arrives."""
+
+
+class _Engine(Protocol):
+    core: Scheduler
+    lifecycle: Lifecycle
+    on_skipped: list[Callable[[SkippedRetries], None]]
+
+    def has_untried(self, tried: Container[EntityKey]) -> bool: ...
+
+
+class Playback(Observer):
+    """With no arrival or end ahead, a simulation is over when each waiting job has been tried since the last change."""
+
+    def __init__(self, engine: _Engine) -> None:
+        self._engine, self._core, self._lifecycle = engine, engine.core, engine.lifecycle
+        self.last_change = engine.core.now
+        self.skipped_loops = False
+        """Whether time has jumped over a part of an eviction loop, or the simulation has ended in one."""
+        self._tried: dict[EntityKey, None] = {}
+        self._retries_before = engine.core.idle_retries  # the skipped retries up to the last change
+        self._loop_evictions = 0
+        self._has_just_looped = False
+        engine.lifecycle.observers.append(self)
+        engine.on_skipped.append(self._note_skipped)
+
+    def close(self) -> None:
+        self._lifecycle.observers.remove(self)
+        self._engine.on_skipped.remove(self._note_skipped)
+
+    def changed(self) -> None:
+        """The cluster has changed, so every waiting job may fit now."""
+        self._tried.clear()
+        self._retries_before = self._core.idle_retries
+        self.last_change = self._core.now
+
+    def next_instant(self, arrival: int | None = None) -> int | None:
+        """The time of the next arrival, end or retry. None if nothing more can change."""
+        coming = [time for time in (arrival, self._lifecycle.clock.next_due()) if time is not None]
+        if self._is_stuck_in_loop():
+            self.skipped_loops = True
+            return min(coming, default=None)
+        # That question resumes suspended trees, so what is due is asked after it.
+        if (coming or self._has_untried()) and (due := self._core.next_due()) is not None:
+            coming.append(due)
+        return min(coming, default=None)
+
+    def pass_time(self, time: int) -> None:
+        """Call this before the instant at ``time``. It lets the timers fire that a jump over a loop leaves out."""
+        if self._is_stuck_in_loop():
+            self._core.advance(time - self._core.now)
+        self._has_just_looped = False
+
+    def _is_stuck_in_loop(self) -> bool:
+        """Time jumps only right after an eviction, so that the victim makes no progress meanwhile."""
+        return self._has_just_looped and self._loop_evictions > LOOP_EVICTIONS_PLAYED
+
+    def _has_untried(self) -> bool:
+        """Right after a change, one suspended tree answers this, and the backlog can stay suspended."""
+        just_changed = not self._tried and self._core.idle_retries == self._retries_before
+        return (just_changed and self._core.has_retry_to_run) or self._engine.has_untried(self._tried)
+
+    def _note_skipped(self, retries: SkippedRetries) -> None:
+        if retries.serial > self._retries_before:
+            self._tried[retries.entity] = None
+
+    def cycle_ended(self, report: CycleReport) -> None:
+        if report.changed:
+            self.changed()
+        else:
+            self._tried[report.entity] = None
+
+    def replaced(self, old: Pod, new: Pod) -> None:
+        self.changed()
+        if self._lifecycle.loops.current is not None:
+            self._loop_evictions += 1
+            self._has_just_looped = True
+
+    def lost(self, pod: Pod) -> None:
+        self.changed()
+
+    def succeeded(self, pod: Pod) -> None:
+        self.changed()

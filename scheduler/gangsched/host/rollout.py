@@ -1,0 +1,238 @@
+"""What applying a workload again does to its pods and groups. A rollout takes no time."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Container, Iterable
+
+from attrs import Factory, astuple, define, evolve
+
+from gangsched.documents.errors import invalid
+from gangsched.host.updates import merged
+from gangsched.manifests.expansion import Expansion, Identity, identity_of
+from gangsched.manifests.facts import dig
+from gangsched_framework.errors import InputError
+from gangsched_framework.objects import ClusterObject, Pod, PodGroup
+
+_ROLLED_OUT = ("Deployment", "StatefulSet", "LeaderWorkerSet", "RayService", "SparkApplication")
+"""A new template replaces their pods."""
+_IMMUTABLE = ("Job", "JobSet", "VolcanoJob", "TrainJob")
+"""The API server or a webhook refuses a new template. All other kinds use it for new pods only."""
+_COUNTS = ("replicas", "maxReplicas", "parallelism", "completions", "minAvailable", "minCount", "numNodes", "instances")
+"""The fields that scale a workload."""
+
+
+@define
+class Plan:
+    """What applying workloads does beyond adding or updating each of their objects."""
+
+    deleted: list[ClusterObject] = Factory(list)
+    kept: dict[Identity, Pod | None] = Factory(dict)
+    """Objects that are not applied. A pod here has new labels or annotations for the one that exists."""
+    records: dict[str, Expansion] = Factory(dict)
+    warnings: list[str] = Factory(list)
+
+
+class Rollout:
+    """Compares what a workload wants now with what it wanted before, and with what exists. It changes only the plan.
+
+    ``existing`` are the cluster's copies of the old objects. ``done`` names the pods that have succeeded, and ``held``
+    has the keys of those that are not created yet.
+    """
+
+    def __init__(
+        self,
+        old: Expansion,
+        new: Expansion,
+        existing: Iterable[ClusterObject],
+        done: Collection[str],
+        held: Container[str],
+        plan: Plan,
+    ) -> None:
+        self._old, self._new, self._held, self._plan = old, new, held, plan
+        self._before = {identity_of(obj): obj for obj in old.objects}
+        self._wanted = {identity_of(obj): obj for obj in new.objects}
+        self._existing = {identity_of(obj): obj for obj in existing}
+        self._done = self._not_to_create(done)
+        self._deleted: list[ClusterObject] = []
+        # A default class or a LimitRange that was added since changes the new pods, but not the template.
+        self._only_scaled = _without_counts(old.manifest) == _without_counts(new.manifest)
+        self._stuck_on = self._pod_that_blocks()
+        self._is_stuck = False
+
+    def add_to_plan(self) -> None:
+        """Raises InputError for an update that a cluster would refuse."""
+        old, new = self._old, self._new
+        if new.kind == "Job" and old.manifest and _completion_mode(old) != _completion_mode(new):
+            raise invalid("its completionMode cannot change; delete it and apply it again", label=new.key)
+        self._keep_joined_groups()
+        self._deleted += [obj for identity, obj in self._existing.items() if identity not in self._wanted]
+        for identity, obj in list(self._wanted.items()):
+            if isinstance(obj, Pod) and isinstance(was := self._before.get(identity), Pod):
+                self._update_pod(was, obj)
+            elif isinstance(obj, PodGroup) and identity in self._before and identity in self._existing:
+                self._update_group(obj)
+        if self._done:
+            self._leave_out_finished()
+        self._warn_of_replaced_dump()
+        self._plan.deleted += self._deleted
+        record = evolve(new, objects=tuple(self._wanted.values()))
+        # A stuck rollout is still to be done when the same manifest is applied again.
+        self._plan.records[new.key] = evolve(record, manifest=old.manifest) if self._is_stuck else record
+
+    def _not_to_create(self, done: Collection[str]) -> set[str]:
+        """After its first success, a Job without completions creates no more pods (manageJob)."""
+        new = self._new
+        if done and new.kind == "Job" and dig(new.manifest, "spec", "completions") is None:
+            return {*done, *(pod.name for pod in new.pods if identity_of(pod) not in self._existing)}
+        return set(done)
+
+    def _pod_that_blocks(self) -> Pod | None:
+        """An OrderedReady StatefulSet replaces no pod while the scheduler refuses one of them."""
+        if self._new.kind != "StatefulSet" or dig(self._new.manifest, "spec", "podManagementPolicy") == "Parallel":
+            return None
+        for identity, obj in self._existing.items():
+            if isinstance(obj, Pod) and not obj.node_name and identity in self._wanted:
+                if obj.condition("PodScheduled") is not None:
+                    return obj
+        return None
+
+    def _keep_joined_groups(self) -> None:
+        """A cluster's controller may have created a group for the pods, which the manifest does not expand to."""
+        joined = {pod.group_name for pod in self._new.pods}
+        for identity, obj in self._existing.items():
+            if isinstance(obj, PodGroup) and obj.name in joined:
+                self._wanted.setdefault(identity, self._before[identity])
+
+    def _update_pod(self, was: Pod, wanted: Pod) -> None:
+        identity = identity_of(wanted)
+        current = self._existing.get(identity)
+        regrouped = was.group_name != wanted.group_name and self._old.manifest != self._new.manifest
+        replaced = regrouped or (not self._only_scaled and self._template_replaces(was, wanted))
+        if current is None:
+            return
+        if replaced and self._stuck_on is not None and wanted.key not in self._held:
+            self._note_stuck(self._stuck_on)
+        elif replaced:
+            self._deleted.append(current)
+            return
+        has_manifest = self._old.manifest is not None
+        if self._new.kind in _IMMUTABLE and has_manifest and _metadata(was) != _metadata(wanted):
+            self._plan.kept[identity] = wanted
+            return
+        self._plan.kept[identity] = None
+        if has_manifest:
+            self._wanted[identity] = was  # the record says which template the pod was made from
+
+    def _note_stuck(self, pod: Pod) -> None:
+        if not self._is_stuck:
+            self._is_stuck = True
+            problem = f"OrderedReady replaces no pod while {pod.name} is Pending"
+            self._plan.warnings.append(f"{self._new.key}: {problem}; delete that pod and apply the manifest again")
+
+    def _template_replaces(self, was: Pod, wanted: Pod) -> bool:
+        """Whether the pod that was created as ``was`` must give way to ``wanted``."""
+        new = self._new
+        if not self._template_differs(was, wanted):
+            return False
+        if new.kind in _IMMUTABLE:
+            raise invalid("its pod template cannot change; delete it and apply it again", label=new.key)
+        if not _rolls_out(new):
+            self._plan.warnings.append(f"{new.key}: only new pods get the new template; delete it first to replace all")
+            return False
+        return not _below_partition(new, wanted)
+
+    def _template_differs(self, was: Pod, wanted: Pod) -> bool:
+        if self._old.manifest is not None:
+            relabelled = self._new.kind not in _IMMUTABLE and _metadata(was) != _metadata(wanted)
+            return relabelled or not same_template(was, wanted)
+        # Admission has added to the pods of a dump, so only some fields show a new template.
+        if was.incoming != wanted.incoming:
+            return True
+        if not _rolls_out(self._new):
+            return False
+        if was.node_name:
+            return _placement(was) != _placement(wanted)
+        return not same_template(was, wanted)  # replacing a pending pod loses nothing
+
+    def _update_group(self, wanted: PodGroup) -> None:
+        identity = identity_of(wanted)
+        current = self._existing[identity]
+        may_be_replaced = _rolls_out(self._new) or not self._old.pods or not self._new.pods
+        if _group_fields(self._before[identity]) == _group_fields(wanted):
+            self._plan.kept[identity] = None
+        elif may_be_replaced and not _can_update(current, wanted):
+            self._deleted.append(current)
+
+    def _leave_out_finished(self) -> None:
+        """Neither a pod that has succeeded nor a group of such pods is created again."""
+        unfinished_groups = {pod.group_name for pod in self._new.pods if pod.name not in self._done}
+        for identity, obj in self._wanted.items():
+            finished = obj.name in self._done if isinstance(obj, Pod) else obj.name not in unfinished_groups
+            if finished and identity not in self._existing:
+                self._plan.kept[identity] = None
+
+    def _warn_of_replaced_dump(self) -> None:
+        old, new = self._old, self._new
+        stopped = sum(isinstance(obj, Pod) and bool(obj.node_name) for obj in self._deleted)
+        if old.manifest is None and stopped > max(len(old.pods) - len(new.pods), 0):
+            text = "its running pods differ in name, group or template, and are replaced"
+            self._plan.warnings.append(f"{new.key}: {text}")
+
+
+def _completion_mode(job: Expansion) -> str:
+    return dig(job.manifest, "spec", "completionMode") or "NonIndexed"
+
+
+def _rolls_out(workload: Expansion) -> bool:
+    strategy = ((workload.manifest or {}).get("spec") or {}).get("updateStrategy")
+    return workload.kind in _ROLLED_OUT and not (isinstance(strategy, dict) and strategy.get("type") == "OnDelete")
+
+
+def _below_partition(workload: Expansion, pod: Pod) -> bool:
+    """A rolling update leaves the replicas below its ``partition`` as they are."""
+    spec = dig(workload.manifest, "spec")
+    if workload.kind == "StatefulSet":
+        partition = dig(spec, "updateStrategy", "rollingUpdate", "partition")
+        index = int(pod.labels["apps.kubernetes.io/pod-index"]) - (dig(spec, "ordinals", "start") or 0)
+    elif workload.kind == "LeaderWorkerSet":
+        partition = dig(spec, "rolloutStrategy", "rollingUpdateConfiguration", "partition")
+        index = int(pod.labels["leaderworkerset.sigs.k8s.io/group-index"])
+    else:
+        return False
+    return isinstance(partition, int) and index < partition
+
+
+def _without_counts(value: object) -> object:
+    if isinstance(value, dict):
+        kept = (key for key in value if key not in _COUNTS or not isinstance(value[key], int))
+        return {key: _without_counts(value[key]) for key in kept}
+    return list(map(_without_counts, value)) if isinstance(value, list) else value
+
+
+def _placement(pod: Pod) -> tuple[object, ...]:
+    spec = pod.spec
+    images = [each.image for each in spec.containers]
+    return spec.node_selector, spec.node_affinity, spec.pod_affinity, spec.pod_anti_affinity, images
+
+
+def _metadata(pod: Pod) -> tuple[object, ...]:
+    return pod.labels, pod.annotations
+
+
+def same_template(one: Pod, other: Pod) -> bool:
+    names = ("scheduler_name", "priority", "priority_class_name", "preemption_policy", "scheduling_gates", "node_name")
+    return all(getattr(one, name) == getattr(other, name) for name in names) and (
+        one.spec is other.spec or astuple(one.spec, recurse=False) == astuple(other.spec, recurse=False)
+    )
+
+
+def _group_fields(group: ClusterObject) -> tuple[object, ...]:
+    return astuple(group, recurse=False, filter=lambda field, _: field.name not in ("uid", "creation_timestamp"))
+
+
+def _can_update(current: ClusterObject, new: ClusterObject) -> bool:
+    try:
+        merged(current, new)
+    except InputError:
+        return False
+    return True

@@ -1,0 +1,149 @@
+"""Decides what becomes of the scheduler's victims once they have left their nodes."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Literal
+
+from attrs import evolve, frozen
+
+from gangsched.host.daemon_sets import pinned
+from gangsched.host.jobs import JobIndex
+from gangsched.host.owners import expansion_key
+from gangsched.host.restart_policy import Reaction, reaction_to
+from gangsched.host.workloads import Workloads
+from gangsched_framework.job_rules import has_minimum
+from gangsched_framework.objects import EntityKey, Pod, PodStatus
+from gangsched_framework.saved_state import State
+
+Returning = Literal["controlled", "all", "none"]
+
+
+@frozen
+class Outcome:
+    """What follows from one eviction. ``replaced`` and ``lost`` hold the victim and the pods that go with it."""
+
+    replaced: Sequence[Pod] = ()
+    lost: Sequence[Pod] = ()
+    readmitted: EntityKey | None = None
+    """The PodGroup of a Volcano Job that restarts as a whole, and so must be admitted again."""
+    ends_job: bool = False
+    ended_roots: Sequence[EntityKey] = ()
+
+
+class Victims:
+    """Follows each victim from the decision until it has left. A custom ``Host.evict`` may take its time over that."""
+
+    def __init__(self, jobs: JobIndex, workloads: Workloads) -> None:
+        self._jobs, self._workloads = jobs, workloads
+        self.returning: Returning = "controlled"
+        """Which victims come back. In a cluster, those with a controller do. A trace may not name any controller."""
+        self.count = 0
+        self.failed: dict[str, str] = {}
+        """The workloads that an eviction has ended, each with a sentence that says why."""
+        self._leaving: dict[str, tuple[Pod, EntityKey]] = {}  # each with its preemptor
+        self._gone: dict[str, None] = {}
+        self._evictions: dict[str, int] = {}  # of each workload that has a limit
+
+    def __contains__(self, key: str) -> bool:
+        return key in self._leaving
+
+    def add(self, victim: Pod, by: EntityKey) -> None:
+        self.count += 1
+        self._leaving[victim.key] = victim, by
+
+    def note_left(self, key: str) -> None:
+        """Some pod has left its node."""
+        if key in self._leaving:
+            self._gone[key] = None
+
+    def forget(self, key: str) -> None:
+        """The pod must not come back: it has ended, or its job is deleted."""
+        self._leaving.pop(key, None)
+        self._gone.pop(key, None)
+
+    def forget_workload(self, key: str) -> None:
+        self._evictions.pop(key, None)
+        self.failed.pop(key, None)
+
+    def take_gone(self) -> Iterator[tuple[Pod, EntityKey]]:
+        """The victims that have left, by name, each with its preemptor."""
+        for key in sorted(self._gone):
+            if key in self._gone:  # else it has gone with an earlier one
+                victim = self._leaving[key]
+                self.forget(key)
+                yield victim
+
+    def outcome_of(self, victim: Pod, timed_root: EntityKey | None) -> Outcome:
+        """``timed_root`` is the root of the victim's job, if the clock runs that job as a whole."""
+        if self.returning == "none":
+            return self._without_return(victim, timed_root)
+        if self.returning == "controlled" and not has_controller(victim):
+            return Outcome(lost=[victim])
+        key = expansion_key(victim)
+        reaction = reaction_to(victim, self._workloads.manifest(key) if key else None)
+        if reaction.retries is not None:
+            self._evictions[key] = self._evictions.get(key, 0) + 1
+            if self._evictions[key] > reaction.retries:
+                return self._failure(victim, key, reaction)
+        if reaction.same_labels is None:
+            return Outcome(replaced=[victim])
+        pods = [pod for pod in self._pods_of_workload(victim) if reaction.takes_along(victim, pod)]
+        return Outcome(replaced=pods, readmitted=None if reaction.same_labels else victim.group_key)
+
+    def _without_return(self, victim: Pod, timed_root: EntityKey | None) -> Outcome:
+        """A job that can never have its minimum again would hold its other nodes for ever, so it ends."""
+        forest = self._jobs.core.world.forest
+        root = None if timed_root is None else forest.group(timed_root)
+        if root is None or has_minimum(root, forest.child_groups, lambda leaf: len(forest.pods(leaf.key))):
+            return Outcome(lost=[victim])
+        return Outcome(lost=self._pods_of_workload(victim), ends_job=True, ended_roots=[root.key])
+
+    def _failure(self, victim: Pod, key: str, reaction: Reaction) -> Outcome:
+        pods = self._pods_of_workload(victim)
+        self._workloads.finished(key)
+        self.failed[key] = f"{key}: the eviction of {victim.name} ends it ({reaction.limit}), so no pod of it returns"
+        roots = dict.fromkeys(root for root in map(self._jobs.root_of, pods) if root is not None)
+        return Outcome(lost=pods, ends_job=True, ended_roots=list(roots))
+
+    def _pods_of_workload(self, victim: Pod) -> list[Pod]:
+        """The victim, the other victims of its workload that have left, and the pods that it still has."""
+        name = self._jobs.workload_name_of(victim)
+        gone = (self._leaving[key][0] for key in sorted(self._gone))
+        others = [pod for pod in gone if self._jobs.workload_name_of(pod) == name]
+        return [victim, *others, *self._jobs.by_workload().pods(name)]
+
+    def replacement(self, old: Pod) -> Pod:
+        """The pod is its own template. The new one keeps the name, so that users can follow it."""
+        new = evolve(
+            old,
+            uid=f"Pod|{old.key}#restart-{self.count}",
+            creation_timestamp=max(self._jobs.core.now, old.creation_timestamp),
+            deletion_timestamp=None,
+            generation=1,
+            node_name="",
+            status=PodStatus(),
+        )
+        is_daemon = old.owner is not None and old.owner[0] == "DaemonSet"
+        return pinned(new, old.node_name) if is_daemon and old.node_name else new
+
+    def export_state(self) -> State:
+        return {
+            "returning": self.returning,
+            "count": self.count,
+            "failed": self.failed.copy(),
+            "leaving": self._leaving.copy(),
+            "gone": self._gone.copy(),
+            "evictions": self._evictions.copy(),
+        }
+
+    def restore_state(self, state: State) -> None:
+        self.returning, self.count = state["returning"], state["count"]
+        self.failed, self._evictions = dict(state["failed"]), dict(state["evictions"])
+        self._leaving, self._gone = dict(state["leaving"]), dict(state["gone"])
+
+
+def has_controller(pod: Pod) -> bool:
+    """The owner of a static pod's mirror is its node, whose kubelet does not start it elsewhere."""
+    owner = pod.owner or pod.workload
+    return owner is not None and owner[0] != "Node"

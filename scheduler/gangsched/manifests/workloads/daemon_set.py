@@ -1,0 +1,49 @@
+"""DaemonSet: the template of its pods. They depend on the nodes, so the host creates them."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+from attrs import evolve
+
+from gangsched.manifests.context import Context
+from gangsched.manifests.facts import dig
+from gangsched.manifests.fields import Raw
+from gangsched.manifests.metadata import Metadata
+from gangsched.manifests.pods import PodReader
+from gangsched.manifests.templates import Templates
+from gangsched.manifests.workloads.workload import Member, Workload, require_matching_labels
+from gangsched_framework.errors import InputError
+from gangsched_framework.objects import Pod, SelectorOwner
+from gangsched_framework.pod_spec import Toleration
+
+_ALWAYS_TOLERATED = {
+    "not-ready": "NoExecute",
+    "unreachable": "NoExecute",
+    **dict.fromkeys(("disk-pressure", "memory-pressure", "pid-pressure", "unschedulable"), "NoSchedule"),
+}
+"""The taints ``node.kubernetes.io/…`` that the controller lets every pod tolerate (AddOrUpdateDaemonPodTolerations)."""
+
+
+def read_daemon_set(context: Context, manifest: Raw, meta: Metadata) -> SelectorOwner:
+    """The template of a dumped DaemonSet keeps the server's uid, which shows that the cluster has created its pods."""
+    template = None
+    if context.from_server or manifest["metadata"].get("uid"):
+        with suppress(InputError):  # its pods in the dump have been read and judged by themselves
+            template = evolve(_template(context.scratch(strict=False), manifest, meta), uid=meta.uid)
+    else:
+        template = _template(context, manifest, meta)
+    return SelectorOwner("DaemonSet", meta.namespace, meta.name, None, template)
+
+
+def _template(context: Context, manifest: Raw, meta: Metadata) -> Pod:
+    workload = Workload(context, PodReader(context, Templates(context)), manifest, meta, meta.creation_timestamp)
+    spec = workload.spec
+    if context.strict:
+        require_matching_labels(spec)
+    (pod,) = workload.pods(spec.get("template"), ("spec", "template"), [Member(meta.name)], workload.owner)
+    if dig(spec, "updateStrategy", "type") == "OnDelete" and not context.from_server:
+        workload.unmodelled("spec.updateStrategy.type")
+    taints = _ALWAYS_TOLERATED | ({"network-unavailable": "NoSchedule"} if pod.spec.host_network else {})
+    added = (Toleration(f"node.kubernetes.io/{name}", "Exists", "", effect) for name, effect in taints.items())
+    return evolve(pod, spec=evolve(pod.spec, tolerations=tuple(dict.fromkeys((*pod.spec.tolerations, *added)))))
