@@ -377,8 +377,8 @@ MUTATIONS: tuple[Mutation, ...] = (
     _queue(
         "waiting",
         "a tree whose gate a newcomer opens stays parked",
-        "PARKED if entity.gating_plugin else ACTIVE",
-        "PARKED if entity.gating_plugin or place is PARKED else ACTIVE",
+        "add_member(entity, leaf, info):",
+        "add_member(entity, leaf, info) and (entity.gating_plugin or place is not PARKED):",
     ),
     _queue(
         "accel/cached_pre_enqueue",
