@@ -1,7 +1,7 @@
-"""World: what the core knows of the cluster (the real scheduler's cache and listers in one).
+"""What the core knows of the cluster: upstream's scheduler cache and listers in one.
 
-It owns the known objects, the assumed pods, and which object each node row counts. While a host holds a cycle that was
-decided, changes of the node table wait here; its submit lets go of them. So the cycle sees the world as it was.
+Upstream copies the cache into a snapshot for each cycle. Here the cycle reads the node table itself. So between a
+host's ``decide`` and ``submit``, changes to the node table are held back, and the cycle sees the nodes as they were.
 """
 
 from __future__ import annotations
@@ -40,8 +40,10 @@ _FEW_CHANGES = 1000
 class World:
     """The known cluster. ``pods`` by ``namespace/name`` holds waiting and assigned pods, not finished ones.
 
-    ``nodes`` and ``pods`` show every change at once, the table when no cycle holds it. ``schedulers``: the names whose
-    pods are tried here; one of another scheduler is a member, and counts for its tenant, only once it is assigned.
+    ``nodes`` and ``pods`` show every change at once, even while ``table`` is held.
+
+    ``schedulers`` holds the scheduler names that this core serves. A pod of any other scheduler counts for its group
+    and its tenant only once it has a node.
     """
 
     forest: Forest
@@ -58,14 +60,13 @@ class World:
     resource_quotas: dict[str, ResourceQuota] = field(factory=dict)
     _assumed: dict[str, str] = field(factory=dict)  # key of a known pod whose binding is under way -> its node
     accounts: Accounts | None = None
-    """The books of tenants and jobs, once somebody asked for them."""
+    """What tenants and jobs hold and request. It is None until a plugin asks for it."""
     listed: int = 0
     """Counts the changes of namespaces, priority classes, budgets, owners and queues."""
     version: int = 0
-    """Counts the changes an evaluation could notice: of nodes, of pods, their groups and promised room on them, of
-    namespaces, owners and budgets."""
+    """Rises with every change that could alter a cycle's result, so that caches can tell when they are stale."""
     held: list[tuple[Callable[..., object], tuple[Any, ...]]] | None = None
-    """Changes that wait for the node table; None while nobody keeps them away."""
+    """The held-back changes to the node table; None while it is not held."""
     nominator: Nominator = field(init=False)
     on_pod_left: list[Callable[[str], object]] = field(factory=list)
     """Called with the key of a pod that is deleted from its node, or shows another one."""
@@ -89,14 +90,14 @@ class World:
         self.held = []
 
     def release_if_unchanged(self) -> bool:
-        """End the hold if no change waits."""
+        """End the hold if no change was held back. Returns whether it ended."""
         if self.held:
             return False
         self.held = None
         return True
 
     def release(self) -> None:
-        """Apply the changes that waited, in order."""
+        """End the hold, and apply the held-back changes in order."""
         held, self.held = self.held, None
         for change, arguments in held or ():
             change(*arguments)
@@ -111,7 +112,7 @@ class World:
     # --- accounts ---------------------------------------------------------------------------------------------------
 
     def keep_accounts(self, snapshot: Snapshot) -> Accounts:
-        """The accounts, from now on kept in step with the world and with the steps of ``snapshot``."""
+        """The accounts. From the first call on, they follow the world and the snapshot's undo log."""
         if self.accounts is None:
             self.accounts = Accounts(self.forest, snapshot.follow())
             self._count_all(self.accounts)
@@ -149,7 +150,7 @@ class World:
                     self.accounts.see(pod, self._has_place(pod), regrouped=True)
 
     def set_queue(self, name: str, queue: Queue | None) -> None:
-        """A Queue comes, changes, or (None) goes."""
+        """Add or update a Queue, or delete it if ``queue`` is None."""
         if queue is None:
             del self.queues[name]
         else:
@@ -162,7 +163,7 @@ class World:
     # --- pods -------------------------------------------------------------------------------------------------------
 
     def add_pod(self, pod: Pod) -> bool:
-        """A pod appears, waiting or assigned. Whether it takes part: False = it waits for another scheduler."""
+        """Add a waiting or assigned pod. Returns False if it waits for another scheduler."""
         self.pods[pod.key] = pod
         if self.changed_pods is not None:
             self.changed_pods.pop(pod.key, None)  # new pods stay in the order of their arrival
@@ -180,8 +181,9 @@ class World:
         return True
 
     def update_pod(self, old: Pod, new: Pod) -> bool:
-        """A pod changes; an assumed pod that shows its node is confirmed. Whether it was assumed."""
-        key, node_name = new.key, new.node_name
+        """Update a pod. An assumed pod that now has a node is confirmed. Returns whether it was assumed."""
+        key = new.key
+        node_name = new.node_name
         self.pods[key] = new
         if self.changed_pods is not None:
             self.changed_pods.setdefault(key, False)
@@ -198,7 +200,7 @@ class World:
         return assumed
 
     def renew_pod(self, pod: Pod) -> bool:
-        """A pod without a node shows another status, and is otherwise as it was. Whether it is assumed."""
+        """Update a pod without a node whose status alone has changed. Returns whether it is assumed."""
         key = pod.key
         self.pods[key] = pod
         if self.changed_pods is not None:
@@ -208,11 +210,12 @@ class World:
         return key in self._assumed
 
     def confirm(self, old: Pod, new: Pod) -> bool:
-        """An assumed pod shows its node and another status, and is otherwise as it was: what is counted stays.
+        """A faster ``update_pod`` for an assumed pod that has gained only its node and a new status.
 
-        False, and nothing is done, when it was not assumed there, or the table must not be changed now.
+        Returns False, and does nothing, if the pod was not assumed on that node or the node table is held.
         """
-        key, node_name = new.key, new.node_name
+        key = new.key
+        node_name = new.node_name
         if self._assumed.get(key) != node_name or self.held is not None:
             return False
         del self._assumed[key]
@@ -226,7 +229,7 @@ class World:
         return True
 
     def delete_pod(self, pod: Pod) -> None:
-        """A pod is gone, and its reservation with it: no binding under way can succeed any more."""
+        """Delete a pod. If it was assumed, free its node at once, because its binding can no longer succeed."""
         known = self.pods.pop(pod.key, None)
         self.note_change(pod.key)
         self.forest.delete_pod(pod)
@@ -251,13 +254,14 @@ class World:
             listener(pod.key)
 
     def assume(self, pod: Pod, node_name: str, counted: bool = False) -> bool:
-        """Count a pod on its node before the binding is known; ``counted``: the committed snapshot did so already.
+        """Count a pod on its node before the binding is confirmed. Upstream: ``AssumePod``.
 
-        A pod that has gone, or been replaced, since it was popped counts nowhere; its binding will fail. False, and
-        nothing is done, when it is placed already.
+        ``counted`` is True if the cycle has already put the pod in the node table. Returns False, and does nothing, if
+        the pod already has a node. A pod that was deleted or replaced since its pop is not counted; its binding will
+        fail.
         """
         key = pod.key
-        if self.pods.get(key) is not pod or key in self._assumed:  # not as it was popped
+        if self.pods.get(key) is not pod or key in self._assumed:  # it has changed since its pop
             if self.is_placed(pod):
                 return False
             known = self.pods.get(key)
@@ -280,7 +284,7 @@ class World:
         return True
 
     def forget(self, pod: Pod) -> None:
-        """The binding failed: take the reservation back."""
+        """Undo ``assume`` after a failed binding. Upstream: ``ForgetPod``."""
         if self.is_assumed(pod):
             self.note_change(pod.key)
             self.forest.forget(pod)
@@ -289,18 +293,18 @@ class World:
                 self.accounts.place(pod.key, False)
 
     def is_placed(self, pod: Pod) -> bool:
-        """Whether a popped pod, or one that took its name, has a node by now: assumed, or assigned by someone else."""
+        """Whether a popped pod is assumed by now, or any pod of its name is assigned."""
         known = self.pods.get(pod.key)
         return known is not None and (known.node_name != "" or (pod.key in self._assumed and known.uid == pod.uid))
 
     def not_tried(self, pods: Sequence[Pod]) -> list[Pod]:
-        """Those of popped pods that are being deleted, or have a node by now."""
+        """The popped pods that a cycle has to skip, because they are terminating or already have a node."""
         known, assumed = self.pods, self._assumed
         left_out: list[Pod] = []
         for pod in pods:
             key = pod.key
             if known.get(key) is pod and key not in assumed and pod.deletion_timestamp is None:
-                continue  # as it was popped, waiting: the usual case, without a call
+                continue  # the usual case: unchanged since its pop
             if pod.deletion_timestamp is not None or self.is_placed(pod):
                 left_out.append(pod)
         return left_out
@@ -313,7 +317,7 @@ class World:
         return pod.key in self._assumed and self.pods[pod.key].uid == pod.uid
 
     def _move(self, pod: Pod, before: str) -> None:
-        """Count a pod on the node it shows; ``before``: where it counted, '' = nowhere."""
+        """Count a pod on its node. ``before`` is the node where it counted until now, or ``''``."""
         table, node_name = self.table, pod.node_name
         if before == node_name:
             self._on_table(table.replace_pod, pod, node_name)
@@ -346,7 +350,7 @@ class World:
         self._account_node(name)
 
     def touch(self, name: str) -> None:
-        """Room on a node is promised to somebody, or to nobody any more."""
+        """Note that a node's nominations have changed."""
         self.version += 1
         self.table.touch(name)
 
