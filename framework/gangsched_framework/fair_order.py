@@ -139,7 +139,7 @@ class FairOrder:
         return plugin.job_key if self.watch is None else self.watch.watched(plugin.job_key, plugin)
 
     def tenant_of(self, entity: Job) -> str:
-        """A root's tenant holds for its tree."""
+        """The root group's queue applies to the whole tree."""
         return queue_of(entity.source)
 
     def account(self, tenant: str) -> TenantAccount:

@@ -69,7 +69,7 @@ class World:
     """The held-back changes to the node table; None while it is not held."""
     nominator: Nominator = field(init=False)
     on_pod_left: list[Callable[[str], object]] = field(factory=list)
-    """Called with the key of a pod that is deleted from its node, or shows another one."""
+    """Called with the key of a pod that is deleted from its node, or moves to another one."""
     changed_pods: dict[str, bool] | None = None
     """For the host's index of jobs: the keys of the pods that changed since it last looked, and whether each is new.
 
@@ -137,7 +137,7 @@ class World:
         return pod.node_name != "" or pod.key in self._assumed
 
     def regroup(self, key: EntityKey) -> None:
-        """A group came, went, or changed: its pods may count for others now, running ones be of another priority."""
+        """Recount the pods below a group that was added, changed or deleted. Their tenant or priority may differ."""
         if self.changed_pods is not None:
             self.changed_groups[key] = None
         for leaf in self.forest.leaves_below(key):
@@ -187,7 +187,7 @@ class World:
         self.pods[key] = new
         if self.changed_pods is not None:
             self.changed_pods.setdefault(key, False)
-        takes_part = node_name != "" or self._takes_part(new)  # no call for a binding seen
+        takes_part = node_name != "" or self._takes_part(new)  # saves a call for each bound pod
         if takes_part and (old.group_key is not None or new.group_key is not None):
             self.forest.update_pod(old, new)
         assumed = key in self._assumed
