@@ -519,7 +519,7 @@ class Engine:
             return self._with_pods_created(known).explain(known.key)
         if self.core.volcano is not None and known.scheduler_name == VOLCANO:
             self.core.require_closed("explain")
-            from gangsched.why.explain_session import explain_in_session
+            from gangsched.why.explain.session import explain_in_session
 
             return explain_in_session(self.core, known)
         return explain(self.core, known)

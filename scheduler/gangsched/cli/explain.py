@@ -15,8 +15,8 @@ from gangsched.cli.output import print_document, print_text
 from gangsched.cli.views.explain_text import explain_document, explain_text
 from gangsched.cli.views.tree_text import minimum_text, view_tree
 from gangsched.engine.inspection import Inspector
-from gangsched.why.cluster import Cluster
-from gangsched.why.observed import without_unread_volumes
+from gangsched.why.evidence.observed import without_unread_volumes
+from gangsched.why.state.cluster import Cluster
 from gangsched_framework.entity_key import COMPOSITE_POD_GROUP, POD, POD_GROUP, EntityKey
 from gangsched_framework.errors import GangschedError
 

@@ -22,7 +22,7 @@ from gangsched.engine.inspection import Inspector
 from gangsched.engine.model.report import CycleReport
 from gangsched.gc_tuning import calm_collector
 from gangsched.manifests.facts import Facts
-from gangsched.why.caveats import Caveats
+from gangsched.why.evidence.caveats import Caveats
 from gangsched.why.wording import with_caveats
 
 _OUTPUTS = ("table", "wide", "json", "yaml")
@@ -59,9 +59,9 @@ def run(context: click.Context, /, once: bool, output: str, trace: bool, verbose
     rules, width = Caveats(engine).of_pending(), screen_width()
     # Each obstacle comes with a caveat or a dump, and any other run starts faster without the diagnosis.
     if rules or Facts(engine.decoder.context.facts).is_dump:
-        from gangsched.why.cluster import Cluster
-        from gangsched.why.observed import without_unread_volumes
-        from gangsched.why.obstacles import obstacles_of_pending
+        from gangsched.why.evidence.observed import without_unread_volumes
+        from gangsched.why.evidence.obstacles import obstacles_of_pending
+        from gangsched.why.state.cluster import Cluster
 
         rules = (*obstacles_of_pending(engine), *rules)
         if Cluster(engine).lacks_volumes:

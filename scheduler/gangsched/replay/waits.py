@@ -14,8 +14,8 @@ from gangsched.host.names import Name, means, names_of
 from gangsched.replay.player import Player
 from gangsched.traces.annotations import source_of
 from gangsched.traces.times import seconds
-from gangsched.why.cluster import Cluster
 from gangsched.why.diagnosis import diagnose
+from gangsched.why.state.cluster import Cluster
 from gangsched_framework.objects import POD, EntityKey, Group, Pod
 
 BACKOFF = "backoff"

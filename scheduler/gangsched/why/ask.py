@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Container, Hashable, Sequence
+from collections.abc import Container, Hashable, Iterator, Sequence
 from itertools import filterfalse
 
 from attrs import evolve
@@ -13,17 +13,15 @@ from gangsched.host.names import Name, means
 from gangsched.manifests.facts import workload_key
 from gangsched.manifests.groups import VOLCANO_API
 from gangsched.manifests.server import wants_pods
-from gangsched.why.admission import not_admitted, not_listed
-from gangsched.why.assumptions import assuming, assumptions, unknown_coschedulers
-from gangsched.why.cluster import Cluster, Finding
-from gangsched.why.diagnosis import diagnose
-from gangsched.why.forecast import forecast
-from gangsched.why.hypernodes import surprises
-from gangsched.why.jobs import Goal, Job
-from gangsched.why.kueue import Queued
-from gangsched.why.labelled_gangs import too_few_bound
-from gangsched.why.model import Answer, Forecast, Simulator
-from gangsched.why.observed import (
+from gangsched.why.causes import kueue
+from gangsched.why.causes.admission import unlisted_kind
+from gangsched.why.causes.hypernodes import surprises
+from gangsched.why.causes.podless import ended_text, named_without_pods, waiting_without_pods
+from gangsched.why.causes.preemption import why_no_preemption
+from gangsched.why.diagnosis import before_attempt, diagnose
+from gangsched.why.evidence.assumptions import assuming, assumptions, unknown_coschedulers
+from gangsched.why.evidence.labelled_gangs import too_few_bound
+from gangsched.why.evidence.observed import (
     blame_controller,
     disagreement,
     is_observed,
@@ -35,12 +33,14 @@ from gangsched.why.observed import (
     reports,
     unread_usage,
 )
-from gangsched.why.obstacles import obstacles
-from gangsched.why.podless import ended_text, job_of_workload, named_without_pods, waiting_without_pods
-from gangsched.why.preemption import why_no_preemption
-from gangsched.why.proof import Prover, settled
-from gangsched.why.queues import never_admits
-from gangsched.why.remedies import find_pair, find_remedies
+from gangsched.why.evidence.obstacles import obstacles
+from gangsched.why.forecast import forecast
+from gangsched.why.model import Answer, Forecast, Simulator
+from gangsched.why.remedies.proof import Prover, settled
+from gangsched.why.remedies.search import search_remedies
+from gangsched.why.state.cluster import Cluster, Finding
+from gangsched.why.state.jobs import Goal, Job
+from gangsched.why.state.queues import never_admits
 from gangsched.why.wording import counted, listed
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.objects import COMPOSITE_POD_GROUP, POD, POD_GROUP, EntityKey, Pod
@@ -60,9 +60,12 @@ def why(engine: Simulator, text: str | None, namespace: str | None) -> Answer | 
         ambiguous = any(means(text, name, namespace) for job in given.jobs.by_name.values() for name in job.names())
         if not ambiguous and (answer := named_without_pods(given, text, namespace)):
             return answer
-        if not ambiguous and (job_name := job_of_workload(given, text, namespace)):
-            return why(engine, job_name, namespace)
-        raise
+        if ambiguous or (workload := kueue.owners_of_workload(given, text, namespace)) is None:
+            raise
+        name, owners = workload
+        jobs = [job for job in given.jobs.by_name.values() if not job.names().isdisjoint(owners)]
+        if len(owners) == 1 or not jobs:
+            return why(engine, str(owners[0]), namespace)
     return _Question(given, jobs).one_job(name, jobs)
 
 
@@ -111,13 +114,7 @@ class _Question:
             answer = Answer(str(name), "finished", 0, 0, summary=summary)
         else:
             answer = self._undecided(str(name), goal, pods) or self._simulated(str(name), jobs, part, pods)
-        if (
-            answer.forecast is None
-            and answer.cause in ("queue", "gated")
-            and (queued := Queued.of(given, goal.job)).local
-        ):
-            place, blocked = queued.place()
-            answer = evolve(answer, forecast=place, details=(*answer.details, *blocked))
+        answer = kueue.with_place(given, goal.job, answer)
         if answer.forecast is None:
             reason = "the model cannot tell when this cause ends" if answer.cause else "it does not wait"
             answer = evolve(answer, forecast=Forecast(reason=reason))
@@ -132,11 +129,13 @@ class _Question:
         given, cluster = self.given, self.cluster
         if not goal.pending:
             return None
-        if (finding := not_listed(given, goal)) is not None:
-            return _answer(given, goal, finding, name, pods)
+        if kind := unlisted_kind(given, goal):
+            certain = before_attempt(given, goal, "no-scheduler" if kind == "PodGroup" else "quorum")
+            unknown = Finding("unknown", f"{kind} objects could not be listed, so the model cannot place it.")
+            return _answer(given, goal, certain or unknown, name, pods)
         if given.is_partial:
             summary = "the nodes, or the pods of other namespaces, were not read, so the model cannot place it."
-            finding = not_admitted(given, goal) or Finding("unknown", summary)
+            finding = before_attempt(given, goal, "gated") or Finding("unknown", summary)
         elif absent := left_out(given, goal):
             finding = absent
         elif never_created(given, goal.job, goal.pending):
@@ -192,30 +191,47 @@ class _Question:
         waiting = [job for each in named if (job := jobs.by_name.get(each.name)) and jobs.waits(job)]
         if not waiting or (pods and not jobs.pending(pods)):
             answer = _running(cluster, name, named, pods)
-            return evolve(answer, details=(*answer.details, *Queued.of(cluster, named[0]).quota_lines()))
+            return evolve(answer, details=(*answer.details, *kueue.lines_of_running(cluster, named[0])))
         goal = jobs.goal(waiting[0], part)
-        finding, prover = diagnose(cluster, goal), Prover(self.given, cluster.engine, goal)
-        answer = _answer(cluster, goal, finding, name, pods)
-        details = list(answer.details)
-        if len(gangs := [job for job in named if job.pods] or named) > 1:  # an old ReplicaSet leaves an empty group
-            count = sum(bool(job.pods) for job in waiting) or len(waiting)
-            details.append(f"Waiting: {count} of its {len(gangs)} gangs. This answer is for {goal.job.name}.")
-        elif part is not None and goal.job.root not in (None, part):
-            details.append(f"It is scheduled as part of {goal.job.name}.")
-        if goal.job.root is None and jobs.is_stalled(goal.job):
-            details.append("It is no gang, so its bound pods keep their resources while the others wait.")
-        remedies = find_remedies(cluster, finding, prover)
-        if all(remedy.kind == "lower-minimum" for remedy in remedies):  # few jobs can run at a smaller size
-            pair, next_cause = find_pair(finding, prover, part, [remedy.kind for remedy in remedies])
-            remedies, details = (*pair, *remedies), details + next_cause
-        remedies = tuple(evolve(remedy, assumes=self.assumed) for remedy in remedies)
-        start = forecast(self.given, cluster, goal) if finding.needed or finding.cause is None else None
-        if start is not None and start.starts_in_seconds is None:
-            if finding.cause == "pod-too-large":
-                start = evolve(start, reason="it fits no node, whichever jobs end")
-            elif finding.needed and never_admits(cluster, finding.needed, finding.attempt):
-                start = evolve(start, reason="its queue refuses it, whichever jobs end")
-        return evolve(answer, details=tuple(details), remedies=remedies, trials=prover.trials, forecast=start)
+        finding = diagnose(cluster, goal)
+        finding.details += _scope_lines(cluster, goal, named, waiting, part)
+        prover = Prover(self.given, cluster.engine, goal)
+        remedies, next_cause = search_remedies(cluster, finding, prover, part)
+        finding.details += next_cause
+        return evolve(
+            _answer(cluster, goal, finding, name, pods),
+            remedies=tuple(evolve(remedy, assumes=self.assumed) for remedy in remedies),
+            trials=prover.trials,
+            forecast=self._forecast(goal, finding),
+        )
+
+    def _forecast(self, goal: Goal, finding: Finding) -> Forecast | None:
+        """None for a job that is not tried, which the end of other jobs does not help."""
+        if finding.cause is not None and not finding.needed:
+            return None
+        start = forecast(self.given, self.cluster, goal)
+        if start.starts_in_seconds is not None:
+            return start
+        if finding.cause == "pod-too-large":
+            return evolve(start, reason="it fits no node, whichever jobs end")
+        if finding.needed and never_admits(self.cluster, finding.needed, finding.attempt):
+            return evolve(start, reason="its queue refuses it, whichever jobs end")
+        return start
+
+
+def _scope_lines(
+    cluster: Cluster, goal: Goal, named: list[Job], waiting: list[Job], part: EntityKey | None
+) -> Iterator[str]:
+    """How the job that the answer is about relates to what the user has named."""
+    gangs = [job for job in named if job.pods] or named  # an old ReplicaSet leaves an empty group
+    if len(gangs) > 1:
+        count = sum(bool(job.pods) for job in waiting) or len(waiting)
+        noun = "gangs" if goal.job.root else "parts"
+        yield f"Waiting: {count} of its {len(gangs)} {noun}. This answer is for {goal.job.name}."
+    elif part is not None and goal.job.root not in (None, part):
+        yield f"It is scheduled as part of {goal.job.name}."
+    if goal.job.root is None and cluster.jobs.is_stalled(goal.job):
+        yield "It is no gang, so its bound pods keep their resources while the others wait."
 
 
 def groups_with_pods(engine: Simulator) -> set[EntityKey | None]:

@@ -14,9 +14,9 @@ from gangsched.host.owners import belongs_to_node, expansion_key
 from gangsched.host.playback import Playback
 from gangsched.manifests.facts import dig, has_server_uid, items_at, keys_of, text_at, workload_key
 from gangsched.manifests.fields import Raw
-from gangsched.why.cluster import Cluster
-from gangsched.why.jobs import Goal, role_of
 from gangsched.why.model import Forecast
+from gangsched.why.state.cluster import Cluster
+from gangsched.why.state.jobs import Goal, role_of
 from gangsched_framework.durations import FOREVER, SECOND, duration_of, estimate_of
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import Pod

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import islice
 
 from gangsched.config.user_plugins import unused_by_sessions
 from gangsched.engine.inspection import Inspector
 from gangsched.manifests import Loaded
 from gangsched.manifests.facts import has_server_uid
 from gangsched.why.model import Simulator
+from gangsched_framework.framework import Framework
 from gangsched_framework.objects import DEFAULT_QUEUE, QUEUE_NAME, ClusterObject, Node, Pod, PodGroup, Queue
 from gangsched_framework.volcano.tiers import VOLCANO
 
@@ -38,35 +40,52 @@ def unheeded_queues(engine: Simulator, objects: Sequence[ClusterObject]) -> Iter
     """Warnings about Queues and minResources whose waiting pods go to a kube profile that does not enforce them."""
     queues = {obj.name: obj for obj in objects if isinstance(obj, Queue)}
     groups = {obj.key: obj for obj in objects if isinstance(obj, PodGroup)}
-    minimums = {key for key, group in groups.items() if group.min_resources and group.workload is None}
-    if not queues and not minimums:
+    if not queues and not groups:
         return
     frameworks = Inspector(engine.core).profiles
+    waiting = [pod for pod in objects if isinstance(pod, Pod) and not pod.node_name]
+    jobs: list[tuple[str, Pod | PodGroup]] = [
+        (pod.scheduler_name, groups.get(pod.group_key, pod) if pod.group_key else pod)
+        for pod in waiting
+        if pod.scheduler_name in frameworks
+    ]
+    yield from islice(_unheeded_minimums(jobs), 1)
+    for profile, used in _queues_by_profile(jobs, queues).items():
+        yield from _unheeded_fields(profile, frameworks[profile], used)
+
+
+def _unheeded_minimums(jobs: Sequence[tuple[str, Pod | PodGroup]]) -> Iterator[str]:
+    for profile, job in jobs:
+        if isinstance(job, PodGroup) and job.min_resources and job.workload is None:
+            yield f"PodGroup/{job.name}: spec.minResources: is not heeded by the kube profile {profile}"
+
+
+def _queues_by_profile(
+    jobs: Sequence[tuple[str, Pod | PodGroup]], queues: Mapping[str, Queue]
+) -> dict[str, dict[str, Queue]]:
     used: dict[str, dict[str, Queue]] = {}
-    for pod in objects:
-        if isinstance(pod, Pod) and not pod.node_name and pod.scheduler_name in frameworks:
-            job = groups.get(pod.group_key, pod) if pod.group_key else pod
-            if pod.group_key in minimums:
-                minimums.clear()
-                yield f"PodGroup/{job.name}: spec.minResources: is not heeded by the kube profile {pod.scheduler_name}"
-            # An ordinary pod of the default scheduler is not meant for Volcano's default queue.
-            name = job.annotations.get(QUEUE_NAME) or (DEFAULT_QUEUE if pod.scheduler_name == "volcano" else "")
-            if name in queues:
-                used.setdefault(pod.scheduler_name, {})[name] = queues[name]
-    for profile, own in used.items():
-        order = frameworks[profile].fair_order
-        if order is None:
-            more = f" ({len(own) - 1} more)" if len(own) > 1 else ""
-            cause = f"profile {profile} has no fair sharing; enable Proportion at queueSort"
-            yield f"Queue/{next(iter(own))}: is not heeded, as {cause}{more}"
-            continue
-        enabled = {plugin.name for plugin in order.plugins}
-        if len({queue.weight for queue in own.values()}) > 1 and enabled.isdisjoint(_READ_WEIGHT):
-            yield f"Queue/{next(iter(own))}: spec.weight: is not heeded, as profile {profile} lacks Proportion"
-        for field, plugins in _READ_BY.items():
-            first = next((name for name, queue in own.items() if getattr(queue, field)), None)
-            if first and enabled.isdisjoint(plugins):
-                yield f"Queue/{first}: spec.{field}: is not heeded, as profile {profile} lacks {' or '.join(plugins)}"
+    for profile, job in jobs:
+        # An ordinary pod of the default scheduler is not meant for Volcano's default queue.
+        name = job.annotations.get(QUEUE_NAME) or (DEFAULT_QUEUE if profile == VOLCANO else "")
+        if name in queues:
+            used.setdefault(profile, {})[name] = queues[name]
+    return used
+
+
+def _unheeded_fields(profile: str, framework: Framework, queues: Mapping[str, Queue]) -> Iterator[str]:
+    first = next(iter(queues))
+    if framework.fair_order is None:
+        more = f" ({len(queues) - 1} more)" if len(queues) > 1 else ""
+        cause = f"profile {profile} has no fair sharing; enable Proportion at queueSort"
+        yield f"Queue/{first}: is not heeded, as {cause}{more}"
+        return
+    enabled = {plugin.name for plugin in framework.fair_order.plugins}
+    if len({queue.weight for queue in queues.values()}) > 1 and enabled.isdisjoint(_READ_WEIGHT):
+        yield f"Queue/{first}: spec.weight: is not heeded, as profile {profile} lacks Proportion"
+    for field, plugins in _READ_BY.items():
+        setter = next((name for name, queue in queues.items() if getattr(queue, field)), None)
+        if setter and enabled.isdisjoint(plugins):
+            yield f"Queue/{setter}: spec.{field}: is not heeded, as profile {profile} lacks {' or '.join(plugins)}"
 
 
 def unheeded_by_volcano(engine: Simulator, objects: Sequence[ClusterObject]) -> Iterator[str]:

@@ -10,11 +10,11 @@ from gangsched.api import Engine
 from gangsched.documents.columns import fitted_columns
 from gangsched.host.jobs import PARTLY_RUNNING, RUNNING, WAITING, state_of
 from gangsched.why.ask import waiting_jobs
-from gangsched.why.cluster import Cluster
-from gangsched.why.jobs import Job, Jobs
+from gangsched.why.causes.podless import waiting_without_pods
 from gangsched.why.model import Answer
-from gangsched.why.nodes import shapes_of
-from gangsched.why.podless import waiting_without_pods
+from gangsched.why.state.cluster import Cluster
+from gangsched.why.state.jobs import Job, Jobs
+from gangsched.why.state.nodes import shapes_of
 from gangsched.why.wording import counted, listed
 from gangsched_framework.objects import EntityKey, Pod
 

@@ -8,9 +8,9 @@ from itertools import product
 from attrs import evolve
 
 from gangsched.config import default_config
-from gangsched.why.cluster import Cluster, Finding
 from gangsched.why.model import Change, ConfigEdit, Remedy
-from gangsched.why.proof import Prover
+from gangsched.why.remedies.proof import Prover
+from gangsched.why.state.cluster import Cluster, Finding
 from gangsched_framework.objects import Pod
 from gangsched_framework.profile import PluginRef
 from gangsched_framework.volcano.tiers import VolcanoConfig

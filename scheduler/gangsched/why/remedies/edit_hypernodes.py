@@ -7,10 +7,10 @@ from typing import Any
 
 from attrs import asdict, evolve
 
-from gangsched.why.cluster import Cluster, Finding
-from gangsched.why.hypernodes import volcano_group
+from gangsched.why.causes.hypernodes import volcano_group
 from gangsched.why.model import Change, Remedy
-from gangsched.why.proof import Prover
+from gangsched.why.remedies.proof import Prover
+from gangsched.why.state.cluster import Cluster, Finding
 from gangsched_framework.hypernodes import HyperNode, NetworkTopology, SubGroupPolicy
 from gangsched_framework.objects import Group, Node
 from gangsched_framework.pod_spec import LabelSelector

@@ -14,16 +14,16 @@ from gangsched.host.owners import belongs_to_node
 from gangsched.manifests.facts import ORDERED, has_server_uid, workload_key
 from gangsched.manifests.groups import COSCHEDULING_API, VOLCANO_API
 from gangsched.manifests.marks import missing_for
-from gangsched.why.cluster import Cluster, Finding
 from gangsched.why.documents import fields_of, quantity
-from gangsched.why.edits import json_patch, written_min_resources
-from gangsched.why.jobs import role_of
 from gangsched.why.model import Change, Remedy, WorkloadEdit
-from gangsched.why.nodes import Exclusion
-from gangsched.why.proof import Prover
-from gangsched.why.queues import overstated
-from gangsched.why.reasons import RULES
-from gangsched.why.taints import may_be_tolerated
+from gangsched.why.remedies.edits import json_patch, written_min_resources
+from gangsched.why.remedies.proof import Prover
+from gangsched.why.state.cluster import Cluster, Finding
+from gangsched.why.state.jobs import role_of
+from gangsched.why.state.nodes import Exclusion
+from gangsched.why.state.queues import overstated
+from gangsched.why.state.reasons import RULES
+from gangsched.why.state.taints import may_be_tolerated
 from gangsched.why.wording import amount, counted, listed, per_unit
 from gangsched_framework.objects import (
     KUBE_GROUP_API,

@@ -10,14 +10,14 @@ from math import ceil
 import numpy as np
 from attrs import evolve
 
-from gangsched.why.cluster import Cluster, Finding
-from gangsched.why.daemons import daemons_for, on_nodes
 from gangsched.why.documents import amounts_of
 from gangsched.why.model import Change, Remedy
-from gangsched.why.nodes import CORDON, Exclusion, requests_of, shapes_of, total_of
-from gangsched.why.proof import Prover
 from gangsched.why.remedies.edit_hypernodes import joining
-from gangsched.why.taints import CONTROL_ROLES, as_worker, is_passing, runs_control_plane
+from gangsched.why.remedies.proof import Prover
+from gangsched.why.state.cluster import Cluster, Finding
+from gangsched.why.state.daemons import daemons_for, on_nodes
+from gangsched.why.state.nodes import CORDON, Exclusion, requests_of, shapes_of, total_of
+from gangsched.why.state.taints import CONTROL_ROLES, as_worker, is_passing, runs_control_plane
 from gangsched.why.wording import amount, counted, listed, per_unit
 from gangsched_framework.objects import Node, Pod
 from gangsched_framework.pod_requests import resources_from_amounts

@@ -10,12 +10,12 @@ from typing import Any
 
 from attrs import evolve
 
-from gangsched.why.cluster import Cluster, Finding
 from gangsched.why.documents import quantity
 from gangsched.why.model import Change, Remedy
-from gangsched.why.nodes import total_of
-from gangsched.why.proof import Prover
-from gangsched.why.queues import borrowers, capability_of, exceeded, lineage, own_limit
+from gangsched.why.remedies.proof import Prover
+from gangsched.why.state.cluster import Cluster, Finding
+from gangsched.why.state.nodes import total_of
+from gangsched.why.state.queues import borrowers, capability_of, exceeded, lineage, own_limit
 from gangsched.why.wording import amount, in_bytes, per_unit
 from gangsched_framework.objects import DEFAULT_QUEUE, Queue
 from gangsched_framework.policies import NODE_GROUP, NodeGroupAffinity

@@ -6,10 +6,10 @@ from collections.abc import Iterator
 
 from attrs import evolve
 
-from gangsched.why.cluster import Cluster, Finding
 from gangsched.why.documents import quantity
 from gangsched.why.model import Change, Remedy
-from gangsched.why.proof import Prover
+from gangsched.why.remedies.proof import Prover
+from gangsched.why.state.cluster import Cluster, Finding
 from gangsched.why.wording import quota_amount
 from gangsched_framework.objects import Pod
 from gangsched_framework.resource_quota import covers, quota_usage

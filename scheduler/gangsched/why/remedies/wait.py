@@ -10,13 +10,13 @@ import numpy as np
 from attrs import evolve
 
 from gangsched.manifests.facts import workload_key
-from gangsched.why.cluster import Cluster, Finding
 from gangsched.why.forecast import never_ends
-from gangsched.why.jobs import Job, size_of
 from gangsched.why.model import Change, Remedy
-from gangsched.why.nodes import requests_of
-from gangsched.why.proof import Prover, first_true
-from gangsched.why.queues import admitted_ahead
+from gangsched.why.remedies.proof import Prover, first_true
+from gangsched.why.state.cluster import Cluster, Finding
+from gangsched.why.state.jobs import Job, size_of
+from gangsched.why.state.nodes import requests_of
+from gangsched.why.state.queues import admitted_ahead
 from gangsched.why.wording import listed
 from gangsched_framework.objects import ClusterObject, Pod
 from gangsched_framework.resource_quota import covers

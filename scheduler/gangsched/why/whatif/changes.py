@@ -16,11 +16,11 @@ from gangsched.host.owners import belongs_to_node
 from gangsched.host.victims import has_controller
 from gangsched.manifests import read_files
 from gangsched.traces.nodes import named_nodes
-from gangsched.why.cluster import Cluster
-from gangsched.why.daemons import daemons_for, on_nodes
 from gangsched.why.documents import amounts_of
 from gangsched.why.remedies.edit_hypernodes import joining
 from gangsched.why.remedies.edit_nodes import MAX_NEW_NODES, copies_of
+from gangsched.why.state.cluster import Cluster
+from gangsched.why.state.daemons import daemons_for, on_nodes
 from gangsched_framework.errors import GangschedError, did_you_mean
 from gangsched_framework.objects import ClusterObject, Node, Pod, PodStatus
 

@@ -11,9 +11,9 @@ from gangsched.api import Engine
 from gangsched.documents.columns import fitted_columns
 from gangsched.host.owners import belongs_to_node
 from gangsched.why.ask import groups_with_pods, waiting_jobs
-from gangsched.why.cluster import Cluster
-from gangsched.why.jobs import Job
 from gangsched.why.model import Answer
+from gangsched.why.state.cluster import Cluster
+from gangsched.why.state.jobs import Job
 from gangsched.why.wording import listed
 
 _EFFECTS = {

@@ -14,12 +14,12 @@ from gangsched.api import Engine
 from gangsched.manifests import read_files
 from gangsched.manifests.lists import flattened, list_item
 from gangsched.manifests.sources import STDIN, open_sources
-from gangsched.why.caveats import Caveats
-from gangsched.why.cluster import Cluster
 from gangsched.why.diagnosis import diagnose
+from gangsched.why.evidence.caveats import Caveats
 from gangsched.why.model import Change
-from gangsched.why.nodes import Nodes, shapes_of
-from gangsched.why.proof import first_true, settled
+from gangsched.why.remedies.proof import first_true, settled
+from gangsched.why.state.cluster import Cluster
+from gangsched.why.state.nodes import Nodes, shapes_of
 from gangsched.why.wording import counted
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.objects import ClusterObject, Pod

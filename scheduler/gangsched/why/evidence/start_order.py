@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from gangsched.manifests.facts import dig, items_at, text_at
 from gangsched.manifests.fields import Raw
-from gangsched.why.jobs import Job, Jobs, role_of
+from gangsched.why.state.jobs import Job, Jobs, role_of
 from gangsched.why.wording import listed
 
 

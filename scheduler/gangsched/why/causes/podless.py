@@ -6,17 +6,17 @@ from collections.abc import Iterator
 
 from attrs import evolve
 
-from gangsched.host.names import Name, means
-from gangsched.manifests.facts import dig, keys_of, text_at
+from gangsched.host.names import means
+from gangsched.manifests.facts import dig, keys_of
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.kinds import WORKLOAD_KINDS
-from gangsched.manifests.marks import KUEUE_QUEUE, missing_for
-from gangsched.manifests.server import final_status, runs_elsewhere, wants_pods
+from gangsched.manifests.server import final_status, wants_pods
 from gangsched.manifests.uncreated import is_suspended
-from gangsched.why.cluster import Cluster
-from gangsched.why.creation import SUSPENDED_TEXT
-from gangsched.why.kueue import Queued, is_held
+from gangsched.why.causes import kueue
+from gangsched.why.causes.suspension import SUSPENDED_TEXT
 from gangsched.why.model import Answer, Forecast
+from gangsched.why.state.cluster import Cluster
+from gangsched.why.state.jobs import name_of_key
 
 
 def ended_text(manifest: Raw) -> str:
@@ -29,13 +29,13 @@ def ended_text(manifest: Raw) -> str:
 
 
 def named_without_pods(given: Cluster, text: str, namespace: str | None) -> Answer | None:
-    answers = (_answer(given, key, alone=True) for key in _keys(given) if means(text, _name(key), namespace))
+    answers = (_answer(given, key, alone=True) for key in _keys(given) if means(text, name_of_key(key), namespace))
     return next(filter(None, answers), None) or _ended(given, text, namespace)
 
 
 def waiting_without_pods(given: Cluster, namespace: str | None) -> Iterator[Answer]:
     """A workload that another one owns is left to its owner."""
-    keys = [key for key in _keys(given) if namespace in (None, _name(key).namespace)]
+    keys = [key for key in _keys(given) if namespace in (None, name_of_key(key).namespace)]
     objects = (obj for job in given.jobs.by_name.values() for obj in (*job.pods, *job.groups))
     known = {key for obj in objects for key in keys_of(obj)} if keys else set()
     for key in keys:
@@ -46,10 +46,10 @@ def waiting_without_pods(given: Cluster, namespace: str | None) -> Iterator[Answ
 
 
 def _ended(given: Cluster, text: str, namespace: str | None) -> Answer | None:
-    key = next((key for key in given.facts.ended if means(text, _name(key), namespace)), None)
+    key = next((key for key in given.facts.ended if means(text, name_of_key(key), namespace)), None)
     if key is None:
         return None
-    answer = Answer(str(_name(key)), "finished", 0, int(key.startswith("Pod/")), summary=given.facts.ended[key])
+    answer = Answer(str(name_of_key(key)), "finished", 0, int(key.startswith("Pod/")), summary=given.facts.ended[key])
     if (manifest := given.manifest(key)) is not None and wants_pods(manifest):
         summary = "its pods have ended, but it has not. Its controller may back off before it creates new ones."
         answer = evolve(answer, state="unknown", cause="unknown", summary=summary)
@@ -60,16 +60,6 @@ def _ended(given: Cluster, text: str, namespace: str | None) -> Answer | None:
     )
 
 
-def job_of_workload(given: Cluster, text: str, namespace: str | None) -> str | None:
-    """The name of the job behind the Workload of Kueue that ``text`` means."""
-    for key in given.facts.keys("Workload"):
-        job = _name(key.removeprefix("Workload/"))
-        name = Name("workload", job.namespace, text_at(given.facts.manifest(key), "metadata", "name"))
-        if name != job and means(text, name, namespace):
-            return str(job)
-    return None
-
-
 def _keys(given: Cluster) -> dict[str, None]:
     applied = (key.removeprefix("Volcano") for key in given.engine.api_server.workloads.applied)
     dumped = (key for kind in sorted({kind for _, kind in WORKLOAD_KINDS}) for key in given.facts.keys(kind))
@@ -77,33 +67,15 @@ def _keys(given: Cluster) -> dict[str, None]:
     return dict.fromkeys((*given.engine.decoder.context.skipped_workloads, *applied, *dumped, *queued))
 
 
-def _name(key: str) -> Name:
-    kind, *rest = key.split("/", 2)
-    return Name(kind.lower(), *rest)
-
-
 def _answer(given: Cluster, key: str, *, alone: bool) -> Answer | None:
     """``alone``: also find its place in Kueue's queue, which is too slow for every job of a list."""
-    name, skipped = _name(key), given.engine.decoder.context.skipped_workloads.get(key)
+    name, skipped = name_of_key(key), given.engine.decoder.context.skipped_workloads.get(key)
     answer = Answer(str(name), "waiting", 0, 0, forecast=Forecast(reason="it has no pods"))
-    manifest, queued = given.manifest(key) or {}, Queued(given, [key])
+    manifest = given.manifest(key) or {}
     if not wants_pods(manifest):
         return evolve(answer, state="finished", summary=ended_text(manifest))
-    if is_held(queued.workload):
-        place, blocked = queued.place() if alone else (None, [])
-        return evolve(
-            answer,
-            cause="queue",
-            summary=queued.suspension_text(),
-            details=(*filter(None, [queued.obstacle()]), *queued.quota_lines(), *blocked),
-            observed=True,
-            reported=tuple(queued.conditions()),
-            not_modelled=(missing_for(KUEUE_QUEUE).partition(", so ")[0],),
-            forecast=place,
-        )
-    if runs_elsewhere(manifest) and not is_suspended(manifest):
-        summary = "MultiKueue runs it in another cluster (managedBy), so ask there."
-        return evolve(answer, state="unknown", cause="unknown", summary=summary, reported=tuple(queued.conditions()))
+    if (of_kueue := kueue.without_pods(given, key, answer, alone=alone)) is not None:
+        return of_kueue
     if skipped is not None:
         summary = "its pods are not in the input, so the model cannot judge it."
         said = tuple(f"{name.kind}/{name.name}: {each}" for each in given.facts.reports(key))

@@ -13,9 +13,9 @@ from gangsched.manifests.marks import missing_for
 from gangsched.manifests.server import is_from_server
 from gangsched.manifests.uncreated import reports_pods
 from gangsched.manifests.unsupported import consequence
+from gangsched.why.evidence.start_order import late_roles
 from gangsched.why.input_notes import unheeded_groups, unheeded_queues
 from gangsched.why.model import Simulator
-from gangsched.why.start_order import late_roles
 from gangsched.why.wording import listed
 from gangsched_framework.hypernodes import TOPOLOGY_MODE, TOPOLOGY_TIER
 from gangsched_framework.objects import DEFAULT_QUEUE, DEFAULT_SCHEDULER, QUEUE_NAME, Group, Pod

@@ -9,11 +9,11 @@ from typing import TypeVar
 from attrs import evolve
 
 from gangsched.host.owners import belongs_to_node
-from gangsched.why.cluster import Cluster
-from gangsched.why.jobs import Goal, role_of
 from gangsched.why.model import Change, Remedy, Simulator
-from gangsched.why.nodes import requests_of
-from gangsched.why.rewriting import as_written
+from gangsched.why.remedies.rewriting import as_written
+from gangsched.why.state.cluster import Cluster
+from gangsched.why.state.jobs import Goal, role_of
+from gangsched.why.state.nodes import requests_of
 from gangsched_framework.objects import Pod
 
 S = TypeVar("S", bound=Simulator)

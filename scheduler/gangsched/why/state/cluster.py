@@ -12,11 +12,11 @@ from gangsched.engine.inspection import Inspector
 from gangsched.engine.volcano.tasks import is_preemptable
 from gangsched.host.owners import belongs_to_node
 from gangsched.manifests.facts import Facts, has_server_uid
-from gangsched.why.attempt import Attempt, of_cycle, of_session
-from gangsched.why.caveats import Caveats
-from gangsched.why.jobs import Goal, Job, Jobs
+from gangsched.why.evidence.caveats import Caveats
 from gangsched.why.model import Cause, Simulator
-from gangsched.why.nodes import Exclusion, Nodes
+from gangsched.why.state.attempt import Attempt, of_cycle, of_session
+from gangsched.why.state.jobs import Goal, Job, Jobs
+from gangsched.why.state.nodes import Exclusion, Nodes
 from gangsched_framework.accounting.shares import QueueShare
 from gangsched_framework.durations import SECOND
 from gangsched_framework.job_rules import queue_of
@@ -42,7 +42,8 @@ class Finding:
     """A diagnosis, with what the search for remedies starts from. ``cause`` is None if the job could start now.
 
     ``needed`` are the pods that must be bound, and ``left`` those of them that do not fit. ``group`` is the group that
-    failed. ``domain`` holds the nodes of the best topology domain.
+    failed. ``domain`` holds the nodes of the best topology domain. ``row`` names the row of ``why.table`` that has the
+    remedies, if that is not the row of the cause.
     """
 
     cause: Cause | None
@@ -54,6 +55,7 @@ class Finding:
     attempt: Attempt = field(factory=Attempt)
     exclusions: list[Exclusion] = field(factory=list)
     domain: list[int] | None = None
+    row: str = ""
 
 
 @define

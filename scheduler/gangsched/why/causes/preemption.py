@@ -6,8 +6,8 @@ from collections import Counter
 from collections.abc import Collection, Iterator
 
 from gangsched.engine.volcano.actions.eviction import NO_VICTIMS
-from gangsched.why.cluster import Cluster, Finding
-from gangsched.why.jobs import Goal
+from gangsched.why.state.cluster import Cluster, Finding
+from gangsched.why.state.jobs import Goal
 from gangsched.why.wording import counted, listed
 from gangsched_framework.objects import Pod
 from gangsched_framework.volcano import Diagnosis

@@ -10,7 +10,7 @@ from attrs import define, field
 from gangsched.engine.kube.evaluate import Evaluation
 from gangsched.engine.kube.reconcile import TreeError
 from gangsched.engine.model.results import GroupResult, PodOutcome
-from gangsched.why.jobs import Goal
+from gangsched.why.state.jobs import Goal
 from gangsched_framework.objects import EntityKey, Pod
 from gangsched_framework.status import Code, GroupedRefusals
 from gangsched_framework.volcano import Diagnosis, Limit

@@ -6,8 +6,8 @@ from typing import NamedTuple
 
 from gangsched.manifests.facts import has_server_uid
 from gangsched.manifests.observations import KUEUE_API
-from gangsched.why.cluster import Cluster
-from gangsched.why.jobs import Job
+from gangsched.why.state.cluster import Cluster
+from gangsched.why.state.jobs import Job
 from gangsched.why.wording import counted
 from gangsched_framework.objects import Pod
 

@@ -7,7 +7,7 @@ from gangsched.engine.scheduler import Scheduler
 from gangsched.engine.volcano.cache import job_key
 from gangsched.engine.volcano.search import Search, node_refusal
 from gangsched.why.explain import Explanation, NodeExplanation, PluginScore
-from gangsched.why.explain_hypernodes import allowed_nodes
+from gangsched.why.explain.hypernodes import allowed_nodes
 from gangsched.why.waiting import Waiting
 from gangsched_framework.accounting.vectors import plus
 from gangsched_framework.objects import Pod

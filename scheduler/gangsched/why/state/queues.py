@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from difflib import get_close_matches
 
-from gangsched.why.attempt import Attempt
-from gangsched.why.cluster import Cluster
-from gangsched.why.jobs import Goal, Job, role_of
-from gangsched.why.nodes import total_of
+from gangsched.why.state.attempt import Attempt
+from gangsched.why.state.cluster import Cluster
+from gangsched.why.state.jobs import Goal, Job, role_of
+from gangsched.why.state.nodes import total_of
 from gangsched.why.wording import amount, listed, number, per_unit
 from gangsched_framework.fair_order import queue_refusal
 from gangsched_framework.objects import DEFAULT_QUEUE, Pod, Queue

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-from gangsched.why.cluster import Cluster, Finding, was_refused
-from gangsched.why.creation import not_created
-from gangsched.why.jobs import Goal, Jobs, is_ungated
-from gangsched.why.nodes import requests_of
+from gangsched.why.state.cluster import Cluster, Finding, was_refused
+from gangsched.why.state.jobs import Goal, is_ungated
+from gangsched.why.state.nodes import requests_of
 from gangsched.why.waiting import end_of_climb, waiting
 from gangsched.why.wording import counted, listed
 from gangsched_framework.claims.of_pod import volume_claims
@@ -14,37 +13,23 @@ from gangsched_framework.resources import PODS
 from gangsched_framework.volcano.tiers import VOLCANO
 
 
-def not_admitted(cluster: Cluster, goal: Goal) -> Finding | None:
-    return (
-        not_created(cluster, goal)
-        or _no_scheduler(cluster, goal)
-        or _no_action(cluster, goal)
-        or _broken(cluster, goal)
-        or _quorum(cluster.jobs, goal)
-        or _gated(cluster, goal)
-    )
-
-
-def not_listed(cluster: Cluster, goal: Goal) -> Finding | None:
+def unlisted_kind(cluster: Cluster, goal: Goal) -> str:
     """A group or a claim that the user may not list looks missing to the model, although it may well exist."""
     if not cluster.facts.unread:
-        return None
+        return ""
     root, ungated = goal.job.root, list(filter(is_ungated, goal.pending))
     has_volumes, has_devices = any(map(volume_claims, ungated)), any(pod.spec.resource_claims for pod in ungated)
     needs = {"PodGroup": root is not None and cluster.jobs.forest.group(root) is None}
     needs |= dict.fromkeys(("PersistentVolumeClaim", "PersistentVolume"), has_volumes)
     needs |= dict.fromkeys(("ResourceClaim", "ResourceSlice", "DeviceClass"), has_devices)
-    kind = next(filter(needs.get, cluster.facts.unread.values()), None)
-    if kind is None:
-        return None
-    unknown = Finding("unknown", f"{kind} objects could not be listed, so the model cannot place it.")
-    certain = not_created(cluster, goal) or _no_scheduler(cluster, goal)
-    if not needs["PodGroup"]:
-        certain = certain or _broken(cluster, goal) or _quorum(cluster.jobs, goal)
-    return certain or unknown
+    return next(filter(needs.get, cluster.facts.unread.values()), "")
 
 
-def _no_scheduler(cluster: Cluster, goal: Goal) -> Finding | None:
+def no_scheduler(cluster: Cluster, goal: Goal) -> Finding | None:
+    return _no_profile(cluster, goal) or _no_action(cluster, goal)
+
+
+def _no_profile(cluster: Cluster, goal: Goal) -> Finding | None:
     served = dict.fromkeys((*cluster.view.profiles, VOLCANO))
     pods = [pod for pod in goal.pending if pod.scheduler_name not in served]
     if not pods or (goal.group and not cluster.jobs.missing(goal.group, lambda pod: pod.scheduler_name in served)):
@@ -73,7 +58,7 @@ def _no_action(cluster: Cluster, goal: Goal) -> Finding | None:
     return Finding("no-scheduler", summary, [f"Add {action} to the actions of the configuration."])
 
 
-def _broken(cluster: Cluster, goal: Goal) -> Finding | None:
+def broken_group(cluster: Cluster, goal: Goal) -> Finding | None:
     root, jobs = goal.job.root, cluster.jobs
     if root is None:
         return None
@@ -96,7 +81,9 @@ def _broken(cluster: Cluster, goal: Goal) -> Finding | None:
     return Finding("invalid", reason if reason.endswith("?") else f"{reason}.", [fix])
 
 
-def _quorum(jobs: Jobs, goal: Goal) -> Finding | None:
+def below_quorum(cluster: Cluster, goal: Goal) -> Finding | None:
+    jobs = cluster.jobs
+
     def missing(key: EntityKey) -> int:
         return jobs.missing(key, lambda _: True)
 
@@ -125,7 +112,7 @@ def _quorum(jobs: Jobs, goal: Goal) -> Finding | None:
     return Finding("quorum", summary, details, group=key)
 
 
-def _gated(cluster: Cluster, goal: Goal) -> Finding | None:
+def gated(cluster: Cluster, goal: Goal) -> Finding | None:
     pods = [pod for pod in goal.pending if pod.scheduling_gates]
     state = cluster.state_of(cluster.entity_of(goal))
     held = state is not None and bool(state.gated_by)

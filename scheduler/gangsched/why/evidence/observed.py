@@ -8,11 +8,11 @@ from attrs import evolve
 
 from gangsched.engine.kube.placement_algorithm import GROUP_UNSCHEDULABLE
 from gangsched.manifests.facts import ORDERED, dig, has_server_uid, key_of, keys_of, text_at, workload_key
-from gangsched.why.cluster import Cluster, Finding, was_refused
-from gangsched.why.jobs import Goal, Job
-from gangsched.why.kueue import Queued
+from gangsched.why.evidence.kueue import Queued
 from gangsched.why.model import Cause
-from gangsched.why.proof import S
+from gangsched.why.remedies.proof import S
+from gangsched.why.state.cluster import Cluster, Finding, was_refused
+from gangsched.why.state.jobs import Goal, Job
 from gangsched.why.wording import amount, counted, listed, number, per_unit
 from gangsched_framework.claims.of_pod import volume_claims
 from gangsched_framework.objects import DEFAULT_QUEUE, Group, Pod

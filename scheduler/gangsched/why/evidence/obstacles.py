@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from gangsched.manifests.facts import workload_key
-from gangsched.why.cluster import Cluster
-from gangsched.why.edits import templates_in
-from gangsched.why.jobs import Job
-from gangsched.why.kueue import Queued
-from gangsched.why.labelled_gangs import too_few_pods
+from gangsched.why.evidence.kueue import Queued
+from gangsched.why.evidence.labelled_gangs import too_few_pods
+from gangsched.why.evidence.observed import is_observed, never_created
+from gangsched.why.evidence.start_order import deadlock
 from gangsched.why.model import Simulator
-from gangsched.why.nodes import requests_of
-from gangsched.why.observed import is_observed, never_created
-from gangsched.why.start_order import deadlock
+from gangsched.why.remedies.edits import templates_in
+from gangsched.why.state.cluster import Cluster
+from gangsched.why.state.jobs import Job
+from gangsched.why.state.nodes import requests_of
 from gangsched.why.wording import listed
 
 

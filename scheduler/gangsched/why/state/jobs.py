@@ -202,6 +202,12 @@ class Jobs:
         )
 
 
+def name_of_key(key: str) -> Name:
+    """The name of the object that ``Facts`` calls ``Kind/namespace/name``."""
+    kind, *rest = key.split("/", 2)
+    return Name(kind.lower(), *rest)
+
+
 def role_of(pod: Pod) -> str:
     """The pod's task or replica type, such as ``worker``; '' if it has none."""
     if (index := pod.labels.get("leaderworkerset.sigs.k8s.io/worker-index")) is not None:

@@ -6,9 +6,9 @@ from collections.abc import Iterator
 
 import numpy as np
 
-from gangsched.why.attempt import Attempt
-from gangsched.why.cluster import Cluster, Finding
-from gangsched.why.jobs import Goal, is_ungated
+from gangsched.why.state.attempt import Attempt
+from gangsched.why.state.cluster import Cluster, Finding
+from gangsched.why.state.jobs import Goal, is_ungated
 from gangsched.why.wording import counted, listed
 from gangsched_framework.hypernodes import SubGroupPolicy
 from gangsched_framework.objects import Group, Pod

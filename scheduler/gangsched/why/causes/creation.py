@@ -1,51 +1,51 @@
-"""The causes that keep a job's pods from being created: a quota, a LimitRange, suspension, order, or enqueue."""
+"""The causes that keep a job's pods from being created: a quota, a LimitRange, order, or enqueue."""
 
 from __future__ import annotations
 
 from collections import Counter
 
+from gangsched.host.admission import Obstacle
 from gangsched.manifests.facts import text_at, workload_key
-from gangsched.manifests.observations import KUEUE_API
-from gangsched.manifests.uncreated import is_suspended
-from gangsched.why.attempt import of_session
-from gangsched.why.cluster import Cluster, Finding
-from gangsched.why.jobs import Goal
-from gangsched.why.kueue import Queued
-from gangsched.why.observed import blame_controller
-from gangsched.why.queues import budget_holders
+from gangsched.why.evidence.observed import blame_controller
+from gangsched.why.state.attempt import of_session
+from gangsched.why.state.cluster import Cluster, Finding
+from gangsched.why.state.jobs import Goal
+from gangsched.why.state.queues import budget_holders
 from gangsched.why.wording import counted, listed, quota_number
 from gangsched_framework.objects import Pod, ResourceQuota
 from gangsched_framework.resource_quota import covers, quota_usage
 
-SUSPENDED_TEXT = "it is suspended (suspend: true), so it has no pods."
-
 
 def not_created(cluster: Cluster, goal: Goal) -> Finding | None:
-    if not goal.job.pods and any(is_suspended(cluster.manifest(workload_key(g)) or {}) for g in goal.job.groups):
-        return Finding("gated", SUSPENDED_TEXT)
-    return _held(cluster, goal) or _gated_by_kueue(cluster, goal) or _not_enqueued(cluster, goal)
+    return _held(cluster, goal) or _not_enqueued(cluster, goal)
+
+
+def holding(cluster: Cluster, goal: Goal) -> Obstacle | None:
+    """What holds the job's pods. None if the pods that exist are enough to be tried: then their cause comes first."""
+    held = [pod for pod in goal.pending if pod.key in cluster.held]
+    if not held:
+        return None
+    if goal.group:
+        too_few = cluster.jobs.missing(goal.group, lambda pod: pod.key not in cluster.held) > 0
+    else:
+        too_few = held == goal.pending
+    return cluster.rules.obstacle(held[0]) if too_few else None
 
 
 def _held(cluster: Cluster, goal: Goal) -> Finding | None:
-    """None if the pods that exist are enough to be tried: then their own cause comes first."""
-    jobs, held = cluster.jobs, [pod for pod in goal.pending if pod.key in cluster.held]
-    if not held:
+    obstacle = holding(cluster, goal)
+    if obstacle is None or obstacle.kind == "enqueue":
         return None
-    short = jobs.missing(goal.group, lambda pod: pod.key not in cluster.held) if goal.group else held == goal.pending
-    obstacle = cluster.rules.obstacle(held[0])
-    if not short or obstacle is None or obstacle.kind == "enqueue":
-        return None
-    if obstacle.kind == "suspended":
-        if (queued := Queued.of(cluster, goal.job)).local:
-            return Finding("queue", queued.suspension_text(), queued.quota_lines())
-        return Finding("gated", SUSPENDED_TEXT)
+    jobs = cluster.jobs
+    held = [pod for pod in goal.pending if pod.key in cluster.held]
     if obstacle.kind == "refused":
         return blame_controller(cluster, goal)
     if obstacle.kind == "ordered":
         summary = f"its gang never forms: {obstacle.text}, and that pod waits for the rest."
         return Finding("quorum", summary if goal.group else f"{obstacle.text}.", left=held)
     if obstacle.quota is None:
-        return Finding("invalid", f"the API server refuses {counted(len(held), 'pod')}: {obstacle.text}.")
+        summary = f"the API server refuses {counted(len(held), 'pod')}: {obstacle.text}."
+        return Finding("invalid", summary, left=held)
     needed = (jobs.needed(goal.group) if goal.group else []) or goal.pending
     return _over_quota(cluster, goal, needed, obstacle.quota, obstacle.resource)
 
@@ -67,16 +67,6 @@ def _over_quota(cluster: Cluster, goal: Goal, needed: list[Pod], quota: Resource
     if text_at(cluster.manifest(workload_key(needed[0])), "apiVersion").startswith("batch.volcano.sh/"):
         details.append("Volcano's controller may terminate a Job whose pods are refused, instead of letting it wait.")
     return Finding("quota", summary, details, goal.group, needed)
-
-
-def _gated_by_kueue(cluster: Cluster, goal: Goal) -> Finding | None:
-    gates = sorted({gate for pod in goal.pending for gate in pod.scheduling_gates if gate.startswith(KUEUE_API)})
-    if not gates:
-        return None
-    queued, summary = Queued.of(cluster, goal.job), f"Kueue holds it with the scheduling gate {listed(gates)}"
-    if queued.is_admitted:
-        return Finding("gated", f"{summary}, although it has admitted the job. See the log of Kueue's controller.")
-    return Finding("gated", f"{summary}, and removes that when it admits the job.", queued.quota_lines())
 
 
 def _not_enqueued(cluster: Cluster, goal: Goal) -> Finding | None:

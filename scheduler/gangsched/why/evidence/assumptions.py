@@ -10,10 +10,10 @@ from attrs import evolve
 from gangsched.config.scheduler_plugins import COSCHEDULING
 from gangsched.manifests.facts import Facts, workload_key
 from gangsched.manifests.groups import COSCHEDULING_API
-from gangsched.why.cluster import Cluster, was_refused
-from gangsched.why.jobs import Job
+from gangsched.why.evidence.observed import without_unread_volumes
 from gangsched.why.model import Assumption, Simulator
-from gangsched.why.observed import without_unread_volumes
+from gangsched.why.state.cluster import Cluster, was_refused
+from gangsched.why.state.jobs import Job
 from gangsched.why.wording import listed
 from gangsched_framework.volcano.tiers import VOLCANO
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from difflib import get_close_matches
 
-from gangsched.why.cluster import Cluster
-from gangsched.why.nodes import terms_text
-from gangsched.why.reasons import OTHERS_ANTI_AFFINITY, RULES
+from gangsched.why.state.cluster import Cluster
+from gangsched.why.state.nodes import terms_text
+from gangsched.why.state.reasons import OTHERS_ANTI_AFFINITY, RULES
 from gangsched.why.wording import listed
 from gangsched_framework.claims.of_pod import volume_claims
 from gangsched_framework.claims.volumes import PersistentVolume, PersistentVolumeClaim, StorageClass

@@ -16,10 +16,17 @@ from attrs import evolve, fields
 from gangsched.manifests.facts import workload_key
 from gangsched.manifests.server import is_from_server
 from gangsched.manifests.uncreated import expand_apart
-from gangsched.why.cluster import Cluster
-from gangsched.why.edits import Manifest, add_replicas, edit_group, edit_templates, json_patch, tolerate_in_train_job
-from gangsched.why.jobs import role_of
 from gangsched.why.model import Change, WorkloadEdit
+from gangsched.why.remedies.edits import (
+    Manifest,
+    add_replicas,
+    edit_group,
+    edit_templates,
+    json_patch,
+    tolerate_in_train_job,
+)
+from gangsched.why.state.cluster import Cluster
+from gangsched.why.state.jobs import role_of
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import ClusterObject, Pod, PodGroup, PodSpec, PriorityClass
 
@@ -44,41 +51,66 @@ def as_written(given: Cluster, change: Change) -> Change | None:
 
 
 def _rewritten(given: Cluster, change: Change, key: str, manifest: Manifest) -> Change | None:
-    def owned(obj: ClusterObject) -> bool:
-        return isinstance(obj, Pod | PodGroup) and workload_key(obj) == key
+    patches = [(obj, patch) for obj, patch in change.patch if _belongs_to(key, obj)]
+    added = [obj for obj in change.add if isinstance(obj, Pod) and _belongs_to(key, obj)]
+    edited = _with_patches(given, manifest, patches)
+    if key.startswith("DaemonSet/"):  # it is not expanded, so the change of its pods stands as it is
+        return change.then(Change(workloads=(workload_edit(manifest, edited),)))
 
-    def expand(source: Manifest) -> list[ClusterObject]:
-        classes = [obj for obj in change.add if isinstance(obj, PriorityClass)]
-        classes += given.view.priority_classes.values()
-        return expand_apart(given.engine.decoder.context, source, strict=not is_from_server(source), classes=classes)
-
-    edited, is_daemon = json.loads(json.dumps(manifest)), key.startswith("DaemonSet/")
-    before = [] if is_daemon else expand(manifest)
-    patches = {type(obj): (obj, patch) for obj, patch in change.patch if owned(obj)}
-    for obj, patch in change.patch:
-        if isinstance(obj, PodGroup) and owned(obj):
-            edit_group(edited, patch["spec"], obj)
-        elif isinstance(obj, Pod) and owned(obj) and obj is patches[Pod][0]:
-            edit_templates(edited, patch["spec"], given.pods[obj.key])
-    if manifest["kind"] == "TrainJob":
-        tolerate_in_train_job(
-            edited, [(obj, patch) for obj, patch in change.patch if isinstance(obj, Pod) and owned(obj)]
-        )
-    if is_daemon:  # it is not expanded, so the change of its pods stands as it is
-        return evolve(change, workloads=(*change.workloads, WorkloadEdit(edited, tuple(json_patch(manifest, edited)))))
-    if added := [obj for obj in change.add if isinstance(obj, Pod) and owned(obj)]:
+    before = _expanded(given, change, manifest)
+    if added:
         add_replicas(edited, added[0], sum(isinstance(obj, Pod) for obj in before), len(added))
-    if edited == manifest or len(after := expand(edited)) != len(before) + len(added):
+    if edited == manifest:
         return None
-    actual: list[Pod | PodGroup] = [g for g in given.view.forest.groups() if isinstance(g, PodGroup) and owned(g)]
-    actual += filter(owned, given.jobs.pending(given.pods.values()))
+    after = _expanded(given, change, edited)
+    if len(after) != len(before) + len(added):
+        return None
     if added:  # only the groups change
         before = [obj for obj in before if not isinstance(obj, Pod)]
         after = [obj for obj in after if not isinstance(obj, Pod)]
-    made = [(obj, patches[type(obj)][1] if type(obj) in patches else {}) for obj in _changed(actual, before, after)]
-    edit = WorkloadEdit(edited, tuple(json_patch(manifest, edited)))
-    others = (entry for entry in change.patch if not owned(entry[0]))
-    return evolve(change, patch=(*others, *made), workloads=(*change.workloads, edit))
+
+    patch_of_kind = {type(obj): patch for obj, patch in patches}
+    made = [(obj, patch_of_kind.get(type(obj), {})) for obj in _changed(_replaceable(given, key), before, after)]
+    others = [(obj, patch) for obj, patch in change.patch if not _belongs_to(key, obj)]
+    return evolve(change, patch=(*others, *made), workloads=(*change.workloads, workload_edit(manifest, edited)))
+
+
+def workload_edit(manifest: Manifest, edited: Manifest) -> WorkloadEdit:
+    return WorkloadEdit(edited, tuple(json_patch(manifest, edited)))
+
+
+def _belongs_to(key: str, obj: ClusterObject) -> bool:
+    return isinstance(obj, Pod | PodGroup) and workload_key(obj) == key
+
+
+def _with_patches(
+    given: Cluster, manifest: Manifest, patches: Sequence[tuple[ClusterObject, Mapping[str, Any]]]
+) -> Manifest:
+    """A copy of the manifest, edited where the patched groups and pods come from."""
+    edited: Manifest = json.loads(json.dumps(manifest))
+    for obj, patch in patches:
+        if isinstance(obj, PodGroup):
+            edit_group(edited, patch["spec"], obj)
+    of_pods = [(obj, patch) for obj, patch in patches if isinstance(obj, Pod)]
+    if of_pods:  # a remedy makes the same edit in all pods
+        pod, patch = of_pods[-1]
+        edit_templates(edited, patch["spec"], given.pods[pod.key])
+    if manifest["kind"] == "TrainJob":
+        tolerate_in_train_job(edited, of_pods)
+    return edited
+
+
+def _expanded(given: Cluster, change: Change, manifest: Manifest) -> list[ClusterObject]:
+    classes = [obj for obj in change.add if isinstance(obj, PriorityClass)]
+    classes += given.view.priority_classes.values()
+    return expand_apart(given.engine.decoder.context, manifest, strict=not is_from_server(manifest), classes=classes)
+
+
+def _replaceable(given: Cluster, key: str) -> list[Pod | PodGroup]:
+    """The workload's groups and pending pods."""
+    groups = [group for group in given.view.forest.groups() if isinstance(group, PodGroup)]
+    objects: list[Pod | PodGroup] = [*groups, *given.jobs.pending(given.pods.values())]
+    return [obj for obj in objects if _belongs_to(key, obj)]
 
 
 def _changed(

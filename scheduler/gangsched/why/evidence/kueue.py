@@ -8,10 +8,10 @@ from contextlib import suppress
 from gangsched.manifests.facts import dig, items_at, key_of, keys_of, text_at, workload_key
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.marks import KUEUE_QUEUE
-from gangsched.why.cluster import Cluster
-from gangsched.why.jobs import Job
 from gangsched.why.model import Forecast
-from gangsched.why.nodes import shapes_of, total_of
+from gangsched.why.state.cluster import Cluster
+from gangsched.why.state.jobs import Job
+from gangsched.why.state.nodes import shapes_of, total_of
 from gangsched.why.wording import amount, listed, number, per_unit
 from gangsched_framework.objects import Pod
 from gangsched_framework.quantity import UNIT, parse_quantity

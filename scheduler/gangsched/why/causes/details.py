@@ -1,0 +1,99 @@
+"""The lines below the summary of a job that was tried and refused. Empty lines are dropped."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from gangsched.why.causes.hints import rule_hints
+from gangsched.why.causes.hypernodes import topology_limit
+from gangsched.why.causes.requests import request_hints
+from gangsched.why.causes.shortage import Shortage
+from gangsched.why.state.nodes import requests_of, total_of
+from gangsched.why.state.queues import borrowers, budget_holders, own_limit, unread_deserved
+from gangsched.why.wording import amount, counted, listed, number
+
+
+def tree(shortage: Shortage) -> Iterator[str]:
+    yield _failed_child(shortage)
+
+
+def rules(shortage: Shortage) -> Iterator[str]:
+    """Every rule that rules nodes out, whether or not it decides."""
+    yield shortage.exclusions_text()
+    yield shortage.filtered_text()
+    yield shortage.domain_text
+    yield topology_limit(shortage.cluster, shortage.goal)
+
+
+def shares(shortage: Shortage) -> Iterator[str]:
+    """Who holds what the job's queue could have."""
+    cluster, attempt = shortage.cluster, shortage.attempt
+    yield borrowers(cluster, shortage.pod, attempt.limit.resource if attempt.limit else shortage.resource)
+    yield unread_deserved(cluster, shortage.pod)
+    yield from budget_holders(cluster, shortage.goal, attempt)
+
+
+def session(shortage: Shortage) -> Iterator[str]:
+    """What Volcano has done with a job that it has not admitted, or has pipelined."""
+    cluster, attempt = shortage.cluster, shortage.attempt
+    if not attempt.enqueued:
+        yield from budget_holders(cluster, shortage.goal, attempt)
+        if attempt.queue not in shortage.summary and not own_limit(cluster, shortage.needed, attempt):
+            yield f"Volcano's enqueue refuses it: {attempt.queue}."
+    if attempt.pipelined:
+        yield _terminating(shortage)
+
+
+def terminating(shortage: Shortage) -> Iterator[str]:
+    yield _terminating(shortage)
+
+
+def requests(shortage: Shortage) -> Iterator[str]:
+    yield from request_hints(shortage.cluster, shortage.pod)
+
+
+def behind_rules(shortage: Shortage) -> Iterator[str]:
+    attempt = shortage.attempt
+    yield from rule_hints(shortage.cluster, attempt.pod or shortage.pod, (*attempt.reasons, attempt.refusal))
+    yield _allowed_room(shortage)
+
+
+def queue_limit(shortage: Shortage) -> Iterator[str]:
+    """For a job whose main cause is not its queue."""
+    if limit := own_limit(shortage.cluster, shortage.needed, shortage.attempt):
+        yield f"Also, {limit}."
+
+
+def _allowed_room(shortage: Shortage) -> str:
+    """A rule may be meant as it is. Then the job waits for room on the nodes that it allows."""
+    nodes, allowed = shortage.nodes, shortage.nodes.allowed(shortage.pod)
+    if not shortage.exclusions() or shortage.filtered or not nodes.slots(shortage.pod, empty=True)[allowed].any():
+        return ""
+    requests = requests_of(shortage.pod.spec)
+    name = min(requests, key=lambda name: (nodes.free(name)[allowed] // requests[name]).sum())
+    free, whole = (
+        number(name, nodes.free(name)[allowed].sum()),
+        amount(name, nodes.allocatable(name)[allowed].sum()),
+    )
+    return f"It may use {counted(int(allowed.sum()), 'node')}, with {free} of {whole} free."
+
+
+def _terminating(shortage: Shortage) -> str:
+    pods = [pod for pod in shortage.cluster.terminating if shortage.resource in requests_of(pod.spec)]
+    if not pods:
+        return ""
+    held = amount(shortage.resource, total_of(pods)[shortage.resource])
+    late = any(map(shortage.cluster.is_stuck_terminating, pods))
+    stuck = " Their grace period has passed; check their finalizers and their nodes." if late else ""
+    return f"Terminating pods still hold {held}: {listed(pod.key for pod in pods)}.{stuck}"
+
+
+def _failed_child(shortage: Shortage) -> str:
+    failed, undone = shortage.attempt.group, shortage.attempt.rolled_back
+    if failed is None or failed == shortage.goal.job.root:
+        return ""
+    if shortage.cluster.jobs.started(failed):
+        return f"Child {failed.name} has its minimum; its other pods wait."
+    text = f"Child {failed.name} failed after placing {counted(shortage.attempt.placed, 'pod')}."
+    groups = listed(f"{key.name} ({counted(count, 'pod')})" for key, count in undone.items())
+    return f"{text} Rolled back with it: {groups}." if undone else text

@@ -1,0 +1,22 @@
+"""Jobs that evict each other for ever."""
+
+from __future__ import annotations
+
+from gangsched.why.causes.shortage import Shortage
+from gangsched.why.state.cluster import Cluster, Finding
+from gangsched.why.state.jobs import Goal
+from gangsched.why.wording import listed
+
+
+def in_eviction_loop(cluster: Cluster, goal: Goal) -> Finding | None:
+    """The simulation has stopped right after an eviction, so what is free now says nothing about the job."""
+    loop = cluster.engine.lifecycle.loops.current
+    if loop is None or not goal.job.is_in(loop):
+        return None
+    attempt = cluster.attempt(goal)
+    shortage = Shortage(cluster, goal, attempt)
+    details = [f"Evicted each time: {listed(pod for _, _, pod in loop.evictions)}."]
+    if goal.pending and cluster.jobs.in_sessions(goal.pending[0]):
+        details.append("Volcano keeps no room for a preemptor, and the next session serves the victim's job first.")
+    left = shortage.left or shortage.needed
+    return Finding("eviction-loop", f"{loop}.", details, attempt.group, shortage.needed, left, attempt)

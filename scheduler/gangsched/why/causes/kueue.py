@@ -1,0 +1,90 @@
+"""Jobs that Kueue holds."""
+
+from __future__ import annotations
+
+from attrs import evolve
+
+from gangsched.host.names import Name, means
+from gangsched.manifests.facts import text_at
+from gangsched.manifests.marks import KUEUE_QUEUE, missing_for
+from gangsched.manifests.observations import KUEUE_API
+from gangsched.manifests.server import runs_elsewhere
+from gangsched.manifests.uncreated import is_suspended
+from gangsched.why.causes.creation import holding
+from gangsched.why.evidence.kueue import Queued, is_held
+from gangsched.why.model import Answer
+from gangsched.why.state.cluster import Cluster, Finding
+from gangsched.why.state.jobs import Goal, Job, name_of_key
+from gangsched.why.wording import listed
+
+
+def held_by_kueue(cluster: Cluster, goal: Goal) -> Finding | None:
+    finding = _suspended(cluster, goal) or _gated(cluster, goal)
+    return None if finding is None else evolve(finding, row="kueue")
+
+
+def _suspended(cluster: Cluster, goal: Goal) -> Finding | None:
+    obstacle = holding(cluster, goal)
+    if obstacle is None or obstacle.kind != "suspended":
+        return None
+    queued = Queued.of(cluster, goal.job)
+    return Finding("queue", queued.suspension_text(), queued.quota_lines()) if queued.local else None
+
+
+def _gated(cluster: Cluster, goal: Goal) -> Finding | None:
+    gates = sorted({gate for pod in goal.pending for gate in pod.scheduling_gates if gate.startswith(KUEUE_API)})
+    if not gates:
+        return None
+    queued, summary = Queued.of(cluster, goal.job), f"Kueue holds it with the scheduling gate {listed(gates)}"
+    if queued.is_admitted:
+        return Finding("gated", f"{summary}, although it has admitted the job. See the log of Kueue's controller.")
+    return Finding("gated", f"{summary}, and removes that when it admits the job.", queued.quota_lines())
+
+
+def with_place(given: Cluster, job: Job, answer: Answer) -> Answer:
+    """The answer with the job's place in its ClusterQueue, if Kueue holds it."""
+    if answer.forecast is not None or answer.cause not in ("queue", "gated"):
+        return answer
+    queued = Queued.of(given, job)
+    if not queued.local:
+        return answer
+    place, blocked = queued.place()
+    return evolve(answer, forecast=place, details=(*answer.details, *blocked))
+
+
+def lines_of_running(cluster: Cluster, job: Job) -> list[str]:
+    """The details of a job that the model has started."""
+    return Queued.of(cluster, job).quota_lines()
+
+
+def without_pods(given: Cluster, key: str, waiting: Answer, *, alone: bool) -> Answer | None:
+    """For a workload without pods in the model. ``alone``: also find its place, which is too slow for a list."""
+    queued = Queued(given, [key])
+    if is_held(queued.workload):
+        place, blocked = queued.place() if alone else (None, [])
+        return evolve(
+            waiting,
+            cause="queue",
+            summary=queued.suspension_text(),
+            details=(*filter(None, [queued.obstacle()]), *queued.quota_lines(), *blocked),
+            observed=True,
+            reported=tuple(queued.conditions()),
+            not_modelled=(missing_for(KUEUE_QUEUE).partition(", so ")[0],),
+            forecast=place,
+        )
+    manifest = given.manifest(key) or {}
+    if runs_elsewhere(manifest) and not is_suspended(manifest):
+        summary = "MultiKueue runs it in another cluster (managedBy), so ask there."
+        return evolve(waiting, state="unknown", cause="unknown", summary=summary, reported=tuple(queued.conditions()))
+    return None
+
+
+def owners_of_workload(given: Cluster, text: str, namespace: str | None) -> tuple[Name, list[Name]] | None:
+    """The Workload that ``text`` means, and its owners: one job, or the pods of a group of plain pods."""
+    found: dict[Name, list[Name]] = {}
+    for key in given.facts.keys("Workload"):
+        owner = name_of_key(key.removeprefix("Workload/"))
+        name = Name("workload", owner.namespace, text_at(given.facts.manifest(key), "metadata", "name"))
+        if name != owner and means(text, name, namespace):
+            found.setdefault(name, []).append(owner)
+    return next(iter(found.items()), None)

@@ -1,0 +1,273 @@
+"""The cause of a job that the scheduler has tried and refused. Arithmetic on the nodes says why it fails.
+
+The attempt alone would mislead: it stops at the first refusal, so a queue's limit hides a cluster that is too small.
+"""
+
+from __future__ import annotations
+
+from gangsched.why.causes.hypernodes import with_sub_groups
+from gangsched.why.causes.requests import handled_elsewhere
+from gangsched.why.model import Cause
+from gangsched.why.state.attempt import Attempt
+from gangsched.why.state.cluster import Cluster, Finding
+from gangsched.why.state.jobs import Goal, size_of
+from gangsched.why.state.nodes import Exclusion, requests_of, shapes_of, total_of
+from gangsched.why.state.queues import (
+    admitted_ahead,
+    borrowers,
+    guarantees,
+    is_entitled,
+    own_limit,
+)
+from gangsched.why.state.reasons import RULES, is_counted
+from gangsched.why.wording import amount, counted, listed, number, per_unit
+from gangsched_framework.claims.of_pod import named_resource_claims, volume_claims
+from gangsched_framework.objects import Group, Pod
+from gangsched_framework.pod_spec import LabelSelector, PodAffinityTerm
+from gangsched_framework.resources import PODS
+
+Verdict = tuple[Cause, str]
+
+
+class Shortage:
+    """The diagnosis of a job that was tried and refused. ``pod`` stands for the pods that do not fit."""
+
+    def __init__(self, cluster: Cluster, goal: Goal, attempt: Attempt) -> None:
+        self.cluster, self.nodes, self.goal, self.attempt = cluster, cluster.nodes, goal, attempt
+        self.needed = (cluster.jobs.needed(goal.group) if goal.group else []) or goal.pending
+        self.needed = with_sub_groups(cluster, goal, self.needed)
+        self.shapes = self._hardest_first(self.needed)
+        self.total = total_of(self.needed)
+        self.left = self.nodes.pack(self.shapes, rules=True)
+        self.pod = self.left[0] if self.left else attempt.pod or self.shapes[0][0]
+        self.short = [name for name, value in self.total.items() if value > self.nodes.free(name).sum()]
+        self.short.sort(key=lambda name: self.nodes.free(name).sum() / self.total[name])
+        self.resource = self.short[0] if self.short else self._scarcest()
+        self.filtered = {text: n for text, n in attempt.reasons.items() if not is_counted(text)}
+        self.ahead = [] if self.left else admitted_ahead(cluster, goal, attempt)
+        self.domain: list[int] | None = None
+        self.outside_domain: list[Pod] = []
+        self.domain_text = ""
+        self.summary = ""
+
+    def _hardest_first(self, pods: list[Pod]) -> list[list[Pod]]:
+        shapes = sorted(shapes_of(pods), key=lambda shape: size_of(shape[:1]), reverse=True)
+        return sorted(shapes, key=lambda shape: int(self.nodes.allowed(shape[0]).sum()))
+
+    def _scarcest(self) -> str:
+        requests = requests_of(self.pod.spec)
+        slots = {name: (self.nodes.free(name) // value).sum() for name, value in requests.items()}
+        if slots[PODS] >= len(self.needed) and len(slots) > 1:
+            del slots[PODS]
+        return min(slots, key=slots.__getitem__)
+
+    def finding(self) -> Finding:
+        """The cause and its summary. ``why.table`` names the functions that add the details."""
+        topology = self._topology()
+        self.domain_text = topology[1] if topology else ""
+        cause, summary = (
+            self._impossible() or self._queue() or self._resources() or self._excluded() or topology or self._refused()
+        )
+        self.summary = summary
+        if cause == "unknown":
+            return Finding(cause, summary)
+        return Finding(
+            cause,
+            summary,
+            group=self.attempt.group,
+            needed=self.needed,
+            left=self.outside_domain or self.left,
+            attempt=self.attempt,
+            exclusions=list(self.exclusions()),
+            domain=self.domain,
+        )
+
+    # --- the causes, in the order they are looked for ---------------------------------------------------------------
+
+    def _impossible(self) -> Verdict | None:
+        """Causes that would remain if every other job ended."""
+        nodes = self.nodes
+        if not nodes.infos:
+            return "capacity", f"{self._needs()}, and the cluster has no nodes."
+        for pod, *_ in self.shapes:
+            if not nodes.slots(pod, empty=True).any():
+                if name := handled_elsewhere(self.cluster, pod):
+                    return "unknown", f"no node lists {name}. A plugin or extender that is not modelled may grant it."
+                return "pod-too-large", self._too_large(pod)
+        if self.attempt.refusal and self.attempt.pod is not None:
+            pod, refusal = self.attempt.pod, self.attempt.refusal
+            claims = _rule_behind(refusal, pod)
+            return "constraint", f"pod {pod.name}: {refusal}{claims}."
+        if (refused := self.attempt.pod) is not None and "pod affinity" in map(RULES.get, self.filtered):
+            for label in (term.topology_key for term in refused.spec.pod_affinity.required):
+                if not nodes.domains(label):
+                    return (
+                        "constraint",
+                        f"the pod affinity of {refused.name} needs the node label {label}; no node has it.",
+                    )
+        for pod, *_ in self.shapes:
+            if not nodes.slots(pod, empty=True)[nodes.allowed(pod)].any():
+                self.pod = pod
+                return self._excluded()
+        for name in self.short:
+            if self.total[name] > nodes.allocatable(name).sum():
+                self.resource = name
+                return self._resources()
+        return None
+
+    def _too_large(self, pod: Pod) -> str:
+        requests = requests_of(pod.spec)
+        for name, value in requests.items():
+            if value > (most := self.nodes.allocatable(name).max()):
+                largest = f"the largest node has {number(name, most)}" if most else "no node has any"
+                return f"pod {pod.name} needs {amount(name, value)}; {largest}."
+            if value > (most := self.nodes.usable(name).max()):
+                left = f"DaemonSets leave at most {number(name, most)} on a node"
+                return f"pod {pod.name} needs {amount(name, value)}; {left}."
+        wanted = " and ".join(amount(name, value) for name, value in requests.items() if name != PODS)
+        return f"pod {pod.name} needs {wanted}; no node has all of that, even when empty."
+
+    def _queue(self) -> Verdict | None:
+        cluster, attempt, limit = self.cluster, self.attempt, self.attempt.limit
+        if text := own_limit(cluster, self.needed, attempt):
+            return "queue", f"{self._needs()}, but {text}."
+        if self.short and borrowers(cluster, self.pod, self.resource) and is_entitled(cluster, self.needed):
+            queue = cluster.queue_of(self.pod)
+            return "queue", f"{self._needs()}. Queue {queue} deserves that much, but other queues hold it."
+        if not attempt.queue or self.left:
+            return None
+        if limit is not None and limit.name != "capability" and not self.ahead:
+            # minResources may ask for more than the pods do. A limit that is the cluster's size is not the queue's.
+            size = self.nodes.allocatable(limit.resource).sum() / per_unit(limit.resource)
+            if limit.requested > size or (limit.allowed >= size and not guarantees(cluster, attempt)):
+                return "capacity", f"the cluster is too small to admit it ({attempt.queue})."
+        return "queue", f"{self._needs()}, which the nodes have free, but {attempt.queue}."
+
+    def _resources(self) -> Verdict | None:
+        name, nodes = self.resource, self.nodes
+        free = nodes.free(name).sum()
+        if self.short:
+            whole, lacks = amount(name, nodes.allocatable(name).sum()), number(name, self.total[name] - free)
+            return "capacity", f"{self._fit()} The cluster has {number(name, free)} of {whole} free, {lacks} too few."
+        if not self.left or not nodes.pack(self.shapes, rules=False):
+            return None
+        each, slots = requests_of(self.pod.spec)[name], nodes.slots(self.pod)
+        count = int((slots > 0).sum())
+        who = {0: "no node has", 1: "only 1 node has"}.get(count, f"only {count:,} nodes have")
+        if slots.sum() >= sum(len(shape) for shape in self.shapes if self.pod in shape):
+            but = f"its other pods leave no node with {number(name, each)}"
+        elif count < (nodes.free(name) >= each).sum():
+            but = f"{who} {number(name, each)} together with the pod's other requests"
+        elif slots.max() > 1:
+            but = f"they are split over nodes so that only {int(slots.sum()):,} pods get {number(name, each)}"
+        else:
+            but = f"{who} {number(name, each)}"
+        return "fragmentation", f"{self._fit()} {amount(name, free)} are free, but {but}."
+
+    def _excluded(self) -> Verdict | None:
+        return ("constraint", f"{self._fit()} {self.exclusions_text()}".strip()) if self.left else None
+
+    def _topology(self) -> Verdict | None:
+        """The outermost group around the failure whose pods no single domain holds."""
+        jobs, key = self.cluster.jobs, self.attempt.group
+        framework = self.cluster.view.profiles.get(self.pod.scheduler_name)
+        if key is None or framework is None or not framework.generates_placements:
+            return None
+        groups = [group for group in reversed(jobs.forest.chain(key)) if group.topology_key]
+        for group in groups:
+            if text := self._best_domain(group):
+                return "topology", text
+        if groups and not self.filtered and not self.left and not self.attempt.queue:
+            name, label = groups[-1].name, groups[-1].topology_key
+            return "topology", f"group {name} needs one {label} domain, and none holds it beside the job's other pods."
+        return None
+
+    def _best_domain(self, group: Group) -> str:
+        """Notes the domain that holds most of the group. Returns '' if it holds all."""
+        jobs, label = self.cluster.jobs, group.topology_key
+        members, domains = jobs.below(group.key), self.nodes.domains(label)
+        pods = jobs.needed(group.key) or jobs.pending(members)
+        who = "" if group.key == self.goal.job.root else f"group {group.name} "
+        needs = f"{who}{self._needs(pods)} in one {label} domain"
+        if not domains:
+            return f"{needs}, and no node has that label."
+        used = {node.labels.get(label) for pod in members if (node := self.cluster.core.node(pod.node_name))}
+        candidates, shapes = [name for name in domains if name in used] or domains, self._hardest_first(pods)
+        left = {name: self.nodes.pack(shapes, rules=True, rows=domains[name]) for name in candidates}
+        best = min(left, key=lambda name: len(left[name]))
+        self.domain, self.outside_domain = domains[best], left[best]
+        which = f"its bound pods tie it to {best}, which" if used else f"the best of {len(domains):,}, {best},"
+        return f"{needs}; {which} fits {len(pods) - len(left[best]):,}." if left[best] else ""
+
+    def _refused(self) -> Verdict:
+        """The resources are there, so a plugin objects, or the scheduler's own choices leave too little."""
+        placed = self.attempt.placed + sum(self.attempt.rolled_back.values())
+        self.left = [self.pod] * max(1, len(self.needed) - placed)
+        if self.filtered:
+            return "constraint", f"{self._fit()} {self.filtered_text()}"
+        if self.attempt.refusal:
+            return "constraint", f"{self.attempt.refusal}."
+        if self.attempt.pipelined and (action := self.cluster.evicts_first) and not self.cluster.terminating:
+            return "no-scheduler", f"{action} runs before allocate and pipelines it in each session, so none binds it."
+        if not placed:
+            return "capacity", f"{self._fit()} What is free is kept for nominated pods, or for jobs ahead of it."
+        return "fragmentation", f"{self._fit()} The pods that are placed first leave no node for {self.pod.name}."
+
+    # --- sentences --------------------------------------------------------------------------------------------------
+
+    def _needs(self, pods: list[Pod] | None = None) -> str:
+        pods, name = pods or self.needed, self.resource
+        more = len(self.goal.pending) < len(self.goal.job.pods) and self.goal.group in (None, self.goal.job.root)
+        needs = f"needs {counted(len(pods), 'more pod' if more else 'pod')}"
+        sizes = [pod.incoming.requested.get(name) for pod in pods]
+        if not any(sizes):
+            return needs
+        if len(set(sizes)) == 1:
+            return f"{needs} of {amount(name, sizes[0])}"
+        return f"{needs} with {amount(name, sum(sizes))} in all"
+
+    def _fit(self) -> str:
+        count = len(self.needed) - len(self.left)
+        return f"{self._needs()}; {count:,} {'fits' if count == 1 else 'fit'}."
+
+    def exclusions(self) -> dict[Exclusion, int]:
+        """The rules that keep the pod off nodes that are large enough; the one that costs most free slots first."""
+        large, slots = self.nodes.slots(self.pod, empty=True) > 0, self.nodes.slots(self.pod)
+        rules = sorted(self.nodes.exclusions(self.pod).items(), key=lambda item: -slots[item[1]].sum())
+        return {rule: count for rule, mask in rules if (count := int((mask & large).sum()))}
+
+    def exclusions_text(self) -> str:
+        rules = [f"{counted(count, 'node')} by {rule.text}" for rule, count in self.exclusions().items()]
+        return f"Ruled out: {listed(rules)}." if rules else ""
+
+    def filtered_text(self) -> str:
+        pod = self.attempt.pod or self.pod
+        reasons = sorted(self.filtered.items(), key=lambda item: (-item[1], item[0]))
+        texts = []
+        for reason, count in reasons:
+            subject = f"{count:,}" if reason.startswith("node(s)") else f"on {counted(count, 'node')}:"
+            texts.append(f"{subject} {reason}{_rule_behind(reason, pod)}")
+        return f"For {pod.name}, {listed(texts)}." if texts else ""
+
+
+def _rule_behind(reason: str, pod: Pod) -> str:
+    """The part of the pod's spec that an upstream message leaves unnamed."""
+    spec = pod.spec
+    spread = (each for each in spec.topology_spread_constraints if each.when_unsatisfiable == "DoNotSchedule")
+    rules = {
+        "pod anti-affinity": map(_term_text, spec.pod_anti_affinity.required),
+        "pod affinity": map(_term_text, spec.pod_affinity.required),
+        "topology spread": (f"maxSkew {each.max_skew} over {each.topology_key}" for each in spread),
+        "free ports": (f"{port}/{protocol}" for _, protocol, port in spec.host_ports),
+        "volume": (f"claim {key.partition('/')[2]}" for key in volume_claims(pod)),
+        "claim": (*named_resource_claims(spec), *(f"template {name}" for _, name in spec.resource_claim_templates)),
+    }
+    named = listed(rules.get(RULES.get(reason, ""), ()))
+    return f" ({named})" if named else ""
+
+
+def _term_text(term: PodAffinityTerm) -> str:
+    selector = term.label_selector or LabelSelector()
+    parts = [f"{key}={value}" for key, value in selector.match_labels]
+    parts += [f"{each.key} {each.operator} {','.join(each.values)}".strip() for each in selector.match_expressions]
+    return f"{' and '.join(parts) or 'any pod'} per {term.topology_key}"

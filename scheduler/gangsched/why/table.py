@@ -1,0 +1,105 @@
+"""Each cause with the function that finds it, its details and its remedies. A new cause is one file and one row."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping
+
+from attrs import frozen
+
+from gangsched.why.causes import details
+from gangsched.why.causes.admission import below_quorum, broken_group, gated, no_scheduler
+from gangsched.why.causes.creation import not_created
+from gangsched.why.causes.eviction_loop import in_eviction_loop
+from gangsched.why.causes.hypernodes import topology_finding
+from gangsched.why.causes.kueue import held_by_kueue
+from gangsched.why.causes.shortage import Shortage
+from gangsched.why.causes.suspension import suspended
+from gangsched.why.model import Remedy
+from gangsched.why.remedies.edit_config import change_config
+from gangsched.why.remedies.edit_hypernodes import widen_topology
+from gangsched.why.remedies.edit_job import (
+    add_members,
+    align_priority,
+    create_in_parallel,
+    lower_min_resources,
+    lower_minimum,
+    raise_priority,
+    relax_node_rules,
+    relax_pod_rules,
+    remove_gates,
+    remove_topology,
+    set_scheduler,
+)
+from gangsched.why.remedies.edit_nodes import add_nodes, uncordon
+from gangsched.why.remedies.edit_queue import (
+    allow_node_group,
+    allow_reclaim,
+    lower_guarantee,
+    open_queue,
+    raise_deserved,
+    raise_limit,
+    raise_weight,
+)
+from gangsched.why.remedies.edit_quota import raise_quota
+from gangsched.why.remedies.proof import Prover
+from gangsched.why.remedies.wait import delete_quota_holders, delete_stuck, wait_for
+from gangsched.why.state.cluster import Cluster, Finding
+from gangsched.why.state.jobs import Goal
+
+
+@frozen
+class Row:
+    """What ``why`` knows about one cause.
+
+    Attributes:
+        find: Recognizes the cause before the scheduler tries the job, and words its own details. It may also come
+            across another cause. ``Shortage`` finds the causes of the jobs that are tried.
+        details: The lines that follow a summary of ``Shortage``.
+        remedies: Each yields the candidates of one kind, and the first that works is shown.
+    """
+
+    find: Callable[[Cluster, Goal], Finding | None] | None = None
+    details: tuple[Callable[[Shortage], Iterable[str]], ...] = ()
+    remedies: tuple[Callable[[Cluster, Finding, Prover], Iterator[Remedy | None]], ...] = ()
+
+
+_WHERE = (details.tree, details.rules)
+_OF_ROOM = (details.session, details.terminating, details.requests, details.queue_limit)
+_FOR_EVICTIONS = (change_config, raise_deserved, allow_reclaim, raise_weight, raise_priority)
+_FOR_RESOURCES = (add_nodes, *_FOR_EVICTIONS, wait_for, lower_minimum)
+_FOR_QUEUES = (open_queue, lower_min_resources, delete_stuck, raise_limit, raise_quota, lower_guarantee)
+
+TABLE: Mapping[str, Row] = {
+    "kueue": Row(held_by_kueue),
+    "suspended": Row(suspended),
+    "quota": Row(not_created, remedies=(raise_quota, delete_quota_holders, wait_for, lower_minimum)),
+    "no-scheduler": Row(no_scheduler, _WHERE, (set_scheduler, change_config)),
+    "invalid": Row(broken_group, remedies=(align_priority,)),
+    "quorum": Row(below_quorum, remedies=(create_in_parallel, add_members, lower_minimum)),
+    "gated": Row(gated, remedies=(remove_gates,)),
+    "topology": Row(
+        topology_finding,
+        details=(*_WHERE, details.session, details.queue_limit),
+        remedies=(add_nodes, widen_topology, remove_topology, *_FOR_EVICTIONS, wait_for, lower_minimum),
+    ),
+    "eviction-loop": Row(in_eviction_loop, remedies=_FOR_RESOURCES),
+    "pod-too-large": Row(
+        details=(details.tree, details.session, details.requests, details.queue_limit),
+        remedies=(add_nodes, lower_minimum),
+    ),
+    "queue": Row(
+        details=(*_WHERE, details.shares, details.session),
+        remedies=(*_FOR_QUEUES, *_FOR_EVICTIONS, wait_for, add_nodes, lower_minimum),
+    ),
+    "capacity": Row(details=(*_WHERE, details.shares, *_OF_ROOM), remedies=(lower_min_resources, *_FOR_RESOURCES)),
+    "fragmentation": Row(details=(*_WHERE, *_OF_ROOM), remedies=_FOR_RESOURCES),
+    "constraint": Row(
+        details=(*_WHERE, details.session, details.behind_rules, details.queue_limit),
+        remedies=(uncordon, relax_node_rules, relax_pod_rules, allow_node_group, *_FOR_RESOURCES),
+    ),
+}
+"""``find`` is called in this order. A key is a cause, or the ``row`` of a finding that has remedies of its own."""
+
+
+def row_of(finding: Finding) -> Row:
+    return TABLE.get(finding.row or finding.cause or "", Row())
