@@ -183,7 +183,7 @@ class FaultRun:
         return free
 
     def _fault(self, method, path, body):
-        if "/binding" in path:
+        if "/binding" in path and body:  # a kill can come between the headers and the body
             binding = json.loads(body)
             if "dryRun" not in path:
                 self._aimed_at[binding["target"]["name"]].add(binding["metadata"]["name"].split("-")[0])
