@@ -1,4 +1,4 @@
-"""What each plugin brings to the column of a kind of pod, and what of it no pod on the nodes changes."""
+"""Each plugin's part of a column, and these parts sorted by what can change them."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from gangsched_framework.values import value
 class Slot:
     """One plugin's part: a filter, and a score that is ``absolute``, or ``relative`` to other nodes, or a constant.
 
-    ``weight`` of the score; ``largest``: what the score comes to at most, weighed.
+    ``largest`` is the highest possible score times its ``weight``.
     """
 
     filter: FilterColumn | None
@@ -34,7 +34,7 @@ class Slot:
 
     @classmethod
     def of(cls, columns: Columns, weight: int, *, filters: bool = True) -> Slot | None:
-        """None for a plugin that is silent. ``filters``: it is asked to filter; it scores if it has a ``weight``."""
+        """None if the plugin has no effect. It filters only with ``filters``, and scores only with a ``weight``."""
         refuse = columns.filter if filters else None
         score = columns.score if weight else None
         if score is None:
@@ -50,9 +50,11 @@ class Slot:
         return cls(refuse, columns.guard, weight, largest, relative=fixed)
 
 
-class Still:
-    """What pods on the nodes do not change: ``opened`` tells which rows may be feasible at all, ``static`` holds fixed
-    scores. Shared by all columns that stand on it."""
+class StaticPart:
+    """The part of a column that the pods on the nodes do not change. Several columns may share it.
+
+    ``opened`` marks the rows that can be feasible at all. ``static`` is the sum of the fixed scores.
+    """
 
     def __init__(self, opened: NDArray[np.bool_], static: NDArray[np.int64]) -> None:
         self.opened = opened
@@ -61,8 +63,10 @@ class Still:
 
     @property
     def by_row(self) -> array[int]:
-        """``static``, -1 where not ``opened``, for single rows; made when asked for. Kept small, for kinds of pods that
-        take turns find little of theirs in the processor's cache."""
+        """``static`` for reading single rows, with -1 where a row is not ``opened``.
+
+        The items are as narrow as possible, so that many kinds of pods fit into the processor's cache together.
+        """
         if self._by_row is None:
             code = "i" if self.static.max(initial=0) < 2**31 else "q"
             self._by_row = array(code, np.where(self.opened, self.static, -1).astype(code).tobytes())
@@ -70,11 +74,14 @@ class Still:
 
 
 @value(eq=False)
-class Ground:
-    """What some slots say, sorted: what is still, the ``filters`` and weighed ``scores`` that pods on the nodes change,
-    and what depends on other nodes (``domains``, ``relative``). ``largest``: what all scores come to at most."""
+class ColumnParts:
+    """The filters and weighted scores of some slots, sorted by what they depend on.
 
-    still: Still
+    ``fixed`` depends on the Node object, ``filters`` and ``scores`` on the node's pods, and ``domains`` and
+    ``relative`` on other nodes. ``largest`` is the highest possible total.
+    """
+
+    fixed: StaticPart
     guards: Sequence[Callable[[], bool]]
     filters: Sequence[FilterColumn]
     scores: Sequence[tuple[ScoreColumn, int]]
@@ -83,13 +90,13 @@ class Ground:
     largest: int
 
     @classmethod
-    def of(cls, slots: Sequence[Slot], rows: int) -> Ground:
-        """The ground of ``slots`` alone."""
-        return cls(Still(np.ones(rows, np.bool_), np.zeros(rows, np.int64)), (), (), (), (), (), 0).plus(slots)
+    def of(cls, slots: Sequence[Slot], rows: int) -> ColumnParts:
+        """The parts of ``slots`` alone."""
+        return cls(StaticPart(np.ones(rows, np.bool_), np.zeros(rows, np.int64)), (), (), (), (), (), 0).plus(slots)
 
-    def plus(self, slots: Sequence[Slot]) -> Ground:
-        """With more slots."""
-        opened, static, largest = self.still.opened, self.still.static, self.largest
+    def plus(self, slots: Sequence[Slot]) -> ColumnParts:
+        """A copy that includes the parts of ``slots``."""
+        opened, static, largest = self.fixed.opened, self.fixed.static, self.largest
         guards, filters, scores = [*self.guards], [*self.filters], [*self.scores]
         domains, relative = [*self.domains], [*self.relative]
         for slot in slots:
@@ -113,6 +120,6 @@ class Ground:
                 static = static + slot.constant
             if slot.guard is not None:
                 guards.append(slot.guard)
-        same = opened is self.still.opened and static is self.still.static
-        still = self.still if same else Still(opened, static)
-        return Ground(still, guards, filters, scores, domains, relative, largest)
+        same = opened is self.fixed.opened and static is self.fixed.static
+        fixed = self.fixed if same else StaticPart(opened, static)
+        return ColumnParts(fixed, guards, filters, scores, domains, relative, largest)

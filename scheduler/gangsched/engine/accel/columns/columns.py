@@ -12,7 +12,7 @@ from collections.abc import Hashable, Sequence
 
 from attrs import define, field, frozen
 
-from gangsched.engine.accel.columns.column_slots import Ground, Slot
+from gangsched.engine.accel.columns.column_slots import ColumnParts, Slot
 from gangsched.engine.accel.columns.promised_room import PromisedRoom
 from gangsched.engine.accel.columns.row_facts import FactsOfTable
 from gangsched.engine.accel.columns.signature_column import SignatureColumn
@@ -56,14 +56,14 @@ class _Known:
 class _Common:
     """What pods have in common that differ in their requests alone, for one ``classes`` of the table.
 
-    ``slots`` by position of the plugin; ``asked``: the plugins that must be asked for each pod. ``ground``: of the
-    slots.
+    ``slots`` by position of the plugin; ``asked``: the plugins that must be asked for each pod. ``parts`` sorts
+    those slots.
     """
 
     classes: NodeClasses
     slots: Sequence[Slot | None]
     asked: Sequence[tuple[int, NodePlugin]]
-    ground: Ground
+    parts: ColumnParts
 
 
 @define(eq=False)
@@ -131,7 +131,7 @@ class ColumnCache:
         return known[1]
 
     def versions(self, framework: Framework) -> tuple[Hashable, ...]:
-        """What tells whether the pods of a kind may have come to be of different kinds."""
+        """Values that change whenever pods that shared a column may need different ones."""
         plugins = framework.capabilities.particular
         return tuple(plugin.column_version(self.table) for plugin in plugins)
 
@@ -179,7 +179,7 @@ class ColumnCache:
         present = [slot for slot in slots if slot is not None]
         particular = any(key is not None for key in keys)
         return SignatureColumn(
-            self.table, present, common.ground, own, self._facts, number=number, particular=particular
+            self.table, present, common.parts, own, self._facts, number=number, particular=particular
         )
 
     def _common(self, framework: Framework, pod: Pod, keys: tuple[Hashable, ...]) -> _Common:
@@ -195,8 +195,8 @@ class ColumnCache:
                     asked.append((at, each))
                     continue
                 slots[at] = self._slot(each, pod)
-            ground = Ground.of([slot for slot in slots if slot is not None], len(self.table.names))
-            known = self._commons[place] = _Common(self.table.classes, slots, asked, ground)
+            parts = ColumnParts.of([slot for slot in slots if slot is not None], len(self.table.names))
+            known = self._commons[place] = _Common(self.table.classes, slots, asked, parts)
             if len(self._commons) > MAX_COLUMNS:
                 self._commons.popitem(last=False)
         return known

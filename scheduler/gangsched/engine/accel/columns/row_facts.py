@@ -1,4 +1,4 @@
-"""What columns read of single rows: once a change of the row, for all columns that read alike."""
+"""Caches what plugins read of single rows. A changed row is read once for all columns with the same readers."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ Readers = tuple[Reader | None, ...]
 class RowFacts:
     """What ``readers`` say of the rows of a table, for one ``classes`` of it.
 
-    ``known``: for each row what each of them says; None = to be read first.
+    ``known`` holds each reader's result for each row, or None if the row must be read again.
     """
 
     def __init__(self, readers: Readers, table: NodeTable) -> None:
@@ -62,7 +62,7 @@ class FactsOfTable:
     _known: WeakValueDictionary[tuple[NodeClasses, Readers], RowFacts] = field(factory=WeakValueDictionary)
 
     def of(self, readers: Readers) -> RowFacts:
-        """Those of some readers."""
+        """The facts of these readers, shared with every column that has the same ones."""
         key = (self.table.classes, readers)
         facts = self._known.get(key)
         if facts is None:

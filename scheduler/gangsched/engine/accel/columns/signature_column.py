@@ -15,7 +15,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from gangsched.engine.accel.columns.column_slots import Ground, Slot
+from gangsched.engine.accel.columns.column_slots import ColumnParts, Slot
 from gangsched.engine.accel.columns.domain_choice import DomainChoice
 from gangsched.engine.accel.columns.row_facts import FactsOfTable, RowFacts
 from gangsched.engine.accel.plans.bulk_plan import can_plan, plan, room_of
@@ -34,23 +34,25 @@ INFEASIBLE = -1
 class SignatureColumn:
     """Total score of every node for one kind of pod.
 
-    ``slots`` are what the plugins bring, in profile order; ``ground`` holds what of all but ``own`` no pod changes.
-    Valid for one ``classes`` of the table: when nodes change, the owner makes a new one. ``number`` tells kinds of pods
-    apart; ``particular``: the kind is more than its spec. ``repaired`` and ``rebuilt`` count the work. ``told``: who
-    remembers rows must hear of each touched one, also where it does not decide.
+    ``slots`` are the plugins' parts, in profile order. ``parts`` already includes all of them except ``own``.
+    The column is valid for one ``classes`` of the table: when a Node changes, the owner makes a new one.
+
+    - ``number`` identifies the kind of pod. ``particular`` means that the kind depends on more than the spec.
+    - ``repaired`` and ``rebuilt`` count the work.
+    - ``on_touched`` is called with each changed row that a static filter refuses, for a filter that caches by row.
     """
 
     def __init__(
         self,
         table: NodeTable,
         slots: Sequence[Slot],
-        ground: Ground,
+        parts: ColumnParts,
         own: Sequence[Slot],
         facts: FactsOfTable,
         *,
         number: int = 0,
         particular: bool = False,
-        told: Callable[[int], object] | None = None,
+        on_touched: Callable[[int], object] | None = None,
     ) -> None:
         self.classes = table.classes
         self.number = number
@@ -60,20 +62,20 @@ class SignatureColumn:
         self._slots = slots
         self.per_node = [slot.per_node for slot in slots if slot.per_node is not None]
         """The plugins without columns, in profile order. The totals leave them out."""
-        self._told = told
-        self._ground = ground = ground.plus(own)
-        self.guarded = bool(ground.guards)
-        self.relative = bool(ground.relative)
+        self._on_touched = on_touched
+        self._parts = parts = parts.plus(own)
+        self.guarded = bool(parts.guards)
+        self.relative = bool(parts.relative)
         """Whether some score is normalised over the feasible nodes."""
-        self._still = ground.still
-        self._buffer: array[int] = array("i" if ground.largest < 2**31 else "q", [0]) * len(table.names)
+        self._fixed = parts.fixed
+        self._buffer: array[int] = array("i" if parts.largest < 2**31 else "q", [0]) * len(table.names)
         self._totals: NDArray[np.signedinteger] = np.frombuffer(self._buffer, self._buffer.typecode)
         self._choice: DomainChoice | None = None
-        self.local = not ground.domains
+        self.local = not parts.domains
         """Whether a node's fate with the pod depends on that node, and on which nodes are feasible, alone."""
-        if ground.domains or ground.relative:
-            self._choice = DomainChoice(self._totals, ground.domains, ground.relative, ground.largest)
-            self.local = self.local and not any(isinstance(score, DomainScore) for score, _ in ground.relative)
+        if parts.domains or parts.relative:
+            self._choice = DomainChoice(self._totals, parts.domains, parts.relative, parts.largest)
+            self.local = self.local and not any(isinstance(score, DomainScore) for score, _ in parts.relative)
         self._shared = facts
         self._tests: list[tuple[Callable[[Any], bool], int]] = []
         self._ones: list[tuple[Callable[[Any], int], int, int]] = []
@@ -86,7 +88,7 @@ class SignatureColumn:
     @cached_property
     def may_read_pods(self) -> bool:
         """Only a column that gives ``room`` or ``ahead`` promises to read a node's sums, not its pods."""
-        return not can_plan(self._ground.filters, self._ground.scores)
+        return not can_plan(self._parts.filters, self._parts.scores)
 
     @cached_property
     def filters(self) -> list[FilterColumn]:
@@ -95,28 +97,28 @@ class SignatureColumn:
 
     @cached_property
     def _plannable(self) -> bool:
-        return self.local and can_plan(self._ground.filters, self._ground.scores)
+        return self.local and can_plan(self._parts.filters, self._parts.scores)
 
     def usable(self) -> bool:
         """Whether every plugin's guard holds now."""
-        for guard in self._ground.guards:  # noqa: SIM110 - asked for every pod
+        for guard in self._parts.guards:  # noqa: SIM110 - asked for every pod
             if not guard():
                 return False
         return True
 
     def failed_guards(self) -> list[Callable[[], bool]]:
-        return [guard for guard in self._ground.guards if not guard()]
+        return [guard for guard in self._parts.guards if not guard()]
 
     def with_filter(self, extra: Columns) -> SignatureColumn:
         """The column of the same kind of pod under one more filter, which is asked first."""
         slot = Slot.of(extra, 0)
         own = () if slot is None else (slot,)
         slots = (*own, *self._slots)
-        told = None if extra.filter is None else extra.filter.test
+        on_touched = None if extra.filter is None else extra.filter.test
         number, particular = self.number, self.particular
         shared = self._shared
         return SignatureColumn(
-            self._table, slots, self._ground, own, shared, number=number, particular=particular, told=told
+            self._table, slots, self._parts, own, shared, number=number, particular=particular, on_touched=on_touched
         )
 
     def best(self) -> int:
@@ -142,7 +144,7 @@ class SignatureColumn:
     def passing(self, inside: Rows | None) -> Mask:
         """By row: whether every column passes it. Valid for the rows of the placement ``inside``; None is all rows."""
         self.refresh()
-        return self._within(self._totals >= 0, self._ground.domains, inside)
+        return self._within(self._totals >= 0, self._parts.domains, inside)
 
     def reaching(self, plugin: NodePlugin, inside: Rows | None) -> Mask | None:
         """``passing`` for only the columns that precede a plugin of ``per_node``; None if all of them do."""
@@ -167,12 +169,12 @@ class SignatureColumn:
     def totals_among(self, rows: Rows, inside: Rows | None) -> NDArray[np.int64]:
         """The totals of feasible ``rows``, with relative scores normalised over these rows alone."""
         totals = self._totals.take(rows).astype(np.int64)
-        if self._ground.relative:
+        if self._parts.relative:
             view = self._view(inside)
             items = rows if inside is None else np.searchsorted(inside, rows)
             nodes = np.zeros(len(view.rows), np.int64)
             nodes[items] = 1
-            for score, weight in self._ground.relative:
+            for score, weight in self._parts.relative:
                 totals += np.multiply(score.scores(view, nodes)[items], weight, dtype=np.int64)
         return totals
 
@@ -186,7 +188,7 @@ class SignatureColumn:
         self.refresh()
         totals = self._totals[rows].astype(np.int64)
         feasible, totals = rows[totals >= 0], totals[totals >= 0]
-        best, fixed, choice = feasible, self._still.static[feasible], self._choice
+        best, fixed, choice = feasible, self._fixed.static[feasible], self._choice
         if choice is not None and len(feasible):
             added = choice.added(feasible)
             totals, fixed = totals + added, fixed + added
@@ -194,10 +196,10 @@ class SignatureColumn:
             ranks = totals * -len(self._totals) + feasible
             chosen = ranks <= np.partition(ranks, count - 1)[count - 1]
             best, fixed = feasible[chosen], fixed[chosen]
-        taken = plan(self._ground.filters, self._ground.scores, fixed, best, count)
+        taken = plan(self._parts.filters, self._parts.scores, fixed, best, count)
         if choice is not None and taken:
             used, pods = np.unique(taken, return_counts=True)
-            full = used[room_of(self._ground.filters, used, count + 1) == pods]
+            full = used[room_of(self._parts.filters, used, count + 1) == pods]
             if len(full) and not choice.same_added(feasible, np.setdiff1d(feasible, full)):
                 return None
         return taken
@@ -245,7 +247,13 @@ class SignatureColumn:
     def _repair(self, rows: Iterable[int]) -> None:
         facts = self._facts
         facts.follow()
-        known, static, told, choice, buffer = facts.known, self._static, self._told, self._choice, self._buffer
+        known, static, on_touched, choice, buffer = (
+            facts.known,
+            self._static,
+            self._on_touched,
+            self._choice,
+            self._buffer,
+        )
         tests, ones, repaired = self._tests, self._ones, 0
         for row in rows:
             total = static[row]
@@ -262,16 +270,16 @@ class SignatureColumn:
                     choice.put(row, buffer[row], total)
                 buffer[row] = total
                 repaired += 1
-            elif told is not None:  # who refuses it first may be another
-                told(row)
+            elif on_touched is not None:  # another filter may now be the first to refuse it
+                on_touched(row)
         self.repaired += repaired
 
     @cached_property
     def _facts(self) -> RowFacts:
-        """Of single rows, with what judges them; a column that is never repaired does without."""
-        self._static = self._still.by_row
+        """What the plugins read of single rows. It is set up on the first repair, which many columns never need."""
+        self._static = self._fixed.by_row
         tests = [(f.test, f.facts) for f in self.filters if f.test is not None]  # in order: the first refuses
-        ones = [(score.one, score.facts, weight) for score, weight in self._ground.scores if score.one is not None]
+        ones = [(score.one, score.facts, weight) for score, weight in self._parts.scores if score.one is not None]
         self._tests = [(test, at) for at, (test, _) in enumerate(tests)]
         self._ones = [(one, at, weight) for at, (one, _, weight) in enumerate(ones, start=len(tests))]
         return self._shared.of((*(reader for _, reader in tests), *(reader for _, reader, _ in ones)))
@@ -299,12 +307,12 @@ class SignatureColumn:
 
     def _rebuild(self) -> None:
         self.rebuilt += 1
-        feasible, totals = self._still.opened, self._totals
-        np.copyto(totals, self._still.static, casting="same_kind")
-        for score, weight in self._ground.scores:
+        feasible, totals = self._fixed.opened, self._totals
+        np.copyto(totals, self._fixed.static, casting="same_kind")
+        for score, weight in self._parts.scores:
             scores = score.vector()
             totals += scores if weight == 1 else np.multiply(scores, weight, dtype=totals.dtype)
-        for column in self._ground.filters:
+        for column in self._parts.filters:
             feasible = feasible & column.mask()
         totals |= feasible.view(np.int8) - np.int8(1)  # -1, all bits of it, where infeasible
         if self._choice is not None:
@@ -332,7 +340,7 @@ class SignatureColumn:
         if rows is not None:
             self._table.counted()
             return self._refusals(rows)
-        if self._since_refused.read(limit=0) is None or self._refused is None or self._ground.domains:
+        if self._since_refused.read(limit=0) is None or self._refused is None or self._parts.domains:
             self._refused = self._refusals(np.arange(len(self._table.names)))
         return self._refused
 

@@ -1,6 +1,6 @@
-"""Noticing when a node fares otherwise with a kind of pod than before: another refusal, or other amounts where it fits.
+"""Notices when a node's verdict for a kind of pod changes: another refusal, or other amounts where the pod fits.
 
-Where a pod fits, its total does not tell all: what is left tells how many more fit, and what they will score.
+The total score is not enough for a node that fits. Its free amounts decide how many more pods fit, and their scores.
 """
 
 from __future__ import annotations
