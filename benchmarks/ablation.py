@@ -1,36 +1,102 @@
-"""What each accelerator saves, and what users' plugins and settings cost: python benchmarks/ablation.py [WORD]
+"""What each accelerator saves, and what users' plugins and settings cost.
 
-Prints the rows that contain WORD. Each compares CPU time per pod on 5,000 nodes with and without one change, as the
-best of three rounds. A round stops after half a CPU second. The first cycle fills the caches and is not timed.
+    python -m benchmarks.ablation [WORD]
+
+Prints the rows that contain WORD. Each is a ratio of CPU times, the median of three pairs of runs.
 """
 
 from __future__ import annotations
 
-import gc
 import sys
-import time
-from collections.abc import Sequence
-from functools import cache
-from typing import Any
+from collections.abc import Iterator
+from statistics import median
+from typing import NamedTuple
 
-from attrs import evolve, field, frozen
+from attrs import evolve
 
-from gangsched import Engine, Host, Scheduler, Settings
+from benchmarks import ablation_cases as cases
+from benchmarks import job_tables
+from benchmarks.ablation_cases import Case, Cycles, replay
+from benchmarks.job_tables import HIERARCHICAL_DRF, PREEMPT, backlog, with_priorities
+from benchmarks.replay_retries import NO_GROUPS, NotFirstNode
+from benchmarks.switches import OFF
 from gangsched.bench import workloads
 from gangsched.bench.sizes import Sizes
-from gangsched.bench.workload import Workload
 from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.objects import Pod
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.status import Status, unresolvable
 
-NODES = 5000
-CASES = {
-    "single pods": (workloads.basic, Sizes(NODES, 5000)),
-    "gangs of 1,000": (workloads.gangs, Sizes(NODES, 6, 0, 1000)),
-    "rack gangs": (workloads.gangs_in_racks, Sizes(NODES, 750, 0, 4)),
-    "failing trees": (workloads.rolled_back_trees, Sizes(NODES, 300, 2, 4)),
-}
+ROUNDS = 3
+SMALL_JOBS = (1, 1, 1, 1, 2, 4, 8, 16)
+
+SINGLE_PODS = Cycles(workloads.basic, Sizes(5000, 5000))
+RACK_GANGS = Cycles(workloads.gangs_in_racks, Sizes(5000, 750, 0, 4))
+
+
+class Gain(NamedTuple):
+    accelerator: str
+    about: str
+    case: Case
+
+
+def gains() -> Iterator[Gain]:
+    """A case for each accelerator of docs/accelerators.md."""
+    yield Gain("columns", "single pods on 5,000 nodes; plans are off too", SINGLE_PODS)
+    yield Gain("plans", "gangs of 1,000 on 5,000 nodes", Cycles(workloads.gangs, Sizes(5000, 6, 0, 1000)))
+    yield Gain("scan", "single pods on 5,000 nodes, 10 % sampling", evolve(SINGLE_PODS, percentage=10))
+    yield Gain("boards", "gangs in racks on 5,000 nodes", RACK_GANGS)
+    yield Gain("memo", "failing trees on 5,000 nodes", Cycles(workloads.rolled_back_trees, Sizes(5000, 300, 2, 4)))
+
+    jobs = backlog(300, SMALL_JOBS, 3200)
+    different = backlog(300, SMALL_JOBS, 3200, cpus=True)
+    few = backlog(40, SMALL_JOBS, 400)
+    yield Gain("column watch", "`kube`, 300 jobs, a Filter with `sign_pod`", replay(jobs, 8, plugins=[NotFirstNode]))
+    yield Gain("skipped retries", "`kube`, 40 jobs", replay(few, 4))
+    yield Gain("slot counts", "`kube`, 300 jobs with different CPU requests", replay(different, 8))
+    wide = backlog(40, range(400, 1600, 8), 13_000)
+    yield Gain("wide gangs", "`kube`, 40 gangs of 50 to 200 pods", replay(wide, 256))
+    for_hours = [{**job, "duration": 30 * job["duration"]} for job in few]
+    plain_pods = replay(for_hours, 4, feature_gates=NO_GROUPS)
+    yield Gain("repeated failures", "`kube`, 40 jobs of plain pods that run for hours", plain_pods)
+    yield Gain("jobs without space", "`fifo`, 150 jobs", replay(jobs[:150], 8, policy="fifo", full_engine=True))
+    lanes = replay(different, 8, policy="fifo", full_engine=True)
+    yield Gain("lane tree", "`fifo`, 300 jobs with different CPU requests", lanes)
+    yield Gain("PreEnqueue cache", "adding the pods of a gang of 500", cases.gated_gang)
+    yield Gain("job-level path", "`fifo`, 1,000 Philly jobs", replay(job_tables.philly(1000), 32, policy="fifo"))
+
+    sessions = replay(jobs[:200], 8, policy="volcano")
+    yield Gain("rankings", "40 gangs on 200 nodes", cases.volcano_gangs)
+    yield Gain("backlog", "`volcano`, 200 jobs", sessions)
+    one_queue = backlog(400, (1,), 3200, queues=1)
+    yield Gain("sorted jobs", "`volcano`, 400 equal jobs in one queue", replay(one_queue, 4, policy="volcano"))
+    yield Gain("known failures", "200 gangs whose node selector leaves too few nodes", cases.volcano_misfits)
+    yield Gain("HyperNode bounds", "40 gangs in 40 racks", cases.volcano_racks)
+    reclaim = replay(backlog(150, (1, 2, 8, 16), 3200, queues=3), 32, config=job_tables.RECLAIM)
+    yield Gain("reclaim bound", "`reclaim`, 150 jobs", reclaim)
+    ranked = with_priorities(jobs)
+    yield Gain("preempt bound", "`preempt`, 70 jobs; none is held back either", replay(ranked[:70], 8, config=PREEMPT))
+    yield Gain("held-back preemptors", "`preempt`, 150 jobs", replay(ranked[:150], 8, config=PREEMPT))
+    hierarchy = replay(jobs[:150], 8, config=HIERARCHICAL_DRF, queues=job_tables.departments(jobs))
+    yield Gain("hierarchical turns", "`enableHierarchy`, 150 jobs", hierarchy)
+    yield Gain("cached hierarchy", "`enableHierarchy`, 150 jobs", hierarchy)
+
+    yield Gain("label indexes", "200 services on 1,000 nodes", Cycles(workloads.many_services, Sizes(1000, 2000)))
+    yield Gain("vacancies", "preempting gangs on 500 nodes", Cycles(workloads.gang_preemption, Sizes(500, 30, 0, 10)))
+    yield Gain("cached dry runs", "preempting pods on 500 nodes", Cycles(workloads.preemption, Sizes(500, 300)))
+
+
+def gain(of: Gain, scale: float = 1, rounds: int = ROUNDS) -> float:
+    """How many times the CPU the case takes without the accelerator. Exits if that changes its decisions."""
+    ratios = []
+    for _ in range(rounds):
+        fast, found = of.case(scale)
+        with OFF[of.accelerator]():
+            plain, expected = of.case(scale)
+        if found != expected:
+            sys.exit(f"{of.accelerator}: switching it off changed the decisions")
+        ratios.append(plain / fast)
+    return median(ratios)
 
 
 class Filter:
@@ -60,88 +126,36 @@ class FallibleReserve(Reserve):
         return unresolvable("no licence") if "licence" in pod.labels else None
 
 
-@frozen
-class Setup:
-    settings: Settings = field(factory=Settings)
-    plugins: Sequence[type[Any]] = ()
-    percentage: int = 100
+class Cost(NamedTuple):
+    pods: str
+    change: str
+    case: Cycles
 
 
-ROWS = (
-    ("single pods", "all accelerators off", Setup(Settings(oracle=True))),
-    ("single pods", "plans off", Setup(Settings(plans=False))),
-    ("gangs of 1,000", "plans off", Setup(Settings(plans=False))),
-    ("rack gangs", "plans off", Setup(Settings(plans=False))),
-    ("rack gangs", "boards off", Setup(Settings(boards=False))),
-    ("failing trees", "memo off", Setup(Settings(memo=False))),
-    ("single pods", "10 % sampling", Setup(percentage=10)),
-    ("single pods", "10 % sampling, scan off", Setup(Settings(scan=False), percentage=10)),
-    ("single pods", "upstream node order", Setup(Settings(node_order="upstream"))),
-    ("single pods", "a Filter with sign_pod", Setup(plugins=(SignedFilter,))),
-    ("single pods", "a Filter that declares nothing", Setup(plugins=(Filter,))),
-    ("rack gangs", "a Filter with sign_pod", Setup(plugins=(SignedFilter,))),
-    ("rack gangs", "a Reserve that never fails", Setup(plugins=(Reserve,))),
-    ("rack gangs", "a Reserve that may fail", Setup(plugins=(FallibleReserve,))),
+COSTS = (
+    Cost("single pods", "10 % sampling", evolve(SINGLE_PODS, percentage=10)),
+    Cost("single pods", "upstream node order", evolve(SINGLE_PODS, node_order="upstream")),
+    Cost("single pods", "a Filter with `sign_pod`", evolve(SINGLE_PODS, plugins=(SignedFilter,))),
+    Cost("single pods", "a Filter that declares nothing", evolve(SINGLE_PODS, plugins=(Filter,))),
+    Cost("gangs in racks", "a Filter with `sign_pod`", evolve(RACK_GANGS, plugins=(SignedFilter,))),
+    Cost("gangs in racks", "a Reserve that never fails", evolve(RACK_GANGS, plugins=(Reserve,))),
+    Cost("gangs in racks", "a Reserve that may fail", evolve(RACK_GANGS, plugins=(FallibleReserve,))),
 )
 
 
-@cache
-def workload(case: str) -> Workload:
-    build, sizes = CASES[case]
-    return build(sizes)
-
-
-def loaded(case: str, setup: Setup) -> Scheduler:
-    engine, work = Engine(plugins=setup.plugins), workload(case)
-    profiles = [evolve(each, percentage_of_nodes_to_score=setup.percentage) for each in engine.config.profiles]
-    core = Scheduler(profiles, engine.registry, settings=setup.settings, feature_gates=engine.config.gates)
-    for obj in (*work.nodes, *work.groups, *work.steps[0].add):
-        core.add(obj)
-    return core
-
-
-def one_round(core: Scheduler) -> float:
-    host, first = Host(core), core.step()
-    assert first is not None
-    host.carry_out(first.decisions)
-    gc.collect()
-    gc.freeze()
-    pods, start = 0, time.process_time()
-    while (report := core.step()) is not None and report.attempt == 1:
-        host.carry_out(report.decisions)
-        pods += len(report.pods)
-        if (report.cycle < 16 or report.cycle % 16 == 0) and time.process_time() > start + 0.5:
-            break
-    spent = time.process_time() - start
-    gc.unfreeze()
-    return 1e6 * spent / pods
-
-
-@cache
-def cost(case: str, setup: Setup) -> float:
-    return min(one_round(loaded(case, setup)) for _ in range(3))
-
-
-def own_calls() -> float:
-    """Microseconds that ``Filter`` itself takes for one pod on all nodes."""
-    core = loaded("single pods", Setup())
-    core.snapshot.refresh()
-    plugin, state, pods = Filter(), CycleState(), workload("single pods").steps[0].add[:200]
-    start = time.process_time()
-    for pod in pods:
-        for node in core.snapshot.nodes:
-            plugin.filter(state, pod, node)
-    return 1e6 * (time.process_time() - start) / len(pods)
+def cost(of: Cost) -> float:
+    """How many times the CPU the pods take with the change."""
+    default = Cycles(of.case.build, of.case.sizes)
+    return median([of.case(1)[0] / default(1)[0] for _ in range(ROUNDS)])
 
 
 def main(word: str = "") -> None:
-    print("| case | change | CPU µs/pod | times the default |\n|---|---|---|---|")
-    for case, change, setup in ROWS:
-        if word in f"{case} {change}":
-            spent = cost(case, setup)
-            print(f"| {case} | {change} | {spent:,.0f} | {spent / cost(case, Setup()):,.1f} |", flush=True)
-            if setup.plugins == (Filter,):
-                print(f"| {case} | that Filter's own calls, without the engine | {own_calls():,.0f} | |")
+    for each in gains():
+        if word in f"{each.accelerator} {each.about}":
+            print(f"{gain(each):8,.1f} times without {each.accelerator}: {each.about}", flush=True)
+    for other in COSTS:
+        if word in f"{other.pods} {other.change}":
+            print(f"{cost(other):8,.1f} times with {other.change}: {other.pods}", flush=True)
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""Measures the tables of docs/performance.md in one run of a few CPU minutes.
+"""Measures the tables of docs/performance.md in one run of about five CPU minutes.
 
     python -m benchmarks.performance_page [--write]
 
@@ -19,12 +19,11 @@ import tempfile
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import islice
 from pathlib import Path
-from random import Random
-from statistics import mean, median
+from statistics import median
 
 import numpy as np
 
-from benchmarks import ablation, device_claims, dump_loading, forking, loading, replay_scale, why_cost
+from benchmarks import ablation, device_claims, dump_loading, forking, job_tables, loading, replay_scale, why_cost
 from gangsched import Engine, __version__
 from gangsched.bench.cases import find
 from gangsched.gc_tuning import calm_collector
@@ -80,10 +79,16 @@ def cycles(folder: Path) -> Rows:
         yield case.name, CASES[case.name], f"{median(times) * 1e6:,.0f}"
 
 
-def accelerators(folder: Path) -> Rows:
+def gains(folder: Path) -> Rows:
+    yield "Without", "Case", "Times the CPU"
+    for each in ablation.gains():
+        yield each.accelerator, each.about, _ratio(ablation.gain(each))
+
+
+def plugins(folder: Path) -> Rows:
     yield "Pods", "Change", "Times the CPU"
-    for case, change, setup in ablation.ROWS:
-        yield case, change, _ratio(ablation.cost(case, setup) / ablation.cost(case, ablation.Setup()))
+    for each in ablation.COSTS:
+        yield each.pods, each.change, _ratio(ablation.cost(each))
     plain, claim = device_claims.costs(ROUNDS, device_claims.KINDS[:2]).values()
     yield "single pods", "one device claim each, cold caches", _ratio(claim / plain)
 
@@ -92,26 +97,14 @@ def _ratio(value: float) -> str:
     return f"{value:.1f}" if value < 9.95 else f"{float(f'{value:.2g}'):,.0f}"
 
 
-def write_backlog(
-    path: Path, count: int, gpus: Sequence[int], demand: int, queues: int = 8, cpus: bool = False
-) -> None:
-    """Poisson arrivals of half-hour jobs that would keep ``demand`` GPUs busy. With ``cpus``, nearly all differ."""
-    draw, now, lines = Random(1), 0.0, ["submit,duration,gpus,queue" + ",cpus" * cpus]
-    for _ in range(count):
-        now += draw.expovariate(demand / mean(gpus) / 1800)
-        line = f"{now:.0f},{1 + draw.expovariate(1 / 1800):.0f},{draw.choice(gpus)},q{draw.randrange(queues)}"
-        lines.append(f"{line},{draw.uniform(1, 12):.3f}" if cpus else line)
-    path.write_text("\n".join(lines) + "\n", encoding="utf-8")
-
-
 def replays(folder: Path) -> Rows:
     with gzip.open(ROOT / "examples" / "philly-10-days.csv.gz") as table:
         (folder / "philly.csv").write_bytes(b"".join(islice(table, 5001)))
     replay_scale.write_table(folder / "long.csv", 100_000)
-    small = (1, 1, 1, 1, 2, 4, 8, 16)
-    write_backlog(folder / "sizes.csv", 1500, small, 6400, cpus=True)
-    write_backlog(folder / "queues.csv", 500, small, 6400, queues=200)
-    write_backlog(folder / "wide.csv", 60, range(800, 3200, 8), 13_000)
+    small = ablation.SMALL_JOBS
+    job_tables.write_csv(folder / "sizes.csv", job_tables.backlog(1500, small, 6400, cpus=True))
+    job_tables.write_csv(folder / "queues.csv", job_tables.backlog(500, small, 6400, queues=200))
+    job_tables.write_csv(folder / "wide.csv", job_tables.backlog(60, range(800, 3200, 8), 13_000))
     for policy in ("drf", "volcano"):  # compiles the modules
         command(folder, "replay", "queues.csv", "--nodes", "1x8gpu", "--policy", policy, "--until", "1s")
     yield "Jobs", "Nodes", "Policy", "CPU s", "Peak MB"
@@ -128,9 +121,31 @@ def replays(folder: Path) -> Rows:
         ("60 gangs of 100 to 400 pods", "wide", 1024, ("kube",)),
     ):
         for at, policy in enumerate(policies):
-            options = "--nodes", f"{nodes}x8gpu", "-o", "json", "--policy", *policy.split()
-            figures = command(folder, "replay", f"{name}.csv", *options)
+            arguments = "--nodes", f"{nodes}x8gpu", "-o", "json", "--policy", *policy.split()
+            figures = command(folder, "replay", f"{name}.csv", *arguments)
             yield *(("", "") if at else (about, f"{nodes:,}")), f"`{policy}`", *figures
+
+
+def options(folder: Path) -> Rows:
+    jobs = job_tables.philly(1000)
+    job_tables.write_csv(folder / "plain.csv", jobs)
+    job_tables.write_csv(folder / "ranked.csv", job_tables.with_priorities(jobs))
+    for name, document in (
+        ("preempt.conf", job_tables.PREEMPT),
+        ("hierarchy.conf", job_tables.HIERARCHICAL_DRF),
+        ("queues.json", {"apiVersion": "v1", "kind": "List", "items": job_tables.departments(jobs)}),
+    ):
+        (folder / name).write_text(json.dumps(document), encoding="utf-8")
+    yield "Policy", "Option", "CPU s", "Peak MB"
+    for policy, option, arguments in (
+        ("kube", "none", ("plain.csv",)),
+        ("kube", "a Score plugin that declares nothing", ("plain.csv", "--plugin", f"{job_tables.__file__}:Pack")),
+        ("kube", "three priorities", ("ranked.csv",)),
+        ("volcano", "none", ("plain.csv", "--policy", "volcano")),
+        ("volcano", "three priorities and `preempt`", ("ranked.csv", "-c", "preempt.conf")),
+        ("volcano", "`drf` with `enableHierarchy`", ("plain.csv", "-c", "hierarchy.conf", "--queues", "queues.json")),
+    ):
+        yield f"`{policy}`", option, *command(folder, "replay", *arguments, "--nodes", "32x8gpu", "-o", "json")
 
 
 def commands(folder: Path) -> Rows:
@@ -159,7 +174,7 @@ def commands(folder: Path) -> Rows:
         yield about, f"{forking.milliseconds(work, 1) / 1000:.2g}", ""
 
 
-TABLES = (cycles, accelerators, replays, commands)
+TABLES = (cycles, replays, options, commands, plugins, gains)
 
 
 def host() -> str:
@@ -192,14 +207,15 @@ def rewritten(page: str, parts: Mapping[str, str]) -> str:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--write", action="store_true", help="rewrite the tables of docs/performance.md")
-    options, parts = parser.parse_args(), {}
+    asked = parser.parse_args()
+    parts = {}
     with tempfile.TemporaryDirectory() as folder:
         for table in TABLES:
             parts[table.__name__] = markdown(table(Path(folder)))
             print(parts[table.__name__], end="\n\n", flush=True)
     parts["host"] = host()
     print(parts["host"])
-    if options.write:
+    if asked.write:
         PAGE.write_text(rewritten(PAGE.read_text(encoding="utf-8"), parts), encoding="utf-8")
 
 

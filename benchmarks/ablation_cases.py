@@ -1,0 +1,147 @@
+"""The work that ablation.py times. Each case takes a scale, and returns its CPU seconds and what it decided."""
+
+from __future__ import annotations
+
+import gc
+from collections.abc import Callable, Iterable, Sequence
+from functools import cache
+from time import process_time
+from typing import Any
+
+from attrs import evolve, frozen
+
+from benchmarks.job_tables import Job
+from benchmarks.volcano_sessions import gang, node, template
+from gangsched import Engine, Host, Scheduler, replay_trace
+from gangsched.bench.sizes import Sizes
+from gangsched.bench.workload import Workload
+from gangsched.gc_tuning import calm_collector
+from gangsched_framework.durations import SECOND
+from gangsched_framework.hypernodes import HyperNode, NetworkTopology
+from gangsched_framework.testing import make_pod
+from gangsched_framework.volcano.tiers import DEFAULT_VOLCANO
+
+Measured = tuple[float, object]
+Case = Callable[[float], Measured]
+
+_LONGEST_ROUND = 0.5
+"""CPU seconds after which ``Cycles`` stops."""
+
+
+def _timed(work: Callable[[], object]) -> Measured:
+    with calm_collector(collect=True):
+        start = process_time()
+        result = work()
+        return process_time() - start, result
+
+
+@cache
+def _workload(build: Callable[[Sizes], Workload], sizes: Sizes) -> Workload:
+    return build(sizes)
+
+
+@frozen
+class Cycles:
+    """The first attempts of a built-in workload, in seconds a pod. The first cycle fills the caches and is not timed.
+
+    A slow round stops early, so it has no decisions to compare.
+    """
+
+    build: Callable[[Sizes], Workload]
+    sizes: Sizes
+    plugins: tuple[type[Any], ...] = ()
+    percentage: int = 100
+    node_order: str = "name"
+
+    def __call__(self, scale: float) -> Measured:
+        core = self._loaded(scale)
+        host = Host(core)
+        first = core.step()
+        assert first is not None
+        host.carry_out(first.decisions)
+        gc.collect()
+        gc.freeze()
+        pods = 0
+        start = process_time()
+        while (report := core.step()) is not None and report.attempt == 1:
+            host.carry_out(report.decisions)
+            pods += len(report.pods)
+            if (report.cycle < 16 or report.cycle % 16 == 0) and process_time() > start + _LONGEST_ROUND:
+                break
+        spent = process_time() - start
+        gc.unfreeze()
+        return spent / pods, None
+
+    def _loaded(self, scale: float) -> Scheduler:
+        nodes = int(self.sizes.nodes * scale)
+        work = _workload(self.build, evolve(self.sizes, nodes=nodes, entities=max(2, int(self.sizes.entities * scale))))
+        engine = Engine(plugins=self.plugins)
+        config = engine.config
+        profiles = [evolve(each, percentage_of_nodes_to_score=self.percentage) for each in config.profiles]
+        settings = config.settings(node_order=self.node_order)
+        core = Scheduler(profiles, engine.registry, settings=settings, feature_gates=config.gates)
+        for obj in (*work.nodes, *work.owners, *work.groups, *work.before, *work.steps[0].add):
+            core.add(obj)
+        return core
+
+
+def replay(jobs: Sequence[Job], nodes: int, **options: Any) -> Case:
+    """A replay on nodes of 8 GPUs, without start-up."""
+
+    def run(scale: float) -> Measured:
+        rows = jobs[: max(2, int(len(jobs) * scale))]
+        return _timed(lambda: replay_trace(rows, f"{nodes}x8gpu", quiet=True, **options).summary["decisions_hash"])
+
+    return run
+
+
+def gated_gang(scale: float) -> Measured:
+    """The pods of a gang arrive, the last of which completes its quorum. No cycle runs."""
+    engine = Engine()
+    objects = gang("job", template("default-scheduler", cpu=1), int(500 * scale))
+    seconds, _ = _timed(lambda: engine.apply(*objects))
+    return seconds, engine.queue_state()
+
+
+def _session(engine: Engine, objects: Iterable[Any]) -> Measured:
+    """Times one second of sessions after the objects have arrived."""
+    engine.apply(*objects)
+    seconds, _ = _timed(engine.run_ready)
+    return seconds, dict(engine.bindings)
+
+
+def volcano_gangs(scale: float) -> Measured:
+    pod = template("volcano", cpu=1, memory="1Gi")
+    gangs = [obj for number in range(int(40 * scale)) for obj in gang(f"job-{number}", pod, 5)]
+    return _session(Engine(), [*map(node, range(int(200 * scale))), *gangs])
+
+
+def volcano_racks(scale: float) -> Measured:
+    """Gangs that must each stay in one rack of 10 nodes."""
+    count = int(40 * scale)
+    racks = [HyperNode(f"r{at}", 1, nodes=tuple(f"node-{10 * at + n}" for n in range(10))) for at in range(count)]
+    spine = HyperNode("spine", 2, children=tuple(rack.name for rack in racks))
+    tiers = [{"plugins": [{"name": option.name} for option in tier]} for tier in DEFAULT_VOLCANO.tiers]
+    tiers[-1]["plugins"].append({"name": "network-topology-aware"})
+    objects = [*map(node, range(10 * count)), *racks, spine]
+    for number in range(count):
+        group, *pods = gang(f"job-{number}", template("volcano", cpu=16, memory="64Gi"), 8)
+        objects += [evolve(group, network_topology=NetworkTopology(tier=1)), *pods]
+    return _session(Engine({"actions": "enqueue, allocate, backfill", "tiers": tiers}), objects)
+
+
+def volcano_misfits(scale: float) -> Measured:
+    """Waiting gangs have the resources, but too few nodes have their label. Another node arrives every second."""
+    engine = Engine()
+    pod = make_pod("p").scheduler("volcano").requests(cpu=8).node_selector("pool", "small").obj()
+    pool = evolve(node(0), labels={"pool": "small"})
+    engine.apply(pool, node(1), *(obj for number in range(int(200 * scale)) for obj in gang(f"job-{number}", pod, 5)))
+    engine.run_until(3 * SECOND)
+
+    def add_nodes() -> object:
+        for number in range(2, 12):
+            engine.apply(node(number))
+            engine.run_until(engine.now + SECOND)
+        return dict(engine.bindings)
+
+    return _timed(add_nodes)

@@ -1,0 +1,114 @@
+"""Switches one accelerator off at a time, for ablation.py.
+
+``Settings`` has a switch for only some of them. For the others, a method is replaced by its plain answer.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import AbstractContextManager, ExitStack, contextmanager
+from typing import Any
+from unittest.mock import patch
+
+from attrs import evolve
+
+from gangsched.config import SchedulerConfig
+from gangsched.engine.accel.retries.gang_failure import GangFailure
+from gangsched.engine.accel.retries.memo import Memo
+from gangsched.engine.accel.retries.no_space import NoSpace
+from gangsched.engine.accel.retries.repeats import RepeatedFailures
+from gangsched.engine.accel.sessions import fast_search
+from gangsched.engine.accel.sessions.backlog import Backlog
+from gangsched.engine.accel.sessions.fast_search import FastSearch
+from gangsched.engine.accel.sessions.hierarchical_turns import HierarchicalTurns
+from gangsched.engine.accel.sessions.rankings import Rankings
+from gangsched.engine.model.settings import Settings
+from gangsched.engine.volcano.search import Search
+from gangsched.replay import run
+from gangsched_framework.volcano import Session
+from gangsched_plugins.common.label_index import Bucket, PodIndex, Requirements, SelectorIndex
+from gangsched_plugins.default_preemption.potential_victims import LowerPriorityUnits
+from gangsched_plugins.default_preemption.row_memo import RowMemo
+from gangsched_plugins.volcano import drf
+
+Switch = Callable[[], AbstractContextManager[None]]
+"""An engine that is built inside the ``with`` block lacks the accelerator."""
+
+
+def _replacing(*replacements: tuple[object, str, object]) -> Switch:
+    @contextmanager
+    def switch() -> Iterator[None]:
+        with ExitStack() as stack:
+            for owner, name, replacement in replacements:
+                stack.enter_context(patch.object(owner, name, replacement))
+            yield
+
+    return switch
+
+
+def _setting(**changes: Any) -> Switch:
+    original = SchedulerConfig.settings
+
+    def settings(config: SchedulerConfig, **given: Any) -> Settings:
+        return evolve(original(config, **given), **changes)
+
+    return _replacing((SchedulerConfig, "settings", settings))
+
+
+def _always(answer: object) -> Callable[..., object]:
+    return lambda *_args, **_keywords: answer
+
+
+_begin_action = Backlog.begin_action
+_pods_selected = PodIndex.candidates
+
+
+def _begin_unsorted(backlog: Backlog, session: Session, *, stable_order: bool) -> None:
+    _begin_action(backlog, session, stable_order=False)
+
+
+def _pods_of_namespace(index: PodIndex, selectors: Sequence[Requirements]) -> list[Bucket]:
+    return _pods_selected(index, [requirements[-1:] for requirements in selectors])
+
+
+OFF: dict[str, Switch] = {
+    "columns": _setting(oracle=True),
+    "plans": _setting(plans=False),
+    "scan": _setting(scan=False),
+    "boards": _setting(boards=False),
+    "memo": _setting(memo=False),
+    "column watch": _replacing((Memo, "_watched", _always(None))),
+    "skipped retries": _setting(idle=False),
+    "slot counts": _setting(slot_counts=False),
+    "wide gangs": _replacing((GangFailure, "of", _always(None))),
+    "repeated failures": _replacing((RepeatedFailures, "_all_repeat", _always(False))),
+    "jobs without space": _replacing((NoSpace, "__call__", _always(False))),
+    "lane tree": _setting(lane_tree=False),
+    "PreEnqueue cache": _setting(oracle=True),
+    "job-level path": _replacing((run, "_takes_job_level", _always(False))),
+    "rankings": _replacing((Rankings, "of", _always(None))),
+    "backlog": _replacing(
+        (FastSearch, "queues", Search.queues), (FastSearch, "jobs", Search.jobs), (Backlog, "will_fail", _always(False))
+    ),
+    "sorted jobs": _replacing((Backlog, "begin_action", _begin_unsorted)),
+    "known failures": _replacing((FastSearch, "_attempt", _always(None))),
+    "HyperNode bounds": _replacing(
+        (FastSearch, "worth_trying", Search.worth_trying), (FastSearch, "foreseen_scores", Search.foreseen_scores)
+    ),
+    "reclaim bound": _replacing((Backlog, "reachable", _always(None))),
+    "preempt bound": _replacing(
+        (fast_search, "PreemptBound", _always(None)), (fast_search, "Preemptors", _always(None))
+    ),
+    "held-back preemptors": _replacing((fast_search, "Preemptors", _always(None))),
+    "hierarchical turns": _replacing(
+        (fast_search, "order_matters", _always(True)),
+        (HierarchicalTurns, "jobs", lambda _turns, queue: queue.waiting.values()),
+    ),
+    "cached hierarchy": _replacing((drf._Hierarchy, "catch_up", _always(False))),
+    "label indexes": _replacing(
+        (SelectorIndex, "candidates", lambda index, _pod: index._items), (PodIndex, "candidates", _pods_of_namespace)
+    ),
+    "vacancies": _replacing((LowerPriorityUnits, "_units_are_disjoint", _always(False))),
+    "cached dry runs": _replacing((RowMemo, "of", lambda _memo, _kind: {})),
+}
+"""By the names in docs/accelerators.md."""
