@@ -66,6 +66,11 @@ def is_missing(text: str) -> bool:
     return text.lower() in _MISSING
 
 
+def without_float_ending(text: str) -> str:
+    """pandas saves a column of ids with a gap in it as floats: 7 becomes ``7.0``."""
+    return text[:-2] if text.endswith(".0") and text[:-2].isdigit() else text
+
+
 def is_date(text: str) -> bool:
     return not text.isdigit() and _DATE.fullmatch(text) is not None and _GROUPED.fullmatch(text) is None
 

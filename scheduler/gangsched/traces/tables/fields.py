@@ -10,6 +10,7 @@ from gangsched.traces.tables.cells import (
     Ambiguous,
     Notation,
     is_missing,
+    without_float_ending,
 )
 from gangsched.traces.tables.columns import Column
 from gangsched.traces.tables.layouts import Layout
@@ -37,9 +38,9 @@ class FieldParser:
         text = cells.get(field, "")
         if len(text) > LONGEST_NAME:
             raise self.bad(cells, field, f"at most {LONGEST_NAME} characters")
-        # pandas saves a column of ids with a gap in it as floats. In a Philly table, "1.0" has always named a queue.
-        is_float = text.endswith(".0") and text[:-2].isdigit() and self._layout.name != "philly"
-        return text[:-2] if is_float else unicodedata.normalize("NFC", text)
+        if self._layout.name != "philly":  # there, "1.0" has always named a queue
+            text = without_float_ending(text)
+        return unicodedata.normalize("NFC", text)
 
     def moment(self, cells: dict[str, str], field: str) -> int | None:
         text = cells.get(field, "")

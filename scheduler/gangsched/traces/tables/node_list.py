@@ -5,21 +5,22 @@ from __future__ import annotations
 import math
 import os
 import re
-from collections.abc import Iterator, Sequence
+from collections import Counter
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from itertools import islice
 
 from attrs import define, evolve, field
 
 from gangsched.documents.errors import describe, found, invalid
-from gangsched.manifests.names import DNS_SUBDOMAIN
+from gangsched.manifests.names import DNS_SUBDOMAIN, LABEL_VALUE, require_qualified
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.reading import TraceText
 from gangsched.traces.tables import sinfo
-from gangsched.traces.tables.cells import Ambiguous, Notation, is_missing
+from gangsched.traces.tables.cells import Ambiguous, Notation, is_missing, without_float_ending
 from gangsched.traces.tables.columns import meaning_of, normal, rank_of
 from gangsched.traces.tables.jobs import UNLIMITED
-from gangsched.traces.tables.pools import MODEL_SEPARATOR, partition_names
+from gangsched.traces.tables.pools import GPU_MODEL, MODEL_SEPARATOR, PARTITION, partition_names
 from gangsched.traces.tables.rows import Table, from_lines, is_totals
 from gangsched_framework.errors import InputError
 from gangsched_framework.resources import CPU, MEMORY, PODS
@@ -55,6 +56,8 @@ class ListedNode:
     partitions: dict[str, int | None] = field(factory=dict, eq=False)
     """Each with its time limit, if the table gives one."""
     is_down: bool = field(default=False, eq=False)
+    labels: dict[str, str] = field(factory=dict, eq=False)
+    """Its cells in the table's other columns, where they are valid as labels."""
 
 
 def is_table(path: str) -> bool:
@@ -93,49 +96,92 @@ def read_node_list(table: Table | None, complaints: Complaints, most: int) -> It
         allowed = f"a table with the columns name, gpus, cpu, memory and model, or {sinfo.COMMAND} with its header"
         raise complaints.at(1 if table is None else table.line, found("no node list", allowed))
     columns = _columns(table, complaints)
-    notation, seen = Notation(prefer_point=table.separator == ","), dict[str, ListedNode]()
+    others = [column for column in table.header if column and column not in columns.values()]
+    label_columns = [column for column in others if _may_name_a_label(column)]
+    notation = Notation(prefer_point=table.separator == ",")
+    positions = {column: table.header.index(column) for column in (*columns.values(), *label_columns)}
+    nodes: dict[str, ListedNode] = {}
     for line, cells in table.rows:
         if is_totals(cells):
             continue
-        node = ListedNode()
-        for column in columns.values():
-            text = cells[table.header.index(column)]
-            try:
-                _fill(node, column, text, notation)
-            except ValueError as problem:
-                why = "ambiguous: write it without thousands separators" if isinstance(problem, Ambiguous) else problem
-                allowed = "a number" if str(why) == "not a number" else f"an amount ({why})"
-                raise complaints.at(line, found(describe(text), allowed, column)) from None
-            except InputError as problem:
-                raise complaints.at(line, problem) from None
+        row = {column: cells[at] for column, at in positions.items()}
         try:
-            names = _names(node, most)
+            described = _described(row, columns.values(), notation)
+            described.labels = _labels(row, label_columns)
+            _add(nodes, described, most, may_repeat)
         except InputError as problem:
             raise complaints.at(line, problem) from None
-        for name in names:
-            one = evolve(node, name=name, count=None)
-            if (
-                may_repeat and seen.get(name) == one and (node.count is None or "[" in node.name)
-            ):  # a row for each of its partitions
-                one.partitions = seen[name].partitions | one.partitions
-            elif name in seen or not DNS_SUBDOMAIN.accepts(name):
-                raise complaints.at(line, found(describe(name), f"a unique node name of {DNS_SUBDOMAIN.allowed}"))
-            seen[name] = one
-        if len(seen) > most:
-            raise complaints.at(line, found("too many nodes", f"at most {most:,}"))
-    if not seen:
+    if not nodes:
         raise complaints.at(table.line, invalid("the table lists no nodes; add a row for each node below the header"))
-    yield from seen.values()
-    complaints.tell(f"{complaints.name}: {len(seen):,} node{'s' * (len(seen) != 1)}")
-    complaints.tell(f"  columns: {', '.join(f'{meaning}={column}' for meaning, column in columns.items())}")
-    if unread := [column for column in table.header if column and column not in columns.values()]:
-        complaints.tell(f"  not read: {', '.join(unread)}")
+    yield from nodes.values()
+    complaints.tell(f"{complaints.name}: {len(nodes):,} node{'s' * (len(nodes) != 1)}")
+    for note in _notes(nodes.values(), columns, others):
+        complaints.tell(f"  {note}")
+
+
+def _described(row: Mapping[str, str], columns: Iterable[str], notation: Notation) -> ListedNode:
+    """What the ``columns`` of one row say. Raises InputError."""
+    node = ListedNode()
+    for column in columns:
+        try:
+            _fill(node, column, row[column], notation)
+        except Ambiguous:
+            allowed = "an amount (ambiguous: write it without thousands separators)"
+            raise found(describe(row[column]), allowed, column) from None
+        except ValueError as problem:
+            allowed = "a number" if str(problem) == "not a number" else f"an amount ({problem})"
+            raise found(describe(row[column]), allowed, column) from None
+    return node
+
+
+def _may_name_a_label(column: str) -> bool:
+    """The labels that come from a node's name, model and partitions are not for another column to set."""
+    if column in ("kubernetes.io/hostname", GPU_MODEL) or column.startswith(PARTITION):
+        return False
+    try:
+        require_qualified(column)
+    except InputError:
+        return False
+    return True
+
+
+def _labels(row: Mapping[str, str], columns: Iterable[str]) -> dict[str, str]:
+    values = {column: without_float_ending(row[column]) for column in columns if not is_missing(row[column])}
+    return {column: value for column, value in values.items() if LABEL_VALUE.accepts(value)}
+
+
+def _add(nodes: dict[str, ListedNode], described: ListedNode, most: int, may_repeat: bool) -> None:
+    """Add the nodes of a row. With ``may_repeat``, a node may have a row for each partition. Raises InputError."""
+    names_its_nodes = described.count is None or "[" in described.name
+    for name in _names(described, most):
+        node = evolve(described, name=name, count=None)
+        earlier = nodes.get(name)
+        if may_repeat and names_its_nodes and earlier == node:
+            node.partitions = earlier.partitions | node.partitions
+            node.labels = node.labels | earlier.labels
+        elif earlier is not None or not DNS_SUBDOMAIN.accepts(name):
+            raise found(describe(name), f"a unique node name of {DNS_SUBDOMAIN.allowed}")
+        nodes[name] = node
+    if len(nodes) > most:
+        raise found("too many nodes", f"at most {most:,}")
+
+
+def _notes(nodes: Collection[ListedNode], columns: Mapping[str, str], others: Sequence[str]) -> Iterator[str]:
+    yield f"columns: {', '.join(f'{meaning}={column}' for meaning, column in columns.items())}"
+    labelled = Counter(label for node in nodes for label in node.labels)
+    if labels := [column for column in others if labelled[column]]:
+        yield f"labels: {', '.join(labels)}"
+    for label in labels:
+        if lacking := len(nodes) - labelled[label]:
+            yield f"nodes without the label {label}, because the cell is empty or no valid label value: {lacking:,}"
+    if unread := [column for column in others if not labelled[column]]:
+        yield f"not read: {', '.join(unread)}"
     if missing := [name for name in ("cpu", "memory") if name not in columns]:
-        complaints.tell(f"  not given: {', '.join(f'{name} (a node gets {AMPLE[name]})' for name in missing)}")
-    if down := sum(node.is_down for node in seen.values()):
-        complaints.tell(f"  warning: nodes that are down or drained now, and used all the same: {down:,}")
-    if mixed := sum(MODEL_SEPARATOR in node.model for node in seen.values()):
-        complaints.tell(f"  warning: nodes with several GPU types, where each GPU counts as any of them: {mixed:,}")
+        yield f"not given: {', '.join(f'{name} (a node gets {AMPLE[name]})' for name in missing)}"
+    if down := sum(node.is_down for node in nodes):
+        yield f"warning: nodes that are down or drained now, and used all the same: {down:,}"
+    if mixed := sum(MODEL_SEPARATOR in node.model for node in nodes):
+        yield f"warning: nodes with several GPU types, where each GPU counts as any of them: {mixed:,}"
 
 
 def _names(node: ListedNode, most: int) -> list[str]:
