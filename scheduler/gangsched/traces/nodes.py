@@ -186,7 +186,8 @@ def _listed_node(listed: ListedNode, limit_pods: bool) -> Node:
     for field, name, unit in (("gpus", GPU, UNIT), ("cpu", CPU, UNIT // 1000), ("memory", MEMORY, UNIT)):
         if field in listed.amounts:
             amounts[name] = listed.amounts[field] * unit
-    return _node(listed.name, _allocatable(amounts, limit_pods), listed.model, listed.partitions)
+    node = _node(listed.name, _allocatable(amounts, limit_pods), listed.model, listed.partitions)
+    return evolve(node, labels={**node.labels, **listed.labels}) if listed.labels else node
 
 
 def _node(name: str, allocatable: Resources, model: str, partitions: Mapping[str, int | None]) -> Node:

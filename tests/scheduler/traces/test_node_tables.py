@@ -4,6 +4,7 @@ import pandas as pd
 import pytest
 
 from gangsched import GangschedError, replay_trace
+from gangsched.traces.nodes import nodes_from_rows
 
 JOBS = [{"submit": 0, "duration": 1, "gpus": 16, "gpu_type": "A100"}]
 POOLS = pd.DataFrame(
@@ -27,7 +28,7 @@ def test_each_field_comes_from_its_most_specific_column(tmp_path, capsys, form):
     assert sorted(run.bindings.values()) == ["a-0", "a-1"]
     assert run.figures.result.ledger.capacity["nvidia.com/gpu"] == 16
     told = capsys.readouterr().err
-    assert "3 nodes\n  columns: name=name, count=count, gpus=gpus_per_node, gpu_model=gpu_type\n  not read: " in told
+    assert "3 nodes\n  columns: name=name, count=count, gpus=gpus_per_node, gpu_model=gpu_type\n  labels: " in told
 
 
 @pytest.mark.parametrize(
@@ -37,3 +38,14 @@ def test_each_field_comes_from_its_most_specific_column(tmp_path, capsys, form):
 def test_a_doubtful_node_table_is_refused(columns, cause):
     with pytest.raises(GangschedError, match=f"<nodes>: .*{cause}"):
         replay_trace(JOBS, POOLS[columns])
+
+
+def test_other_columns_become_labels_where_they_are_valid():
+    header = ["name", "gpus", "rack", "example.com/row", "bought in", "nvidia.com/gpu.product"]
+    rows = [["a", 8, "r1", 3.0, "2024", "x"], ["b", 8, "no label", None, "2025", "x"]]
+    told = []
+    first, second = nodes_from_rows([header, *rows], told.append)
+    assert first.labels == {"kubernetes.io/hostname": "a", "rack": "r1", "example.com/row": "3"}
+    assert second.labels == {"kubernetes.io/hostname": "b"}
+    assert "  labels: rack, example.com/row" in told
+    assert "  not read: bought in, nvidia.com/gpu.product" in told
