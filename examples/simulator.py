@@ -1,4 +1,4 @@
-"""A simulator loop around Engine. Jobs arrive and end, and an agent object picks their nodes."""
+"""A simulator around Engine. Jobs arrive, the engine's clock ends them, and an agent object picks their nodes."""
 
 from datetime import timedelta
 
@@ -20,25 +20,19 @@ class Packer:
         return 100 * node.requested(GPU) // node.allocatable.get(GPU)
 
 
-agent = Packer()
-engine = Engine(policy="fifo", plugins=[agent])
-engine.apply([make_node(name).capacity(cpu=64, pods=110, **{GPU: 8}).obj() for name in ("n1", "n2")])
-arrivals, ends = {name: job[0] for name, job in JOBS.items()}, {}
+def show_start(report):
+    if report.changed:
+        nodes = " ".join(pod.node_name for pod in engine.cluster.jobs[report.entity].pods)
+        free = sum(node.free.get(GPU) for node in engine.cluster.nodes.values())
+        print(f"minute {report.time // 60 // 10**9}: {report.entity.name} starts on {nodes}, {free} GPUs free")
 
-while arrivals or ends:
-    minute = min([*arrivals.values(), *ends.values()])
-    engine.run_until(timedelta(minutes=minute))
-    for name in [name for name in ends if ends[name] == minute]:
-        engine.finish(name)
-        del ends[name]
-    for name in [name for name in arrivals if arrivals[name] == minute]:
-        _, pods, gpus, _ = JOBS[name]
-        engine.apply(make_pod_group(name).min_count(pods).obj())
-        engine.apply(make_pods(pods, name).requests(**{GPU: gpus}).in_group(name).obj())
-        del arrivals[name]
-    engine.run_ready()
-    for job in engine.cluster.jobs.values():
-        if job.state == "running" and (name := job.pods[0].group_name) not in ends:
-            ends[name] = minute + JOBS[name][3]
-            free = sum(node.free.get(GPU) for node in engine.cluster.nodes.values())
-            print(f"minute {minute}: {name} starts on {' '.join(pod.node_name for pod in job.pods)}, {free} GPUs free")
+
+agent = Packer()
+engine = Engine(policy="fifo", plugins=[agent], finish_by_duration=True)
+engine.on_report.append(show_start)
+engine.apply([make_node(name).capacity(cpu=64, pods=110, **{GPU: 8}).obj() for name in ("n1", "n2")])
+for name, (arrival, pods, gpus, minutes) in JOBS.items():
+    engine.run_until(timedelta(minutes=arrival))
+    engine.apply(make_pod_group(name).min_count(pods).annotation("gangsched.dev/duration", f"{minutes}m").obj())
+    engine.apply(make_pods(pods, name).requests(**{GPU: gpus}).in_group(name).obj())
+engine.run()

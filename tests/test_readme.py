@@ -39,11 +39,12 @@ def test_the_embedding_example_has_at_most_ten_lines() -> None:
     assert len([line for line in _block("python").splitlines() if line.strip()]) <= 10
 
 
-def test_the_examples_of_the_embedding_page_hold_as_printed() -> None:
-    page = (README_PATH.parent / "docs" / "embedding.md").read_text(encoding="utf-8")
+@pytest.mark.parametrize("name", ["embedding.md", "jobs.md"])
+def test_the_examples_of_a_page_hold_as_printed(name: str) -> None:
+    page = (README_PATH.parent / "docs" / name).read_text(encoding="utf-8")
     names: dict[str, object] = {}
     for block in re.findall(r"^```python\n(.*?)^```", page, re.DOTALL | re.MULTILINE):
-        exec(compile(block, "docs/embedding.md", "exec"), names)
+        exec(compile(block, f"docs/{name}", "exec"), names)
 
 
 @pytest.mark.parametrize("form", ["OneZone", "FastOneZone"])

@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from gangsched.experiments.comparison import Comparison, compare
     from gangsched.experiments.sweeps import Sweep, sweep
     from gangsched.host.default import Host
+    from gangsched.host.loops import EvictionLoop
     from gangsched.host.view import ClusterView, JobView, NodeView
     from gangsched.replay.options import ReplayOptions
     from gangsched.replay.run import Replay, replay_trace
@@ -43,6 +44,7 @@ __all__ = [
     "Decision",
     "Engine",
     "Evict",
+    "EvictionLoop",
     "FeatureGates",
     "GangschedError",
     "GangschedWarning",
