@@ -8,6 +8,9 @@ import sys
 
 from gangsched_framework.errors import GangschedError
 
+PACKAGES = ("gangsched", "gangsched_framework", "gangsched_plugins", "gangsched_queue")
+"""The top-level packages that the distribution installs."""
+
 
 def missing_extra(feature: str, extra: str) -> GangschedError:
     """The error to raise when ``feature`` (such as ``--report``) lacks the packages of ``extra``.

@@ -24,7 +24,7 @@ from attrs import evolve, frozen
 from gangsched.config.plugin_loading import is_instance, plugin_registry, plugin_sources
 from gangsched.documents.errors import invalid
 from gangsched.experiments.policies import Options, listed
-from gangsched.extras import missing_extra
+from gangsched.extras import PACKAGES, missing_extra
 from gangsched.manifests.sources import STDIN, manifests_in, standard_input
 from gangsched.replay.options import TIMES, ReplayOptions, nanoseconds
 from gangsched.traces.nodes import nodes_of
@@ -32,7 +32,6 @@ from gangsched_framework.errors import GangschedError, InputError, unreadable
 
 LARGEST_FILE = 2**30
 _FILE_OPTIONS = ("trace", "nodes", "queues", "config")
-PACKAGES = ("gangsched", "gangsched_framework", "gangsched_plugins", "gangsched_queue")
 _HERE = "<inputs>/"
 _PICKLE = "<pickle>"
 """In packed options, ``{_PICKLE: path}`` stands for the object in that file."""

@@ -12,7 +12,7 @@ from typing import Any
 
 import cloudpickle  # type: ignore[import-untyped]
 
-from gangsched.experiments.inputs import PACKAGES
+from gangsched.extras import PACKAGES
 
 
 def pickled(value: object) -> bytes:
