@@ -9,6 +9,7 @@ from gangsched.host.jobs import JobIndex
 from gangsched_framework.durations import DURATION, SECOND
 from gangsched_framework.objects import QUEUE_NAME
 from tests.budget import seeds
+from tests.scheduler.policies.test_on_release import use_the_oracle
 from tests.scheduler.replay.traces import add, write
 from tests.scheduler.why.manifests import conf, node, obj, owned_by, priority_class, queue, template, vcjob
 
@@ -123,3 +124,24 @@ def test_the_index_equals_one_that_is_built_anew(scheduler, seed):
         assert content(engine.lifecycle.jobs) == content(JobIndex(fork.core, fork.lifecycle.admission.held))
         assert views(engine) == views(engine.fork())
         engine.run(max_cycles=3)
+
+
+@pytest.mark.parametrize("hierarchy", [False, True])
+@pytest.mark.parametrize("seed", seeds(2, 30))
+def test_a_backlog_of_jobs_without_pods_is_admitted_as_by_the_oracle(hierarchy, seed):
+    draw, config = Random(seed), conf(second="overcommit drf predicates")
+    config["tiers"][1]["plugins"][1]["enableHierarchy"] = hierarchy
+    rows = [
+        {
+            "submit": at // 3,
+            "duration": draw.randrange(1, 9),
+            "gpus": draw.choice((2, 4, 8)),
+            "queue": draw.choice("abc"),
+        }
+        for at in range(40)
+    ]
+    fast, plain = (
+        replay_trace(rows, "3x8gpu", config=config, on_start=start, quiet=True) for start in (None, use_the_oracle)
+    )
+    assert fast.summary["gangs"]["finished"] == len(rows)
+    assert fast.jobs == plain.jobs

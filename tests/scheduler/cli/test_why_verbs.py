@@ -125,7 +125,8 @@ def test_a_replay_splits_the_wait_and_decides_as_before(policy):
     (wait,) = asked.pop("why")
     assert asked == gangsched_json(*replay) | {"path": "engine"}  # only the engine can be asked
     causes = {each["cause"]: each["seconds"] for each in wait["causes"]}
-    assert (causes["capacity"], causes["fragmentation"]) == (900 - 60, 3600 - 900)
+    late = 1 if policy == "volcano" else 0  # the jobs ahead of it start one session after their admission
+    assert (causes["capacity"], causes["fragmentation"]) == (900 + late - 60, 3600 - 900)
     assert sum(causes.values()) == wait["waitSeconds"]
 
 

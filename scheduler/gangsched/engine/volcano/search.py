@@ -70,7 +70,7 @@ class Search:
         return queue.waiting.values()
 
     def next_job(self, job: JobInfo) -> JobInfo | None:
-        """allocate has popped and handled ``job``. Returns a valid job that was held back behind it, if any."""
+        """The action has popped and handled ``job``. Returns a job that was held back behind it, if any."""
         return None
 
     def held_back_queues(self) -> Iterable[QueueInfo]:

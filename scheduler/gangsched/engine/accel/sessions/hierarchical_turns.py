@@ -56,6 +56,8 @@ class HierarchicalTurns:
     def _to_enqueue(self, queue: QueueInfo) -> Iterable[JobInfo]:
         """enqueue sorts the queues once, so one Pending job is enough to keep a queue among them."""
         jobs = dict.fromkeys(self._backlog.jobs(queue))
+        if any(job.phase == PENDING for job in jobs):
+            return jobs
         groups = (group for group in self._backlog.groups(queue) if not group.admitted)
         pending = next((job for group in groups for job in group.jobs if job.phase == PENDING), None)
         return jobs if pending is None else {**jobs, pending: None}
@@ -84,6 +86,8 @@ class HierarchicalTurns:
 
     def next_job(self, job: JobInfo) -> JobInfo | None:
         """Each visit moves its queue in the heap, so no job is left out until all that remain are hopeless."""
+        if self._session.action == "enqueue":
+            return self._backlog.next_job(job)
         if not self._one_by_one:
             return None
         if job in self._session.changed:  # it may be visited again for the rest of its tasks

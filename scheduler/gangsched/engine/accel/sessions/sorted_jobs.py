@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from gangsched_framework.accounting.vectors import Vector
 from gangsched_framework.volcano import JobInfo, Session
 from gangsched_framework.volcano.callbacks import Key
+from gangsched_framework.volcano.infos import PENDING
 
 
 class SortedJobs:
@@ -51,6 +52,6 @@ class SortedJobs:
             self._keys, self._sorted, self._total = {}, [], session.total
         for job in [job for job in self._unsorted if job not in session.changed]:
             del self._unsorted[job]
-            if session.refusal("job_valid", job) is None:
+            if job.phase == PENDING or session.refusal("job_valid", job) is None:  # enqueue needs no valid job
                 self._keys[job] = session.job_key(job)
                 insort(self._sorted, job, key=self._keys.__getitem__)
