@@ -236,3 +236,40 @@ def test_an_allocation_carries_the_configuration_and_reads_back_the_same():
         {"source": "FromClaim", **config[0]},
     ]
     assert engine.decoder.decode(asked | {"status": {"allocation": written}})[0].allocation == allocation
+
+
+def taint_rule(selector, effect="NoSchedule", version="v1"):
+    spec = {"deviceSelector": selector, "taint": {"key": "broken", "effect": effect}}
+    return manifest(f"resource.k8s.io/{version}", "DeviceTaintRule", "r", spec=spec)
+
+
+@pytest.mark.parametrize(
+    "rule, tolerations, device",
+    [
+        (taint_rule({"driver": DRIVER, "pool": "n1", "device": "g0"}), [], "n1/g1"),
+        (taint_rule({"device": "g0"}, "NoExecute", "v1beta2"), [], "n1/g1"),
+        (taint_rule({"device": "g0"}), [{"key": "broken", "operator": "Exists"}], "n1/g0"),
+        (taint_rule({"device": "g0"}, "None"), [], "n1/g0"),
+        (taint_rule({"driver": "other.example.com"}), [], "n1/g0"),
+        (taint_rule({"pool": "n2"}), [], "n1/g0"),
+        (taint_rule(None), [], "n1/g0"),
+        (taint_rule({}), [], None),
+        (taint_rule({"selectors": [{"cel": {"expression": f"{NUMA} == 0"}}]}, version="v1alpha3"), [], "n1/g1"),
+        (taint_rule({"deviceClassName": "gpu"}, version="v1alpha3"), [], None),
+        (taint_rule({"deviceClassName": "absent"}, version="v1alpha3"), [], "n1/g0"),
+    ],
+)
+def test_a_taint_rule_keeps_the_devices_that_it_selects_from_claims(rule, tolerations, device):
+    engine = cluster(gpus("n1", 0, 1), rule, claim("c", want(tolerations=tolerations)), pod("p", claims="c"))
+    outcome(engine)
+    assert devices_of(engine, "c") == device
+
+
+def test_deleting_a_taint_rule_wakes_the_pod_also_after_a_checkpoint(tmp_path):
+    engine = cluster(gpus("n1", 0), taint_rule({}), claim("c"), pod("p", claims="c"))
+    assert CANNOT in outcome(engine)
+    engine.save(tmp_path / "saved.json")
+    for each in (engine, type(engine).load(tmp_path / "saved.json")):
+        assert CANNOT in outcome(each)
+        each.delete(taint_rule({}))
+        assert outcome(each) == "n1"

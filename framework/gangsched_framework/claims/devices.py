@@ -52,6 +52,26 @@ class ResourceSlice(Stored):
             yield "node", device.node_name
 
 
+@frozen(kw_only=True)
+class DeviceTaintRule(Stored):
+    """An administrator's taint on the devices that meet all its criteria. A criterion of None is not set."""
+
+    taint: tuple[str, str, str]
+    """Key, value and effect."""
+    has_selector: bool = True
+    """A rule without a selector taints no device, and one with an empty selector all."""
+    driver: str | None = None
+    pool: str | None = None
+    device: str | None = None
+    device_class: str | None = None
+    selectors: tuple[str, ...] = ()
+    """CEL expressions. Like ``device_class``, they exist only up to Kubernetes 1.34."""
+
+    def index_keys(self) -> Iterable[Hashable]:
+        if self.has_selector:
+            yield "pool", self.pool
+
+
 @frozen
 class DeviceConfig:
     """Parameters that the scheduler passes on to the driver: ``opaque`` as JSON text. No ``requests`` means all."""
@@ -144,4 +164,4 @@ class ResourceClaimTemplate(Stored):
     spec: DeviceClaim = DeviceClaim()
 
 
-DeviceObject = DeviceClass | ResourceSlice | ResourceClaim | ResourceClaimTemplate
+DeviceObject = DeviceClass | DeviceTaintRule | ResourceSlice | ResourceClaim | ResourceClaimTemplate

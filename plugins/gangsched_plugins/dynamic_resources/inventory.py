@@ -5,9 +5,17 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterable, Mapping, Sequence
 from operator import attrgetter
 
-from attrs import define, field, frozen
+from attrs import define, evolve, field, frozen
 
-from gangsched_framework.claims.devices import Counters, Device, DeviceClass, DeviceID, DeviceRequest, ResourceSlice
+from gangsched_framework.claims.devices import (
+    Counters,
+    Device,
+    DeviceClass,
+    DeviceID,
+    DeviceRequest,
+    DeviceTaintRule,
+    ResourceSlice,
+)
 from gangsched_framework.handle import Handle
 from gangsched_framework.objects import Node, Taint
 from gangsched_plugins.common.claims import selects
@@ -52,17 +60,18 @@ class NodeDevices:
 
 
 class Inventory:
-    """Keeps its answers until a slice or a class changes."""
+    """Keeps its answers until a slice, a class or a taint rule changes."""
 
     def __init__(self, handle: Handle) -> None:
         self._handle = handle
-        self.versions = (-1, -1)
+        self.versions: tuple[int, ...] = ()
         self._nodes: dict[str, NodeDevices] = {}
         self._pools: dict[tuple[str, str], Pool] = {}
         self._reached_from: dict[Hashable, set[str]] = {}
 
     def refresh(self) -> None:
-        versions = self._handle.lister(ResourceSlice).version, self._handle.lister(DeviceClass).version
+        lister = self._handle.lister
+        versions = lister(ResourceSlice).version, lister(DeviceClass).version, lister(DeviceTaintRule).version
         if versions != self.versions or self._handle.oracle:
             self.versions, self._nodes, self._pools, self._reached_from = versions, {}, {}, {}
 
@@ -87,7 +96,8 @@ class Inventory:
         pools, devices = {}, []
         for key in sorted(keys):
             if key not in self._pools:
-                self._pools[key] = _pool(sorted(slices.indexed(("pool", *key)), key=attrgetter("name")))
+                published = _pool(sorted(slices.indexed(("pool", *key)), key=attrgetter("name")))
+                self._pools[key] = self._with_rule_taints(published, pool_name=key[1])
             pool = self._pools[key]
             if near := [d for d in pool.devices if d.node_name in ("", node.name) and selects(d.node_selector, node)]:
                 pools[key] = pool
@@ -95,6 +105,37 @@ class Inventory:
                 if not pool.problem:
                     devices += near
         return NodeDevices(node, pools, devices)
+
+    def _with_rule_taints(self, pool: Pool, pool_name: str) -> Pool:
+        """The taint of a DeviceTaintRule counts as if the driver had published it."""
+        lister = self._handle.lister(DeviceTaintRule)
+        rules = [*lister.indexed(("pool", pool_name)), *lister.indexed(("pool", None))]
+        if not rules:
+            return pool
+        devices = []
+        for device in pool.devices:
+            added = sorted(rule.taint for rule in rules if self._is_tainted_by(rule, device))
+            devices.append(evolve(device, taints=(*device.taints, *added)) if added else device)
+        return evolve(pool, devices=devices)
+
+    def _is_tainted_by(self, rule: DeviceTaintRule, device: Device) -> bool:
+        driver, _, name = device.id
+        if rule.driver not in (None, driver) or rule.device not in (None, name):
+            return False
+        expressions = rule.selectors
+        if rule.device_class is not None:
+            device_class = self._handle.lister(DeviceClass).get(rule.device_class)
+            if device_class is None:
+                return False
+            expressions += device_class.selectors
+        return all(_matches(expression, device) is True for expression in expressions)
+
+
+def _matches(expression: str, device: Device) -> bool | str:
+    """The value of a CEL selector, or its error."""
+    from gangsched_plugins.dynamic_resources.cel import selector  # the library is slow to import
+
+    return selector(expression).matches(device)
 
 
 def _pool(slices: Sequence[ResourceSlice]) -> Pool:
@@ -124,9 +165,7 @@ def _verdict(device: Device, request: DeviceRequest, device_class: DeviceClass) 
     """Whether the device is selected, or the error of a selector."""
     for source, expressions in ((f"class {device_class.name}: ", device_class.selectors), ("", request.selectors)):
         for index, expression in enumerate(expressions):
-            from gangsched_plugins.dynamic_resources.cel import selector
-
-            if (result := selector(expression).matches(device)) is not True:
+            if (result := _matches(expression, device)) is not True:
                 return result and f"{source}selector #{index}: {result}"
     qualified = ((name if "/" in name else f"{device.id[0]}/{name}", least) for name, least in request.capacity)
     return all(device.capacity.get(name, -1) >= least for name, least in qualified)

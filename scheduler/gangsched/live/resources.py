@@ -7,12 +7,12 @@ from typing import NamedTuple
 from attrs import frozen
 
 from gangsched.live.client import Manifest
-from gangsched.manifests.releases import versions_of
+from gangsched.manifests.releases import DEVICE_TAINT_RULE_VERSIONS, versions_of
 
 _CLUSTER_WIDE = {
     *("Node", "Namespace", "PriorityClass", "RuntimeClass", "DeviceClass", "ResourceSlice", "Queue", "HyperNode"),
     *("StorageClass", "CSINode", "CSIDriver", "VolumeAttachment", "PersistentVolume"),
-    *("ClusterQueue", "ResourceFlavor", "ClusterTrainingRuntime"),
+    *("ClusterQueue", "ResourceFlavor", "ClusterTrainingRuntime", "DeviceTaintRule"),
 }
 
 
@@ -62,6 +62,7 @@ WATCHED = (
     Resource("PersistentVolume", "persistentvolumes"),
     Resource("PersistentVolumeClaim", "persistentvolumeclaims"),
     Resource("DeviceClass", "deviceclasses", *_DEVICES),
+    Resource("DeviceTaintRule", "devicetaintrules", _DEVICES[0], DEVICE_TAINT_RULE_VERSIONS),
     Resource("ResourceSlice", "resourceslices", *_DEVICES),
     Resource("ResourceClaim", "resourceclaims", *_DEVICES),
     Resource("Queue", "queues", _VOLCANO, ("v1beta1",)),

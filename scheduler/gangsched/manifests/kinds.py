@@ -24,7 +24,7 @@ from gangsched.manifests.metadata import Metadata, Scope
 from gangsched.manifests.names import DNS_LABEL
 from gangsched.manifests.nodes import read_node
 from gangsched.manifests.queues import read_queue, read_volcano_pod_group
-from gangsched.manifests.releases import GROUP_VERSIONS, versions_of
+from gangsched.manifests.releases import DEVICE_TAINT_RULE_VERSIONS, GROUP_VERSIONS, versions_of
 from gangsched.manifests.resource_quota import read_resource_quota
 from gangsched.manifests.skipped import skip
 from gangsched.manifests.workloads.daemon_set import read_daemon_set
@@ -91,6 +91,7 @@ def _group_api(kind: str) -> str:
 
 
 _STORAGE, _RESOURCE = "storage.k8s.io/v1|v1beta1", "resource.k8s.io/v1|v1beta2"
+_TAINT_RULES = f"resource.k8s.io/{'|'.join(DEVICE_TAINT_RULE_VERSIONS)}"
 
 GROUP_WORKLOAD = _kind("Workload", _group_api("Workload"))
 
@@ -118,6 +119,7 @@ KINDS = (
     _kind("CSIStorageCapacity", _STORAGE, volumes.read_storage_capacity),
     _kind("VolumeAttachment", _STORAGE, volumes.read_attachment, namespaced=False),
     _kind("DeviceClass", _RESOURCE, devices.read_device_class, namespaced=False),
+    _kind("DeviceTaintRule", _TAINT_RULES, devices.read_taint_rule, namespaced=False),
     _kind("ResourceSlice", _RESOURCE, devices.read_slice, namespaced=False),
     _kind("ResourceClaim", _RESOURCE, devices.read_resource_claim, shape="DeviceResourceClaim"),
     _kind("ResourceClaimTemplate", _RESOURCE, devices.read_claim_template),

@@ -52,6 +52,9 @@ GROUP_VERSIONS = (
 )
 """If a server has a kind in several versions, the first of these is read."""
 
+DEVICE_TAINT_RULE_VERSIONS = ("v1", "v1beta2", "v1alpha3")
+"""Of ``resource.k8s.io``: since 1.37, 1.36 and 1.33."""
+
 REMOVED_FIELDS = frozenset({("PodSpec", "workloadRef")})
 """Types and fields that only an earlier release has. Their readers check them."""
 

@@ -11,7 +11,6 @@ from gangsched.manifests.marks import warn_of_project
 from gangsched_framework.objects import KUBE_GROUP_API
 
 _DEVICES = ("DeviceClass", "DeviceTaintRule", "ResourceClaim", "ResourceClaimTemplate", "ResourceSlice")
-"""Only DeviceTaintRule is skipped in every version."""
 _DECIDING = frozenset(
     {
         *("CompositePodGroup", "ElasticQuota", "HyperNode", "Kustomization", "PodGroup", "Queue"),

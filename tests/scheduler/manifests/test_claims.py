@@ -8,7 +8,7 @@ import pytest
 from gangsched import Engine
 from gangsched.manifests import Decoder
 from gangsched_framework.errors import InputError
-from tests.claim_manifests import BASE, RESOURCE, claim, gpus, manifest, outcome, pod, pv, pvc, storage_class, want
+from tests.claim_manifests import BASE, claim, gpus, manifest, outcome, pod, pv, pvc, storage_class, want
 
 BY_CLASS = "deviceclass.resource.kubernetes.io/gpu"
 
@@ -53,7 +53,7 @@ def test_errors_name_the_field(wrong, path):
             [pod("p", containers=[{"name": "c", "image": "i", "resources": {"limits": {BY_CLASS: 1}}}])],
             f"{BY_CLASS}: is not modelled",
         ),
-        ([manifest(RESOURCE, "DeviceTaintRule", "r")], "DeviceTaintRule of .* is not read"),
+        ([manifest("resource.k8s.io/v2", "DeviceTaintRule", "r")], "DeviceTaintRule of .* is not read"),
         ([claim("c") | {"apiVersion": "resource.k8s.io/v1beta1"}], "v1beta1 is not read"),
     ],
 )

@@ -16,6 +16,7 @@ _RESOURCES: dict[type, Resource] = {
     volumes.VolumeAttachment: Resource.VOLUME_ATTACHMENT,
     devices.DeviceClass: Resource.DEVICE_CLASS,
     devices.ResourceSlice: Resource.RESOURCE_SLICE,
+    devices.DeviceTaintRule: Resource.RESOURCE_SLICE,  # upstream's plugins see a rule as a change of slices
     devices.ResourceClaim: Resource.RESOURCE_CLAIM,
 }
 

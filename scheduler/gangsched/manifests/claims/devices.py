@@ -26,6 +26,7 @@ from gangsched_framework.claims.devices import (
     DeviceConfig,
     DeviceConstraint,
     DeviceRequest,
+    DeviceTaintRule,
     ResourceClaim,
     ResourceClaimTemplate,
     ResourceSlice,
@@ -155,6 +156,25 @@ def _device(context: Context, raw: Raw, driver: str, pool: str, nodes: tuple[str
         _counters(raw.get("consumesCounters"), "counterSet"),
         each(raw, "taints", lambda t: (t.get("key") or "", t.get("value") or "", t.get("effect") or "")),
         bool(raw.get("bindsToNode")),
+    )
+
+
+def read_taint_rule(_context: Context, manifest: Raw, meta: Metadata) -> DeviceTaintRule:
+    def taint(raw: Raw) -> tuple[str, str, str]:
+        one_of(raw, "effect", ("None", "NoSchedule", "NoExecute"))
+        return need(raw, "key", "a key"), raw.get("value") or "", need(raw, "effect", "None, NoSchedule or NoExecute")
+
+    selector = (manifest.get("spec") or {}).get("deviceSelector")
+    criteria = selector or {}
+    return DeviceTaintRule(
+        **identity(meta),
+        taint=_below(manifest, "spec.taint", taint),
+        has_selector=selector is not None,
+        driver=criteria.get("driver"),
+        pool=criteria.get("pool"),
+        device=criteria.get("device"),
+        device_class=criteria.get("deviceClassName"),
+        selectors=_below(manifest, "spec.deviceSelector", _selectors),
     )
 
 
