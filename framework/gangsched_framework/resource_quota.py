@@ -9,7 +9,7 @@ from attrs import evolve
 
 from gangsched_framework.objects import Pod, ResourceQuota
 from gangsched_framework.pod_requests import amounts_of_pod, containers_need
-from gangsched_framework.pod_spec import LabelSelector, PodSpec
+from gangsched_framework.pod_spec import LabelSelector, PodSpec, VolumeRequest
 from gangsched_framework.quantity import UNIT
 from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, MEMORY, PODS
 
@@ -50,6 +50,19 @@ def quota_usage(pods: Iterable[Pod]) -> Counter[str]:
                 usage[name] = amount
         usage |= limit_usage(spec)
         total.update({name: amount * len(alike) for name, amount in usage.items()})
+    return total
+
+
+def claim_usage(requests: Iterable[VolumeRequest]) -> Counter[str]:
+    """What PersistentVolumeClaims count for in a quota (pvcEvaluator.Usage)."""
+    total: Counter[str] = Counter()
+    for request in requests:
+        usage = {"persistentvolumeclaims": UNIT, "requests.storage": request.size * UNIT}
+        total.update({"count/persistentvolumeclaims": UNIT, **usage})
+        if request.storage_class:
+            total.update(
+                {f"{request.storage_class}.storageclass.storage.k8s.io/{name}": n for name, n in usage.items()}
+            )
     return total
 
 

@@ -13,9 +13,10 @@ from gangsched.host.default import Host
 from gangsched.manifests.context import Context
 from gangsched.manifests.facts import ORDERED, SUSPENDED, Facts, has_server_uid, workload_key
 from gangsched.manifests.limit_range import limit_violations
+from gangsched_framework.claims.volumes import PersistentVolumeClaim
 from gangsched_framework.job_rules import is_created_on_admission
 from gangsched_framework.objects import ClusterObject, Pod, PodGroup, PodSpec, ResourceQuota, SelectorOwner
-from gangsched_framework.resource_quota import covers, quota_usage, used_with
+from gangsched_framework.resource_quota import claim_usage, covers, quota_usage, used_with
 from gangsched_framework.volcano.infos import PENDING
 from gangsched_framework.volcano.tiers import VOLCANO
 
@@ -181,6 +182,7 @@ class Rules:
         self._held, self._core, self._facts = held, host.core, facts
         self._has_controllers = host.controllers.enabled
         self._quotas = host.core.world.resource_quotas if judges_quotas else {}
+        self._claims = host.core.world.store.lister(PersistentVolumeClaim)
         self._used: dict[tuple[str, str], Counter[str]] = {}
         self._violations: dict[tuple[str, PodSpec], str] = {}
 
@@ -191,11 +193,28 @@ class Rules:
         key = quota.namespace, quota.name
         if key not in self._used:
             self._used[key] = used_with(quota, self._core.world.pods.values())
+            if not quota.scopes:
+                claims = self._claims.all()
+                # The status of a dumped quota already counts the cluster's own claims.
+                uncounted = (each for each in claims if quota.used is None or not each.from_server)
+                self._used[key].update(claim_usage(each.request for each in uncounted if each.namespace == key[0]))
         return self._used[key]
+
+    def usage(self, quota: ResourceQuota, pods: Iterable[Pod]) -> Counter[str]:
+        """What creating the pods would add to the quota. A StatefulSet creates a pod only after its claims."""
+        covered = [pod for pod in pods if covers(quota, pod)]
+        new_claims = (
+            template.request
+            for pod in covered
+            for template in pod.spec.claim_templates
+            if template.request is not None and not template.ephemeral and not quota.scopes
+            if self._claims.get(f"{pod.namespace}/{template.claim_name(pod.name)}") is None
+        )
+        return quota_usage(covered) + claim_usage(new_claims)
 
     def charge(self, pod: Pod) -> None:
         for quota in self.quotas_of(pod):
-            self.used(quota).update(quota_usage([pod]))
+            self.used(quota).update(self.usage(quota, [pod]))
 
     def obstacle(self, pod: Pod) -> Obstacle | None:
         """The first rule that holds the pod. Its controller's rules come first, since it sends the request."""
@@ -245,7 +264,7 @@ class Rules:
         for quota in self.quotas_of(pod):
             if unset := [name for name in _MUST_BE_SET if name in quota.hard and not _sets(pod.spec, name)]:
                 return Obstacle("invalid", f"ResourceQuota {quota.name} needs {', '.join(unset)} on every container")
-            for name, value in quota_usage([pod]).items():
+            for name, value in self.usage(quota, [pod]).items():
                 if value and name in quota.hard and self.used(quota)[name] + value > quota.hard[name]:
                     return Obstacle("quota", f"it would exceed {name} of ResourceQuota {quota.name}", quota, name)
         return None

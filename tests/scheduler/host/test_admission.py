@@ -3,6 +3,7 @@
 import pytest
 
 from gangsched import Engine
+from tests.scheduler.why import manifests as short
 from tests.scheduler.why.manifests import (
     dumped,
     job,
@@ -91,3 +92,36 @@ def test_an_ordered_stateful_set_never_forms_a_gang():
     (remedy,) = engine.why("s").remedies
     remedy.apply(engine)
     assert (remedy.kind, len(bound(engine))) == ("create-in-parallel", 3)
+
+
+@pytest.mark.parametrize(
+    "hard",
+    [
+        {"requests.storage": "100Gi"},
+        {"persistentvolumeclaims": 2},
+        {"ssd.storageclass.storage.k8s.io/requests.storage": "120Gi"},
+    ],
+)
+def test_a_quota_that_refuses_a_stateful_sets_claim_keeps_its_pod_from_being_created(hard):
+    labels = {"app": "db"}
+    request = {
+        "accessModes": ["ReadWriteOnce"],
+        "storageClassName": "ssd",
+        "resources": {"requests": {"storage": "50Gi"}},
+    }
+    spec = {
+        "replicas": 3,
+        "selector": {"matchLabels": labels},
+        "template": short.template(0, meta={"labels": labels}, restartPolicy="Always"),
+        "volumeClaimTemplates": [{"metadata": {"name": "data"}, "spec": request}],
+    }
+    engine = short.loaded(
+        short.node("n"),
+        short.obj("storage.k8s.io/v1", "StorageClass", "ssd", provisioner="disk.example.com"),
+        short.obj("v1", "ResourceQuota", "budget", spec={"hard": hard}),
+        short.obj("apps/v1", "StatefulSet", "db", spec=spec),
+    )
+    engine.run()
+    assert list(engine.core.world.pods) == list(engine.bindings) == ["default/db-0", "default/db-1"]
+    answer = engine.why("db")
+    assert (answer.cause, answer.remedies[0].kind) == ("quota", "raise-quota")

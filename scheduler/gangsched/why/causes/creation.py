@@ -52,7 +52,7 @@ def _held(cluster: Cluster, goal: Goal) -> Finding | None:
 
 def _over_quota(cluster: Cluster, goal: Goal, needed: list[Pod], quota: ResourceQuota, name: str) -> Finding:
     refused = [pod for pod in needed if pod.key in cluster.held]
-    values = quota_usage(refused)[name], cluster.rules.used(quota)[name], quota.hard[name]
+    values = cluster.rules.usage(quota, refused)[name], cluster.rules.used(quota)[name], quota.hard[name]
     more, used, hard = (quota_number(name, value) for value in values)
     which = f"the {len(needed):,} pods" if len(needed) > 1 else "the pod"
     if len(refused) < len(needed):

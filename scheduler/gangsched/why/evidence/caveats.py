@@ -87,7 +87,10 @@ class Caveats:
 
     def of_volumes(self, pods: Sequence[Pod]) -> list[str]:
         """The caveat for pending pods of a dump that holds no claim. A live snapshot would hold them."""
-        if self._facts.is_snapshot or "PersistentVolumeClaim" in self._engine.decoder.context.claim_kinds:
+        kinds = self._engine.decoder.context.claim_kinds
+        # Whoever has listed volumes and their classes has listed the claims too, so there really is none.
+        were_listed = "PersistentVolumeClaim" in kinds or ("PersistentVolume" in kinds and "StorageClass" in kinds)
+        if self._facts.is_snapshot or were_listed:
             return []
         mounting = (pod for pod in pods if not pod.node_name and (pod.spec.claims or pod.spec.claim_templates))
         return [_not_dumped("pvc,pv,storageclasses")] if any(map(self._facts.is_observed, mounting)) else []
@@ -169,7 +172,7 @@ class Caveats:
             if quota.namespace == pod.namespace:
                 kinds = (*(pod.workload or ())[:1], *["PodGroup"] * bool(pod.group_name or not pod.workload))
                 counts = tuple(f"count/{kind.lower()}s" for kind in kinds)
-                claims = ("storage", "claims", "devices") if pod.spec.has_claims else ()
+                claims = ("storage", "claims", "devices") if _has_unjudged_claims(pod) else ()
                 names = [name for name in quota.hard if name.startswith(counts) or name.endswith(claims)]
                 if pod.spec.has_affinity:
                     names += [scope.key for scope in quota.scopes if scope.key == "CrossNamespacePodAffinity"]
@@ -195,3 +198,9 @@ def _not_dumped(resources: str) -> str:
 def _skipped_text(workloads: Iterable[SkippedWorkload]) -> list[str]:
     names = listed(f"{each.kind}/{each.name}" for each in workloads)
     return [f"the pods of {names} are skipped, and take no resources"] if names else []
+
+
+def _has_unjudged_claims(pod: Pod) -> bool:
+    """Of all claims, a quota judges only those that a StatefulSet creates."""
+    spec = pod.spec
+    return bool(spec.claims or spec.resource_claims or any(each.ephemeral for each in spec.claim_templates))

@@ -12,7 +12,6 @@ from gangsched.why.remedies.proof import Prover
 from gangsched.why.state.cluster import Cluster, Finding
 from gangsched.why.wording import quota_amount
 from gangsched_framework.objects import Pod
-from gangsched_framework.resource_quota import covers, quota_usage
 
 
 def raise_quota(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
@@ -28,7 +27,7 @@ def raise_quota(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[
 def _raised(cluster: Cluster, pods: list[Pod]) -> Remedy:
     patch, texts = [], []
     for quota in cluster.view.resource_quotas.values():
-        more = quota_usage(pod for pod in pods if covers(quota, pod))
+        more = cluster.rules.usage(quota, pods)
         wanted = {name: cluster.rules.used(quota)[name] + more[name] for name in quota.hard if more[name]}
         if raised := {name: value for name, value in wanted.items() if value > quota.hard[name]}:
             written = {name: quantity(*quota_amount(name, value)) for name, value in raised.items()}
