@@ -40,7 +40,11 @@ RESULTS = (
 )
 """What public methods return. Users read these and never import them."""
 
-HIDDEN = "!^(_|(has_untried|volcano_note|share_watch|with_decisions|export_state|restore_state)$)"
+_INTERNAL = (
+    *("has_untried", "volcano_note", "share_watch", "with_decisions", "export_state", "restore_state"),
+    *("lifecycle", "is_carrying_out", "on_victim", "on_carried_out"),
+)
+HIDDEN = f"!^(_|({'|'.join(_INTERNAL)})$)"
 
 
 def on_files(files, config):
