@@ -6,6 +6,7 @@ import hashlib
 import json
 import re
 from collections.abc import Iterator, Mapping
+from functools import partial
 from itertools import chain, islice
 
 from attrs import evolve
@@ -14,10 +15,10 @@ from gangsched.documents.errors import found, invalid, not_one_of, printable
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.events import EventSource
 from gangsched.traces.native import NativeTrace
-from gangsched.traces.reading import TraceText
-from gangsched.traces.tables import batsim, json_records, philly_log, swf
+from gangsched.traces.reading import TraceText, sha256_of
+from gangsched.traces.tables import batsim, json_records, parquet, philly_log, sacct_json, swf
 from gangsched.traces.tables.columns import count_known, find_columns, normal, parse_columns
-from gangsched.traces.tables.foreign import refuse_known_format
+from gangsched.traces.tables.foreign import name_json, refuse_known_format
 from gangsched.traces.tables.layouts import LAYOUTS, Layout, detect_layout
 from gangsched.traces.tables.node_list import is_node_list
 from gangsched.traces.tables.rows import HEADER_WITHIN, Line, Row, Table, from_lines, from_objects
@@ -49,14 +50,18 @@ def open_trace(
     given = parse_columns(columns)
     if rows is not None:
         return _open_rows(from_objects(rows, complaints), known, complaints, given, pod_per_gpu)
+    if known != "native" and parquet.is_parquet(complaints.path):
+        table = parquet.table(complaints)
+        layout = LAYOUTS[known] if known else detect_layout(table.header)
+        digest = partial(sha256_of, complaints.path)
+        return TableTrace(table, layout, complaints, digest, columns=given, pod_per_gpu=pod_per_gpu)
     text = TraceText(complaints)
     if known not in ("native", "swf", "philly-log", "batsim") and json_records.is_job(text.beginning, given):
         table = json_records.table(json_records.line_items(text.table_lines(), complaints), complaints)
         layout = LAYOUTS[known] if known else detect_layout(table.header)
         return TableTrace(table, layout, complaints, text.sha256, columns=given, pod_per_gpu=pod_per_gpu)
-    if known == "batsim" or (known is None and batsim.may_be_workload(text.beginning)):
-        table, machine = batsim.read(json_records.joined(text.table_lines(), complaints), complaints)
-        layout = evolve(LAYOUTS["batsim"], nodes=machine or LAYOUTS["batsim"].nodes)
+    if known == "batsim" or (known in (None, "sacct") and json_records.begins_document(text.beginning)):
+        table, layout = _json_object(json_records.joined(text.table_lines(), complaints), known, complaints)
         return TableTrace(table, layout, complaints, text.sha256, columns=given, pod_per_gpu=pod_per_gpu)
     if known == "native" or (known is None and text.beginning.startswith("{")):
         if pod_per_gpu or given:
@@ -113,6 +118,18 @@ def _noting(lines: Iterator[Line], first: list[Line]) -> Iterator[Line]:
         first.append((number, text[:2000]))
         yield number, text
     yield from lines
+
+
+def _json_object(text: str, known: Format | None, complaints: Complaints) -> tuple[Table, Layout]:
+    """A file that is one JSON object. Its keys tell the format."""
+    document = json_records.document(text, complaints)
+    if known == "batsim" or (known is None and batsim.is_workload(document)):
+        table, machine = batsim.read(document, text, complaints)
+        return table, evolve(LAYOUTS["batsim"], nodes=machine or LAYOUTS["batsim"].nodes)
+    if sacct_json.is_export(document):
+        return sacct_json.table(document, text, complaints), LAYOUTS["sacct"]
+    refuse_known_format(list(enumerate(text[:2000].splitlines(), start=1)), complaints)
+    raise complaints.at(1, invalid(name_json(document)))
 
 
 def _json_list(items: json_records.Items, known: Format | None, complaints: Complaints) -> tuple[Table, Layout]:

@@ -28,6 +28,9 @@ MOST_BLANK = 2**20
 LARGEST_TABLE = 2**30
 """Bytes of a job table. Its jobs are held in memory to sort them; a native trace streams and may have any size."""
 
+PARQUET = b"PAR1\x15"
+"""How a Parquet file with rows begins."""
+
 _GZIP = b"\x1f\x8b"
 _BLOCK = 2**16
 _MARK = 8  # bytes that tell the kind of a file
@@ -35,7 +38,6 @@ _WIDE = {b"\xff\xfe\0\0": "utf-32", b"\0\0\xfe\xff": "utf-32", b"\xff\xfe": "utf
 _BINARY = {
     b"PK\x03\x04": "a spreadsheet workbook or zip archive",
     b"\xd0\xcf\x11\xe0": "an Excel workbook",
-    b"PAR1\x15": "a Parquet file",
     b"BZh9": "a bzip2 file",
     b"\xfd7zXZ": "an xz file",
     b"\x28\xb5\x2f\xfd": "a zstd file",
@@ -170,6 +172,8 @@ def _as_text(raw: _Digested, name: str) -> TextIO:
     plain = io.BufferedReader(raw, _BLOCK)
     stream = gzip.GzipFile(fileobj=plain) if raw.zipped else plain
     start = stream.peek(_MARK)
+    if start.startswith(PARQUET):
+        raise found("Parquet in a pipe or in gzip", "the Parquet file itself; give its path", where=name)
     for mark, kind in _BINARY.items():
         if start.startswith(mark):
             raise found(kind, "text, plain or gzip; unpack it or save it as CSV", where=name)

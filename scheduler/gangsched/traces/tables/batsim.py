@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Iterator, Mapping
 from decimal import Decimal
 from typing import Any
@@ -10,7 +9,6 @@ from typing import Any
 from gangsched.documents.errors import describe, invalid
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.tables import json_records
-from gangsched.traces.tables.foreign import refuse_known_format
 from gangsched.traces.tables.rows import Table
 from gangsched_framework.errors import InputError
 
@@ -19,39 +17,23 @@ _SEQUENCES = ("composed", "SequentialCompositionProfile")
 _DEEPEST = 50
 
 
-def may_be_workload(beginning: str) -> bool:
-    """Whether a file's first line begins a JSON object that spans lines, or one with a workload's keys."""
-    if not beginning.startswith("{") or '"gangsched_trace"' in beginning:
-        return False
-    keys = ('"nb_res"', '"profiles"', '"subtime"')
-    return beginning.endswith(("{", "[", ",")) or any(key in beginning for key in keys)
+def is_workload(document: Mapping[str, Any]) -> bool:
+    return "nb_res" in document or ("jobs" in document and "profiles" in document)
 
 
-def read(text: str, complaints: Complaints) -> tuple[Table, str | None]:
-    """The jobs, and ``--nodes`` for the machine: like SWF, one pool with a CPU for each resource. Raises InputError."""
-    try:
-        workload = json.loads(text, parse_float=Decimal)
-    except (ValueError, ArithmeticError, RecursionError) as problem:
-        cause = invalid(f"the JSON is broken or cut ({problem}); a native trace has one whole object on each line")
-        raise complaints.at(getattr(problem, "lineno", 1), cause) from None
-    jobs, profiles = (workload.get(key) if isinstance(workload, dict) else None for key in ("jobs", "profiles"))
+def read(workload: Mapping[str, Any], text: str, complaints: Complaints) -> tuple[Table, str | None]:
+    """The jobs, and ``--nodes`` for the machine: like SWF, one pool with a CPU for each resource. Raises InputError.
+
+    ``text`` is what ``workload`` was decoded from.
+    """
+    jobs, profiles = workload.get("jobs"), workload.get("profiles")
     if not jobs or not isinstance(jobs, list) or not isinstance(profiles, dict):
-        refuse_known_format(list(enumerate(text[:2000].splitlines(), start=1)), complaints)
-        fix = "give a JSON list of jobs, the output of sacct -P, or a native trace with one object on each line"
-        raise complaints.at(1, invalid(f"this JSON is not a Batsim workload with jobs and profiles; {fix}"))
+        raise complaints.at(1, invalid("this JSON is not a Batsim workload with jobs and profiles; give it both"))
     size = workload.get("nb_res")
     if size is not None and not (isinstance(size, Decimal | int) and 0 < size < 10**9 and size % 1 == 0):
         raise complaints.at(1, invalid("nb_res must be a whole number from 1; correct it, or remove it"))
-    table = json_records.table(_jobs(jobs, _lines(text), profiles, complaints), complaints)
+    table = json_records.table(_jobs(jobs, json_records.lines_of("subtime", text), profiles, complaints), complaints)
     return table, f"1xcpu={int(size)},pods={int(size)}" if size else None
-
-
-def _lines(text: str) -> Iterator[int]:
-    """The line of each job, found by its key ``subtime``."""
-    line, start = 1, 0
-    while (at := text.find('"subtime"', start)) >= 0:
-        line, start = line + text.count("\n", start, at), at + 1
-        yield line
 
 
 def _jobs(

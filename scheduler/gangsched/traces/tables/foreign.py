@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from typing import Any
 
-from gangsched.documents.errors import invalid
+from gangsched.documents.errors import invalid, printable
 from gangsched.traces.complaints import Complaints
+from gangsched.traces.tables import sinfo
 from gangsched.traces.tables.rows import Line
 
 _CSV = "convert it to a CSV with the header name,submit,start,end,cpu,queue"
-_SACCT = "sacct -a -P -o JobID,Account,Partition,Submit,Eligible,Start,Elapsed,Timelimit,ReqTRES,AllocTRES,State"
+_SACCT = "sacct -a -D -P -o JobID,Account,Partition,Submit,Eligible,Start,Elapsed,Timelimit,ReqTRES,AllocTRES,State"
 _STATE = "(COMPLETED|FAILED|CANCELLED|TIMEOUT|RUNNING|PENDING)"
 _SACCT_ROW = rf"(?=.*\|)(?=.*(\dT\d\d:\d\d:\d\d|\bcpu=\d|\|{_STATE}))|\d\S*( .* |,.*,){_STATE}\b|\d+\|.*\b1\d{{9}}\|"
 _FORMATS = {
@@ -45,3 +47,27 @@ def refuse_known_format(head: Sequence[Line], complaints: Complaints) -> None:
     if head and re.match(_SACCT_ROW, head[0][1].strip()):
         fix = f"add a first line with its field names, or export it again without -n (--noheader): {_SACCT}"
         raise complaints.at(head[0][0], invalid(f"this looks like sacct output without a header; {fix}"))
+
+
+def name_json(document: Mapping[str, Any]) -> str:
+    """What a JSON object is that no format reads, and what to give instead."""
+    jobs = document.get("jobs")
+    if "kind" in document and "apiVersion" in document:
+        kind = printable(str(document["kind"]))
+        return f"this JSON is a Kubernetes object of kind {kind}; give it to gangsched run, or nodes to --nodes"
+    if isinstance(jobs, list) and any(isinstance(job, dict) and "job_state" in job for job in jobs):
+        return "this JSON is the output of Slurm's squeue or scontrol; export the jobs with sacct -a -D -X --json"
+    if "meta" in document and ("sinfo" in document or "nodes" in document):
+        return f"this JSON is Slurm's list of nodes; give the output of {sinfo.COMMAND} to --nodes"
+    if "meta" in document and isinstance(jobs, list):
+        return "this JSON is Slurm's, but has no job with times; give sacct -P or sacct --json, with -a and an early -S"
+    if "traceEvents" in document:
+        return "this JSON is a profiler's trace in Chrome's format; give a table with one row for each job"
+    if {"columns", "data"} <= document.keys() or {"schema", "data"} <= document.keys():
+        return 'this JSON is a whole DataFrame; save it with to_json(orient="records")'
+    keys = printable(", ".join(list(document)[:8])) or "none"
+    lists = [key for key, value in document.items() if isinstance(value, list) and value and isinstance(value[0], dict)]
+    fix = "give a JSON list of jobs, sacct's output, a Batsim workload, or a native trace with one object on each line"
+    if lists:
+        fix = f'if the list under "{printable(lists[0])}" holds the jobs, save that list alone'
+    return f"this JSON is an object of no known format (its keys: {keys}); {fix}"

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterator, Mapping
+from decimal import Decimal
 from io import StringIO
 from typing import Any
 
@@ -20,6 +21,7 @@ MOST_KEYS = 200
 MOST_TEXT = 256 * 2**20
 
 _GAP = re.compile(r"[\s,]*")
+_DOCUMENT_KEYS = ("nb_res", "profiles", "subtime", "jobs", "Jobs", "RECORDS", "meta", "traceEvents")
 _A_JOB = 'one JSON object per job, as from to_json(orient="records")'
 
 Items = Iterator[tuple[int, Any]]
@@ -75,6 +77,34 @@ def joined(lines: Iterator[Line], complaints: Complaints) -> str:
         if text.tell() > MOST_TEXT:
             raise complaints.at(number, found("too large a list", f"{MOST_TEXT // 2**20} MiB of JSON; split it"))
     return text.getvalue()
+
+
+def begins_document(line: str) -> bool:
+    """Whether a file's first line begins one JSON object that is the whole file, and so no native trace."""
+    if not line.startswith("{") or '"gangsched_trace"' in line:
+        return False
+    return line.endswith(("{", "[", ",")) or any(f'"{key}"' in line for key in _DOCUMENT_KEYS)
+
+
+def document(text: str, complaints: Complaints) -> dict[str, Any]:
+    """The one object that ``text`` holds, with exact decimals. Raises InputError."""
+    try:
+        value = json.loads(text, parse_float=Decimal)
+    except (ValueError, ArithmeticError, RecursionError) as problem:
+        cause = invalid(f"the JSON is broken or cut ({problem}); a native trace has one whole object on each line")
+        raise complaints.at(getattr(problem, "lineno", 1), cause) from None
+    if not isinstance(value, dict):
+        raise complaints.at(1, found(describe(value), "a JSON object"))
+    return value
+
+
+def lines_of(key: str, text: str) -> Iterator[int]:
+    """The line of each place where ``key`` is a key. One that every job has once gives the lines of the jobs."""
+    line, start = 1, 0
+    for match in re.finditer(rf'"{key}"\s*:', text):
+        line += text.count("\n", start, match.start())
+        start = match.start()
+        yield line
 
 
 def list_items(lines: Iterator[Line], complaints: Complaints) -> Items:

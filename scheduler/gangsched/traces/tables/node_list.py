@@ -16,7 +16,7 @@ from gangsched.documents.errors import describe, found, invalid
 from gangsched.manifests.names import DNS_SUBDOMAIN, LABEL_VALUE, require_qualified
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.reading import TraceText
-from gangsched.traces.tables import sinfo
+from gangsched.traces.tables import parquet, sinfo
 from gangsched.traces.tables.cells import Ambiguous, Notation, is_missing, without_float_ending
 from gangsched.traces.tables.columns import meaning_of, normal, rank_of
 from gangsched.traces.tables.jobs import UNLIMITED
@@ -65,7 +65,7 @@ def is_table(path: str) -> bool:
     name = path.lower().removesuffix(".gz")
     if name.endswith((".yaml", ".yml", ".json")) or not os.path.isfile(path):
         return False
-    if name.endswith((".csv", ".tsv")):
+    if name.endswith((".csv", ".tsv")) or parquet.is_parquet(path):
         return True
     text = TraceText(Complaints(path))
     if any(_SINFO.search(line) for _, line in islice(text.table_lines(), 5)):  # sinfo -l begins with the date
@@ -82,6 +82,8 @@ def is_node_list(header: Sequence[str]) -> bool:
 
 def open_node_list(complaints: Complaints) -> Table | None:
     """The table in the file ``complaints.path``, None if it has no known column."""
+    if parquet.is_parquet(complaints.path):
+        return parquet.table(complaints)
     return from_lines(TraceText(complaints).table_lines(), lambda header: len(_fields(header)), complaints)
 
 

@@ -91,6 +91,11 @@ def from_objects(source: Any, complaints: Complaints, argument: str = "trace") -
         names, rows = _named_rows([row._asdict() if hasattr(row, "_asdict") else row for row in source], argument)
     else:
         raise found(describe(source), "a path, a DataFrame or rows", argument)
+    return from_values(names, rows, complaints)
+
+
+def from_values(names: Iterable[object], rows: Iterable[Iterable[object]], complaints: Complaints) -> Table:
+    """A table of Python values. A row's number from 1 stands for its line."""
     header = [str(name) for name in names]
     records = ((number, [_text(value) for value in row]) for number, row in enumerate(rows, start=1))
     return Table(0, header, _checked(records, header, complaints))

@@ -1,0 +1,116 @@
+"""The output of ``sacct --json``, as a table with the columns of ``sacct -P``.
+
+Its shape follows Slurm's version. A state is a word in early ones and a list of words in later ones. From 23.02 on, a
+number that may be unset is an object with ``set``, ``infinite`` and ``number``.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from gangsched.documents.errors import found
+from gangsched.traces.complaints import Complaints
+from gangsched.traces.tables import json_records
+from gangsched.traces.tables.rows import Table
+
+_NO_VAL = 0xFFFFFFFE
+_INFINITE = 0xFFFFFFFF
+_TEXTS = {
+    "JobName": "name",
+    "Account": "account",
+    "Partition": "partition",
+    "User": "user",
+    "QOS": "qos",
+    "Cluster": "cluster",
+    "NodeList": "nodes",
+    "Constraints": "constraints",
+    "Restarts": "restart_cnt",
+}
+_A_JOB = "a job as sacct --json writes it, with job_id, state, time and tres"
+
+
+def is_export(document: Mapping[str, Any]) -> bool:
+    jobs = document.get("jobs")
+    if not isinstance(jobs, list):
+        return False
+    return any(isinstance(job, dict) and isinstance(job.get("time"), dict) and "job_id" in job for job in jobs)
+
+
+def table(document: Mapping[str, Any], text: str, complaints: Complaints) -> Table:
+    """``text`` is what ``document`` was decoded from. Raises InputError."""
+
+    def jobs() -> Iterator[tuple[int, dict[str, Any]]]:
+        lines = json_records.lines_of("submission", text)
+        for number, job in enumerate(document["jobs"]):
+            line = next(lines, 0)
+            try:
+                yield line, _columns(job)
+            except KeyError as problem:
+                complaints.add(line, found(f"no key {problem}", _A_JOB).under("jobs", number))
+            except (TypeError, AttributeError, ArithmeticError):
+                complaints.add(line, found("JSON of another shape", _A_JOB).under("jobs", number))
+
+    return json_records.table(jobs(), complaints)
+
+
+def _columns(job: Mapping[str, Any]) -> dict[str, Any]:
+    times, state = job["time"], job["state"]["current"]
+    return {
+        "JobID": _job_id(job),
+        "Submit": _number(times["submission"]),
+        "Eligible": _number(times.get("eligible")) or "Unknown",
+        "Start": _start(job) or "Unknown",
+        "End": _number(times["end"]) or "Unknown",
+        "ElapsedRaw": _number(times["elapsed"]),
+        "Suspended": _number(times.get("suspended")) or None,
+        "TimelimitRaw": _time_limit(times["limit"]) if "limit" in times else None,
+        "ReqTRES": _tres(job["tres"].get("requested")),
+        "AllocTRES": _tres(job["tres"].get("allocated")),
+        "State": state[0] if isinstance(state, list) and state else state,  # flags such as REQUEUED follow the state
+        "Reservation": (job.get("reservation") or {}).get("name"),
+        **{column: job.get(key) for column, key in _TEXTS.items()},
+    }
+
+
+def _number(value: Any) -> Any:
+    """None for a number that is unset or infinite."""
+    if isinstance(value, dict):
+        return value["number"] if value.get("set") and not value.get("infinite") else None
+    return None if value in (_NO_VAL, _INFINITE, "Infinity") else value
+
+
+def _time_limit(minutes: Any) -> Any:
+    if minutes in (_INFINITE, "Infinity") or (isinstance(minutes, dict) and minutes.get("infinite")):
+        return "UNLIMITED"
+    return "Partition_Limit" if _number(minutes) is None else _number(minutes)
+
+
+def _start(job: Mapping[str, Any]) -> Any:
+    """Slurm 21.08 and 22.05 write the eligible time under ``start``, so the start is counted back from the end."""
+    start, eligible, end, elapsed, suspended = (
+        _number(job["time"].get(key)) or 0 for key in ("start", "eligible", "end", "elapsed", "suspended")
+    )
+    if start and start == eligible and end:
+        return max(start, end - elapsed - suspended)
+    is_early_version = not isinstance(job["time"].get("limit"), dict) and isinstance(job["state"]["current"], str)
+    return None if start == eligible and is_early_version else start
+
+
+def _job_id(job: Mapping[str, Any]) -> str:
+    """As sacct prints it: ``7_2`` for a task of an array, ``7+1`` for a part of a heterogeneous job."""
+    for key, index, mark in (("array", "task_id", "_"), ("het", "job_offset", "+")):
+        whole = job.get(key) or {}
+        if whole.get("job_id") and _number(whole.get(index)) is not None:
+            return f"{whole['job_id']}{mark}{_number(whole[index])}"
+    return str(job["job_id"])
+
+
+def _tres(resources: Any) -> str:
+    """A list such as ``cpu=8,mem=1024M,gres/gpu=2``."""
+    items = []
+    for resource in resources or ():
+        name = "/".join(filter(None, (resource["type"], resource.get("name"))))
+        unit = "M" if name == "mem" else ""
+        items.append(f"{name}={_number(resource['count'])}{unit}")
+    return ",".join(items)
