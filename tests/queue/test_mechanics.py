@@ -66,13 +66,13 @@ def failed(cluster: Cluster, outcome: object = None, root: Status = NO) -> Clust
     return cluster
 
 
-def test_row_53_pop_finds_nothing_in_an_empty_queue() -> None:
+def test_pop_finds_nothing_in_an_empty_queue() -> None:
     cluster = Cluster()
     assert cluster.pop() is None
     assert cluster.queue.peek() is None
 
 
-def test_row_54_higher_priority_goes_first_whatever_its_age() -> None:
+def test_higher_priority_goes_first_whatever_its_age() -> None:
     cluster = Cluster()
     cluster.clock.time = SECOND
     cluster.add_pod(pod("b", priority=5))
@@ -88,7 +88,7 @@ def test_a_waiting_pod_whose_priority_changes_takes_its_new_place() -> None:
     assert popped_key(cluster) == "b"
 
 
-def test_row_55_who_was_tried_recently_goes_last() -> None:
+def test_who_was_tried_recently_goes_last() -> None:
     cluster = plain("a")
     cluster.clock.time = 1
     cluster.add_pod(pod("b"))
@@ -100,7 +100,7 @@ def test_row_55_who_was_tried_recently_goes_last() -> None:
     assert popped_key(cluster) == "b"
 
 
-def test_row_56_a_high_priority_in_error_backoff_does_not_block() -> None:
+def test_a_high_priority_in_error_backoff_does_not_block() -> None:
     cluster = Cluster()
     cluster.add_pod(pod("high", priority=9))
     cluster.add_pod(pod("mid", priority=5))
@@ -108,7 +108,7 @@ def test_row_56_a_high_priority_in_error_backoff_does_not_block() -> None:
     assert popped_key(cluster) == "mid"
 
 
-def test_row_57_a_rejected_pod_in_backoff_is_popped_early_when_nothing_is_active() -> None:
+def test_a_rejected_pod_in_backoff_is_popped_early_when_nothing_is_active() -> None:
     cluster = failed(plain("p"), rejected(LOUD))
     cluster.node_event(NODE_LABEL)
     assert cluster.where == {"p": "backoff"}
@@ -119,7 +119,7 @@ def test_row_57_a_rejected_pod_in_backoff_is_popped_early_when_nothing_is_active
     assert cluster.queue.peek() is None
 
 
-def test_row_58_a_pod_with_an_internal_error_is_not_popped_early() -> None:
+def test_a_pod_with_an_internal_error_is_not_popped_early() -> None:
     cluster = failed(plain("p"), ERROR)
     assert cluster.entity("p").heap == "error"
     assert cluster.queue.peek() is None
@@ -133,23 +133,23 @@ def in_flight_twice(cluster: Cluster, *names: str) -> Cluster:
     return cluster
 
 
-def test_row_59_a_plain_pod_in_flight_already_is_discarded_and_the_next_is_popped() -> None:
+def test_a_plain_pod_in_flight_already_is_discarded_and_the_next_is_popped() -> None:
     cluster = in_flight_twice(plain("a", "b"), "a")
     assert popped_key(cluster) == "b"
     assert not cluster.where
 
 
-def test_row_60_a_member_in_flight_already_is_left_out() -> None:
+def test_a_member_in_flight_already_is_left_out() -> None:
     assert popped_names(in_flight_twice(gang(3), "g1")) == ["g0", "g2"]
 
 
-def test_row_61_a_group_whose_members_are_all_in_flight_is_discarded() -> None:
+def test_a_group_whose_members_are_all_in_flight_is_discarded() -> None:
     cluster = in_flight_twice(gang(2), "g0", "g1")
     cluster.add_pod(pod("z"))
     assert popped_key(cluster) == "z"
 
 
-def test_row_62_the_priority_of_a_group_is_its_own_not_that_of_its_pods() -> None:
+def test_the_priority_of_a_group_is_its_own_not_that_of_its_pods() -> None:
     cluster = Cluster()
     cluster.add_pod(pod("p", priority=50))
     cluster.add_group(group("g", 1, priority=100))
@@ -169,7 +169,7 @@ def test_a_changed_priority_of_a_group_counts_when_it_next_becomes_active() -> N
 
 
 @pytest.mark.parametrize("began", [10_300_000_000, 10_000_000_000], ids=["row 66: at 10.3 s", "row 67: at 10.0 s"])
-def test_rows_66_and_67_a_penalty_lasts_through_the_second_of_its_end(began: int) -> None:
+def test_a_penalty_lasts_through_the_second_of_its_end(began: int) -> None:
     cluster = plain("p")
     cluster.clock.time = began
     failed(cluster, ERROR)
@@ -183,7 +183,7 @@ def test_rows_66_and_67_a_penalty_lasts_through_the_second_of_its_end(began: int
     assert cluster.where == {"p": "active"}
 
 
-def test_row_68_without_early_pops_a_pod_is_still_backing_off_at_its_expiration() -> None:
+def test_without_early_pops_a_pod_is_still_backing_off_at_its_expiration() -> None:
     cluster = Cluster(QueueSettings(pop_from_backoff=False))
     cluster.clock.time = SECOND // 2
     cluster.add_pod(pod("p"))
@@ -197,7 +197,7 @@ def test_row_68_without_early_pops_a_pod_is_still_backing_off_at_its_expiration(
     assert cluster.where == {"p": "active"}
 
 
-def test_row_69_in_one_window_the_higher_priority_goes_first() -> None:
+def test_in_one_window_the_higher_priority_goes_first() -> None:
     cluster = Cluster()
     for name, priority in (("low", 1), ("high", 9)):
         cluster.add_pod(pod(name, priority=priority))
@@ -209,7 +209,7 @@ def test_row_69_in_one_window_the_higher_priority_goes_first() -> None:
     assert popped_key(cluster) == "high"
 
 
-def test_row_70_the_expiration_is_not_computed_anew_when_members_join() -> None:
+def test_the_expiration_is_not_computed_anew_when_members_join() -> None:
     cluster = gang(1)
     for _ in range(5):
         failed(cluster, rejected())
@@ -223,7 +223,7 @@ def test_row_70_the_expiration_is_not_computed_anew_when_members_join() -> None:
     assert set(cluster.where.values()) == {"backoff"}
 
 
-def test_row_71_a_rejection_after_two_errors_begins_at_one_second() -> None:
+def test_a_rejection_after_two_errors_begins_at_one_second() -> None:
     cluster = plain("p")
     for _ in range(2):
         failed(cluster, ERROR)
@@ -235,14 +235,14 @@ def test_row_71_a_rejection_after_two_errors_begins_at_one_second() -> None:
     assert cluster.entity("p").expires == cluster.clock.time + SECOND
 
 
-def test_row_72_without_a_maximum_a_failed_entity_is_active_at_once() -> None:
+def test_without_a_maximum_a_failed_entity_is_active_at_once() -> None:
     cluster = Cluster(QueueSettings(max_backoff=0))
     cluster.add_pod(pod("p"))
     failed(cluster, ERROR)
     assert cluster.where == {"p": "active"}
 
 
-def test_row_73_a_leftover_is_flushed_after_more_than_five_minutes() -> None:
+def test_a_leftover_is_flushed_after_more_than_five_minutes() -> None:
     cluster = failed(plain("p"))
     assert cluster.queue.next_due() == 330 * SECOND
     cluster.clock.time = 300 * SECOND
@@ -253,7 +253,7 @@ def test_row_73_a_leftover_is_flushed_after_more_than_five_minutes() -> None:
     assert cluster.where == {"p": "active"}
 
 
-def test_row_74_a_flushed_entity_that_is_still_gated_waits_five_minutes_more() -> None:
+def test_a_flushed_entity_that_is_still_gated_waits_five_minutes_more() -> None:
     cluster = plain()
     cluster.add_pod(pod("p", gates=1))
     cluster.advance(331 * SECOND)
@@ -264,13 +264,13 @@ def test_row_74_a_flushed_entity_that_is_still_gated_waits_five_minutes_more() -
     assert cluster.queue.next_due() == 660 * SECOND
 
 
-def test_row_75_an_event_that_every_hint_skips_wakes_nobody() -> None:
+def test_an_event_that_every_hint_skips_wakes_nobody() -> None:
     cluster = failed(plain("p", labels={"fits": "other"}))
     cluster.node_event(NODE_ADD)
     assert cluster.where == {"p": "parked"}
 
 
-def test_row_76_a_hint_that_queues_leads_to_backoff_while_the_window_is_open_else_to_active() -> None:
+def test_a_hint_that_queues_leads_to_backoff_while_the_window_is_open_else_to_active() -> None:
     cluster = failed(plain("p", labels={"fits": "n"}))
     cluster.node_event(NODE_ADD)
     assert cluster.where == {"p": "backoff"}
@@ -280,13 +280,13 @@ def test_row_76_a_hint_that_queues_leads_to_backoff_while_the_window_is_open_els
     assert cluster.where == {"p": "active"}
 
 
-def test_row_77_a_pending_plugin_that_queues_skips_the_backoff() -> None:
+def test_a_pending_plugin_that_queues_skips_the_backoff() -> None:
     cluster = failed(plain("p"), rejected(pending=CLAIM))
     cluster.node_event(NODE_TAINT)
     assert cluster.where == {"p": "active"}
 
 
-def test_row_77_it_does_so_beside_plugins_that_reject_for_good() -> None:
+def test_a_pending_plugin_skips_the_backoff_beside_plugins_that_reject_for_good() -> None:
     cluster = failed(plain("p"), rejected(FIT, pending=CLAIM))
     cluster.node_event(NODE_LABEL)
     assert cluster.where == {"p": "parked"}
@@ -297,19 +297,19 @@ def test_row_77_it_does_so_beside_plugins_that_reject_for_good() -> None:
 # A hint cannot return an error here; an exception is a bug and ends the run (interface.py)
 
 
-def test_row_79_a_registration_without_hint_always_queues() -> None:
+def test_a_registration_without_hint_always_queues() -> None:
     cluster = failed(plain("p"), rejected(LOUD))
     cluster.node_event(NODE_LABEL)
     assert cluster.where == {"p": "backoff"}
 
 
-def test_row_80_a_pod_without_rejectors_is_worth_queueing_for_any_event() -> None:
+def test_a_pod_without_rejectors_is_worth_queueing_for_any_event() -> None:
     info = QueuedPodInfo(pod("p"), 0)
     registrations = Cluster().queue.registrations
     assert strategy_of_pod(info, Occurrence(NODE_ADD), registrations) is Strategy.AFTER_BACKOFF
 
 
-def test_row_81_one_willing_member_is_enough() -> None:
+def test_one_willing_member_is_enough() -> None:
     cluster = gang(3)
     cluster.framework.preemption.held.add(key("g"))
     failed(cluster, {"g0": rejected(FIT), "g1": rejected(FIT), "g2": rejected(FIT)})
@@ -327,7 +327,7 @@ def test_row_81_one_willing_member_is_enough() -> None:
 
 
 @pytest.mark.parametrize("passing", [0, 1, 2], ids=["for none", "for one of three", "for two of three"])
-def test_row_82_the_pre_check_must_pass_for_some_member(passing: int) -> None:
+def test_the_pre_check_must_pass_for_some_member(passing: int) -> None:
     cluster = gang(3, labels={"room": "yes"})
     cluster.framework.preemption.held.add(key("g"))
     failed(cluster)
@@ -337,7 +337,7 @@ def test_row_82_the_pre_check_must_pass_for_some_member(passing: int) -> None:
     assert set(cluster.where.values()) == {"backoff" if passing else "gated"}
 
 
-def test_row_83_an_event_of_another_than_the_gating_plugin_does_not_touch_a_gated_group() -> None:
+def test_an_event_of_another_than_the_gating_plugin_does_not_touch_a_gated_group() -> None:
     cluster = gang(2, 3)
     asked = cluster.framework.asked[GANG]
     cluster.node_event(NODE_ADD)
@@ -350,7 +350,7 @@ def test_row_83_an_event_of_another_than_the_gating_plugin_does_not_touch_a_gate
     [("p", Strategy.AFTER_BACKOFF), ("q", Strategy.SKIP), ("", Strategy.AFTER_BACKOFF)],
     ids=["its own pod", "another pod", "no pod"],
 )
-def test_row_84_a_wildcard_event_concerns_the_pod_it_carries(carried: str, worth: Strategy) -> None:
+def test_a_wildcard_event_concerns_the_pod_it_carries(carried: str, worth: Strategy) -> None:
     info = QueuedPodInfo(pod("p"), 0)
     info.unschedulable_plugins = frozenset({FIT})
     registrations = Cluster().queue.registrations
@@ -358,7 +358,7 @@ def test_row_84_a_wildcard_event_concerns_the_pod_it_carries(carried: str, worth
     assert strategy_of_pod(info, happened, registrations) is worth
 
 
-def test_row_85_an_event_during_the_attempt_of_a_plain_pod_is_replayed() -> None:
+def test_an_event_during_the_attempt_of_a_plain_pod_is_replayed() -> None:
     cluster = plain("p", labels={"fits": "n"})
     cluster.pop()
     cluster.node_event(NODE_ADD)
@@ -367,7 +367,7 @@ def test_row_85_an_event_during_the_attempt_of_a_plain_pod_is_replayed() -> None
     assert cluster.entity("p").heap == "entity"
 
 
-def test_row_86_for_members_events_are_not_replayed_but_the_group_goes_to_backoff_anyway() -> None:
+def test_for_members_events_are_not_replayed_but_the_group_goes_to_backoff_anyway() -> None:
     cluster = gang(2, labels={"fits": "n"})
     cluster.pop()
     asked = cluster.framework.asked.get(f"{FIT} hint", 0)
@@ -377,7 +377,7 @@ def test_row_86_for_members_events_are_not_replayed_but_the_group_goes_to_backof
     assert set(cluster.where.values()) == {"backoff"}
 
 
-def test_row_87_an_event_is_kept_until_the_last_pod_that_missed_it_is_done() -> None:
+def test_an_event_is_kept_until_the_last_pod_that_missed_it_is_done() -> None:
     cluster = plain("a", "b")
     for _ in range(2):
         cluster.pop()
@@ -389,13 +389,13 @@ def test_row_87_an_event_is_kept_until_the_last_pod_that_missed_it_is_done() -> 
     assert not in_flight._events
 
 
-def test_row_88_activating_one_member_calls_the_whole_group() -> None:
+def test_activating_one_member_calls_the_whole_group() -> None:
     cluster = failed(gang(3))
     cluster.activate("g1")
     assert set(cluster.where.values()) == {"active"}
 
 
-def test_row_89_activating_a_gated_an_incomplete_or_an_unknown_pod_changes_nothing() -> None:
+def test_activating_a_gated_an_incomplete_or_an_unknown_pod_changes_nothing() -> None:
     cluster = gang(2, 3)
     cluster.add_pod(pod("lost", "nowhere"))
     before = cluster.state
@@ -403,7 +403,7 @@ def test_row_89_activating_a_gated_an_incomplete_or_an_unknown_pod_changes_nothi
     assert cluster.state == before
 
 
-def test_row_90_a_pod_activated_during_its_attempt_is_not_parked() -> None:
+def test_a_pod_activated_during_its_attempt_is_not_parked() -> None:
     cluster = plain("p", "q")
     cluster.pop()
     cluster.activate("p")
@@ -412,7 +412,7 @@ def test_row_90_a_pod_activated_during_its_attempt_is_not_parked() -> None:
     assert cluster.where == {"p": "backoff", "q": "parked"}
 
 
-def test_row_93_a_member_that_comes_while_its_root_is_popped_is_pending_until_the_end() -> None:
+def test_a_member_that_comes_while_its_root_is_popped_is_pending_until_the_end() -> None:
     cluster = gang(2)
     cluster.pop()
     cluster.add_pod(pod("g2", "g"))
@@ -423,7 +423,7 @@ def test_row_93_a_member_that_comes_while_its_root_is_popped_is_pending_until_th
     assert not cluster.state.in_flight
 
 
-def test_row_94_a_pending_member_is_replaced_in_place_or_removed() -> None:
+def test_a_pending_member_is_replaced_in_place_or_removed() -> None:
     cluster = gang(2)
     cluster.pop()
     for name in ("g2", "g3"):
@@ -437,7 +437,7 @@ def test_row_94_a_pending_member_is_replaced_in_place_or_removed() -> None:
     assert [info.pod.labels for info in popped.members()] == [{"color": "new"}]
 
 
-def test_row_94_the_last_pending_member_may_go_too() -> None:
+def test_the_last_pending_member_may_go_too() -> None:
     cluster = gang(1)
     cluster.pop()
     cluster.add_pod(pod("g1", "g"))
@@ -465,7 +465,7 @@ def tree_of_two() -> Cluster:
     return cluster
 
 
-def test_row_95_deleting_a_leaf_while_its_root_is_popped_makes_its_pending_pods_incomplete() -> None:
+def test_deleting_a_leaf_while_its_root_is_popped_makes_its_pending_pods_incomplete() -> None:
     cluster = tree_of_two()
     cluster.pop()
     cluster.add_pod(pod("a1", "a"))
@@ -476,7 +476,7 @@ def test_row_95_deleting_a_leaf_while_its_root_is_popped_makes_its_pending_pods_
     assert cluster.where == {"a0": "active", "a1": "active", "b0": "incomplete", "b1": "incomplete"}
 
 
-def test_row_96_a_leaf_and_pods_that_come_during_the_cycle_are_in_the_rebuilt_tree() -> None:
+def test_a_leaf_and_pods_that_come_during_the_cycle_are_in_the_rebuilt_tree() -> None:
     cluster = tree_of_two()
     cluster.pop()
     cluster.add_group(group("c", 1, "R"))
@@ -489,7 +489,7 @@ def test_row_96_a_leaf_and_pods_that_come_during_the_cycle_are_in_the_rebuilt_tr
     }
 
 
-def test_row_97_a_group_of_which_nothing_is_left_is_forgotten_with_its_counters() -> None:
+def test_a_group_of_which_nothing_is_left_is_forgotten_with_its_counters() -> None:
     cluster = gang(1)
     cluster.pop()
     cluster.finish(BIND)
@@ -498,7 +498,7 @@ def test_row_97_a_group_of_which_nothing_is_left_is_forgotten_with_its_counters(
     assert (cluster.entity("g1").attempts, cluster.entity("g1").unschedulable) == (0, 0)
 
 
-def test_row_98_ending_a_cycle_twice_is_an_error_and_makes_no_duplicate() -> None:
+def test_ending_a_cycle_twice_is_an_error_and_makes_no_duplicate() -> None:
     cluster = gang(2)
     popped = cluster.pop()
     assert isinstance(popped, PoppedPodGroupInfo)
@@ -509,7 +509,7 @@ def test_row_98_ending_a_cycle_twice_is_an_error_and_makes_no_duplicate() -> Non
     assert cluster.state == before
 
 
-def test_row_98_returning_a_pod_twice_is_an_error_and_ends_its_attempt_all_the_same() -> None:
+def test_returning_a_pod_twice_is_an_error_and_ends_its_attempt_all_the_same() -> None:
     cluster = plain("p")
     popped = cluster.pop()
     assert isinstance(popped, QueuedPodInfo)
@@ -520,7 +520,7 @@ def test_row_98_returning_a_pod_twice_is_an_error_and_ends_its_attempt_all_the_s
 
 
 @pytest.mark.parametrize("place", ["active", "pending", "incomplete"])
-def test_row_98_returning_a_member_that_is_queued_is_an_error(place: str) -> None:
+def test_returning_a_member_that_is_queued_is_an_error(place: str) -> None:
     cluster = gang(1)
     popped = cluster.pop()
     assert popped is not None
@@ -535,7 +535,7 @@ def test_row_98_returning_a_member_that_is_queued_is_an_error(place: str) -> Non
         cluster.queue.add_unschedulable(info)
 
 
-def test_row_99_the_pods_of_a_root_deleted_meanwhile_are_incomplete() -> None:
+def test_the_pods_of_a_root_deleted_meanwhile_are_incomplete() -> None:
     cluster = tree_of_two()
     cluster.pop()
     cluster.add_pod(pod("a1", "a"))
@@ -556,7 +556,7 @@ ENDS: list[tuple[str, Status, dict[str, object], tuple[str, int, int, int]]] = [
 
 
 @pytest.mark.parametrize(("root", "outcome", "expected"), [case[1:] for case in ENDS], ids=[case[0] for case in ENDS])
-def test_rows_100_to_103_the_root_alone_decides_the_penalty(
+def test_the_root_alone_decides_the_penalty(
     root: Status, outcome: dict[str, object], expected: tuple[str, int, int, int]
 ) -> None:
     cluster = gang(1, 1)
@@ -578,7 +578,7 @@ def test_rows_100_to_103_the_root_alone_decides_the_penalty(
     assert (entity.heap == "error") == (place == "backoff")
 
 
-def test_row_104_leftovers_of_a_successful_tree_that_miss_their_quorum_are_gated() -> None:
+def test_leftovers_of_a_successful_tree_that_miss_their_quorum_are_gated() -> None:
     cluster = tree_of_two()
     cluster.pop()
     cluster.add_pod(pod("a1", "a", gates=1))
@@ -586,7 +586,7 @@ def test_row_104_leftovers_of_a_successful_tree_that_miss_their_quorum_are_gated
     assert cluster.where == {"a1": "gated", "b0": "gated"}
 
 
-def test_row_105_a_failed_binding_without_entity_begins_anew_without_backoff() -> None:
+def test_a_failed_binding_without_entity_begins_anew_without_backoff() -> None:
     cluster = gang(1)
     cluster.pop()
     cluster.finish(BINDING)
@@ -598,7 +598,7 @@ def test_row_105_a_failed_binding_without_entity_begins_anew_without_backoff() -
     assert (entity.attempts, entity.unschedulable, entity.errors, entity.ts) == (0, 0, 0, 5 * SECOND)
 
 
-def test_row_106_a_failed_binding_joins_the_entity_where_it_is() -> None:
+def test_a_failed_binding_joins_the_entity_where_it_is() -> None:
     cluster = gang(2, 1)
     cluster.pop()
     cluster.finish({"g0": BINDING, "g1": rejected(FIT)}, SUCCESS)
@@ -612,7 +612,7 @@ def nominated(name: str, node: str, **changes: object) -> Pod:
     return evolve(pod(name), status=PodStatus(nominated_node_name=node), **changes)  # type: ignore[arg-type]
 
 
-def test_row_107_a_nomination_known_in_memory_only_survives_an_update() -> None:
+def test_a_nomination_known_in_memory_only_survives_an_update() -> None:
     cluster = plain("p")
     cluster.nominator.add(cluster.known["default/p"], "n1")
     cluster.update_pod(pod("p", labels={"color": "new"}))
@@ -627,7 +627,7 @@ def test_a_nomination_in_the_status_counts_while_the_pod_is_tried() -> None:
     assert cluster.nominator.nominated_node(pod("p")) == "n1"
 
 
-def test_row_108_the_nomination_of_a_gated_pod_counts() -> None:
+def test_the_nomination_of_a_gated_pod_counts() -> None:
     cluster = Cluster()
     cluster.add_pod(nominated("p", "n1", scheduling_gates=("gate",)))
     assert cluster.where == {"p": "gated"}
@@ -637,7 +637,7 @@ def test_row_108_the_nomination_of_a_gated_pod_counts() -> None:
 # test_nominator.py
 
 
-def test_row_110_members_go_by_attempts_falling_then_time_then_name() -> None:
+def test_members_go_by_attempts_falling_then_time_then_name() -> None:
     cluster = Cluster()
     cluster.add_group(group("g", 1))
     cluster.add_pod(pod("b", "g"))
@@ -650,7 +650,7 @@ def test_row_110_members_go_by_attempts_falling_then_time_then_name() -> None:
     assert cluster.entity("b").members[key("g")] == ("b", "a", "c", "d", "aa")
 
 
-def test_row_111_signatures_play_no_part_but_priority_does() -> None:
+def test_signatures_play_no_part_but_priority_does() -> None:
     cluster = Cluster()
     cluster.add_group(group("g", 1))
     cluster.add_pod(pod("a", "g"))
@@ -658,7 +658,7 @@ def test_row_111_signatures_play_no_part_but_priority_does() -> None:
     assert cluster.entity("a").members[key("g")] == ("z", "a")
 
 
-def test_row_112_an_entity_that_lost_its_last_member_is_dropped() -> None:
+def test_an_entity_that_lost_its_last_member_is_dropped() -> None:
     cluster = gang(1)
     cluster.delete_pod("g0")
     assert cluster.state == Cluster().state

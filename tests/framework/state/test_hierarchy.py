@@ -352,21 +352,21 @@ def test_same_hierarchy_is_false_when_a_root_is_unknown() -> None:
 # --- edge cases that concern the forest alone -----------------------------------------------------------
 
 
-def test_row_10_and_11_a_leaf_with_an_unknown_parent_waits_for_it() -> None:
+def test_a_leaf_with_an_unknown_parent_waits_for_it() -> None:
     world = World().add(leaf("g", 1, "P"), pod("a", "g"))
     assert world.root(key("g")) is None
     assert world.add(inner("P", 1)).root(key("g")) == key("P")
     assert world.ready(key("P"))
 
 
-def test_row_13_and_14_bottom_up_and_top_down_end_alike() -> None:
+def test_bottom_up_and_top_down_end_alike() -> None:
     objects: list[Group | Pod] = [pod("a", "g"), pod("b", "g"), leaf("g", 2, "M"), inner("M", 1, "R"), inner("R", 1)]
     for order in (objects, objects[::-1]):
         world = World().add(*order)
         assert (world.ready_children("M"), world.ready_children("R"), world.ready(key("R"))) == (1, 1, True)
 
 
-def test_row_17_the_counter_follows_one_two_one() -> None:
+def test_a_leaf_counts_as_a_ready_child_only_while_it_has_its_minimum() -> None:
     world = tree(1)
     before = world.ready_children("R")
     with_two = world.add(pod("p1", "g")).ready_children("R")
@@ -374,26 +374,26 @@ def test_row_17_the_counter_follows_one_two_one() -> None:
     assert [before, with_two, after] == [0, 1, 0]
 
 
-def test_row_32_and_33_one_short_leaf_keeps_the_tree_back() -> None:
+def test_one_short_leaf_keeps_the_tree_back() -> None:
     world = World().add(inner("R", 2), leaf("a", 1, "R"), leaf("b", 2, "R"), pod("pa", "a"), pod("pb", "b"))
     assert not world.ready(key("R"))
     assert world.add(pod("pb2", "b")).ready(key("R"))
 
 
-def test_row_35_and_36_a_lowered_minimum_of_a_composite_group_travels_up() -> None:
+def test_a_lowered_minimum_of_a_composite_group_travels_up() -> None:
     world = World().add(inner("R", 1), inner("M", 2, "R"), leaf("a", 1, "M"), pod("pa", "a"))
     assert not world.ready(key("R"))
     assert world.add(inner("M", 1, "R")).ready(key("R"))
 
 
-def test_row_44_a_pod_group_and_a_composite_of_one_name_are_two() -> None:
+def test_a_pod_group_and_a_composite_of_one_name_are_two() -> None:
     twin = EntityKey.of(COMPOSITE_POD_GROUP, "default", "a")
     world = World().add(leaf("a", 1, "a"), make_composite_pod_group("a").min_group_count(1).obj(), pod("p", "a"))
     assert world.root(key("a")) == twin
     assert world.remove(leaf("a")).group(twin) is not None
 
 
-def test_row_45_parents_are_looked_up_in_the_own_namespace() -> None:
+def test_parents_are_looked_up_in_the_own_namespace() -> None:
     forest = Forest()
     forest.add_group(inner("R", 1, namespace="one"))
     child = leaf("g", 1, "R", namespace="two")
@@ -401,7 +401,7 @@ def test_row_45_parents_are_looked_up_in_the_own_namespace() -> None:
     assert forest.root(child.key) is None
 
 
-def test_row_46_without_composite_groups_a_parent_reference_is_ignored() -> None:
+def test_without_composite_groups_a_parent_reference_is_ignored() -> None:
     world = World(composite=False).add(leaf("g", 1, "R"), leaf("h", 1, "R"), pod("p", "g"))
     assert world.root(key("g")) == key("g")
     assert world.quorum(key("g"))[0].key == key("g")
@@ -410,7 +410,7 @@ def test_row_46_without_composite_groups_a_parent_reference_is_ignored() -> None
     assert not world.known("R")
 
 
-def test_row_49_a_deleted_leaf_no_longer_counts() -> None:
+def test_a_deleted_leaf_no_longer_counts() -> None:
     names = ("a", "b", "c")
     world = World().add(inner("R", 3), *(leaf(n, 1, "R") for n in names), *(pod(f"p{n}", n) for n in names))
     assert world.ready(key("R"))

@@ -26,7 +26,7 @@ from tests.plugins.fairshare.values import amounts
 
 
 @pytest.mark.parametrize("a, b, want", [(100.1, 100, True), (1000.1, 1000, False), (0.1, 0, False), (0.05, 0, True)])
-def test_e1_epsilon_itself_is_outside_as_far_as_doubles_can_tell(a: float, b: float, want: bool) -> None:
+def test_epsilon_itself_is_outside_as_far_as_doubles_can_tell(a: float, b: float, want: bool) -> None:
     assert at_most(a, b) is want
 
 
@@ -66,29 +66,29 @@ def test_r29_the_matrix_of_comparisons(row: Matrix) -> None:
     assert got == row.want
 
 
-def test_e2_a_missing_scalar_on_the_left_is_infinite_even_against_0() -> None:
+def test_a_missing_scalar_on_the_left_is_infinite_even_against_0() -> None:
     assert not less_equal(amounts("2c"), amounts("2c", gpu=0), "infinity")
 
 
-def test_e3_a_scalar_only_the_left_has() -> None:
+def test_a_scalar_only_the_left_has() -> None:
     left, right = amounts("2c", gpu=1), amounts("2c")
     assert not less_equal(left, right, "zero")
     assert less_equal(left, right, "infinity")
 
 
-def test_e4_nothing_exceeds_when_the_left_names_nothing() -> None:
+def test_nothing_exceeds_when_the_left_names_nothing() -> None:
     assert exceeding(NO_AMOUNTS, amounts(4000, 2000, gpu=1), "infinity") == ()
 
 
-def test_e5_requested_resources_are_compared_without_epsilon() -> None:
+def test_requested_resources_are_compared_without_epsilon() -> None:
     assert exceeding_requested(amounts(2000.05), amounts(2000), amounts(1)) == ("cpu",)
 
 
-def test_e6_what_is_not_requested_is_not_compared() -> None:
+def test_what_is_not_requested_is_not_compared() -> None:
     assert exceeding_requested(amounts(2000.05, 5), amounts(2000, 5), amounts(0, 1)) == ()
 
 
-def test_e7_without_a_map_of_scalars_only_cpu_and_memory_are_compared() -> None:
+def test_without_a_map_of_scalars_only_cpu_and_memory_are_compared() -> None:
     assert exceeding_requested(amounts("1c"), amounts("1c"), amounts(gpu=1)) == ()
     assert exceeding_requested(amounts(gpu=1), amounts(), amounts(gpu=1)) == ("gpu",)
     assert exceeding_requested(amounts(gpu=1), amounts(), amounts(gpu=0)) == ()
@@ -103,33 +103,33 @@ def test_pods_are_never_among_the_requested_that_are_compared() -> None:
     assert exceeding_requested(amounts(pods=5), amounts(pods=1), amounts(pods=1)) == ()
 
 
-def test_e8_pods_do_not_make_an_amount() -> None:
+def test_pods_do_not_make_an_amount() -> None:
     assert amounts(0.05, 0, pods=1).is_empty
     assert not amounts(0.1, 0).is_empty
     assert not amounts(gpu=1).is_empty
 
 
-def test_e9_the_difference_where_a_missing_scalar_is_zero() -> None:
+def test_the_difference_where_a_missing_scalar_is_zero() -> None:
     assert difference(amounts("1c", gpu=2), amounts("2c"), "zero") == (amounts(gpu=2), amounts("1c"))
     assert all(part.scalars is not None for part in difference(amounts(), amounts(), "zero"))
 
 
-def test_e10_the_difference_where_a_missing_scalar_is_infinite() -> None:
+def test_the_difference_where_a_missing_scalar_is_infinite() -> None:
     more, less_ = difference(amounts(gpu=2), amounts(), "infinity")
     assert (more.get("gpu"), less_.get("gpu")) == (0, ABSENT)
     more, less_ = difference(amounts(), amounts(gpu=2), "infinity")
     assert (more.get("gpu"), less_.get("gpu")) == (ABSENT, 0)
 
 
-def test_e11_what_exceeds_is_never_negative() -> None:
+def test_what_exceeds_is_never_negative() -> None:
     assert excess(amounts("10c"), amounts("15c")) == NO_AMOUNTS
 
 
-def test_e12_a_limit_without_memory_really_limits_it_to_0() -> None:
+def test_a_limit_without_memory_really_limits_it_to_0() -> None:
     assert amounts("2c", "4G", gpu=8).capped_by(amounts("1c"), "infinity") == amounts("1c", 0, gpu=8)
 
 
-def test_e13_a_limit_without_a_scalar_limits_it_to_0_when_missing_is_zero() -> None:
+def test_a_limit_without_a_scalar_limits_it_to_0_when_missing_is_zero() -> None:
     assert amounts("2c", gpu=8).capped_by(amounts("1c", 0, other=1), "zero") == amounts("1c", gpu=0)
 
 
@@ -139,21 +139,21 @@ def test_r18_the_minimum_of_hugepages() -> None:
 
 
 @pytest.mark.parametrize("part, whole, want", [(0, 0, 0), (5, 0, 1), (3, 4, 0.75)])
-def test_e14_shares(part: float, whole: float, want: float) -> None:
+def test_a_share_is_the_part_divided_by_the_whole(part: float, whole: float, want: float) -> None:
     assert share(part, whole) == want
 
 
-def test_e15_without_a_map_of_its_own_a_difference_ignores_scalars() -> None:
+def test_without_a_map_of_its_own_a_difference_ignores_scalars() -> None:
     assert amounts("2c").minus(amounts("1c", gpu=1)) == amounts("1c")
     assert amounts("2c", gpu=1).minus(amounts("1c", pods=1)) == amounts("1c", gpu=1, pods=-1)
 
 
-def test_e16_pods_of_a_node_are_counted_in_units() -> None:
+def test_pods_of_a_node_are_counted_in_units() -> None:
     node = resources_from_amounts({"pods": parse_quantity("110").nano})
     assert Amounts.of(node).get("pods") == 110
 
 
-def test_e17_counts_of_a_quota_are_ignored() -> None:
+def test_counts_of_a_quota_are_ignored() -> None:
     node = resources_from_amounts({name: parse_quantity("3").nano for name in ("count/pods", "requests.cpu")})
     assert Amounts.of(node) == NO_AMOUNTS
 
@@ -173,7 +173,7 @@ def test_r4_resources_in_stored_units() -> None:
     )
 
 
-def test_e19_equality_looks_at_the_scalars_of_the_left_only() -> None:
+def test_equality_looks_at_the_scalars_of_the_left_only() -> None:
     assert equal(amounts("1c"), amounts("1c", gpu=1))
     assert not equal(amounts("1c", gpu=1), amounts("1c"))
 

@@ -358,16 +358,16 @@ def test_p21r_the_second_example() -> None:
     assert beyond(amounts("1c"), amounts("1c"), deserved, upstream=True) == ("cpu",)
 
 
-def test_e68_half_a_gpu_too_little_refuses_both() -> None:
+def test_half_a_gpu_too_little_refuses_both() -> None:
     assert beyond(NO_AMOUNTS, gpu(2), gpu(1.5)) == ("gpu",)
 
 
-def test_e69_the_fourth_task_is_refused() -> None:
+def test_the_fourth_task_is_refused() -> None:
     assert beyond(amounts("2c"), amounts("1c"), amounts("3c")) == ()
     assert beyond(amounts("3c"), amounts("1c"), amounts("3c")) == ("cpu",)
 
 
-def test_e71_plentiful_pods_keep_a_full_tenant_from_being_overused_but_not_from_being_refused() -> None:
+def test_plentiful_pods_keep_a_full_tenant_from_being_overused_but_not_from_being_refused() -> None:
     deserved, allocated = amounts("2c", pods=10), amounts("2c", pods=2)
     assert not is_overused(allocated, deserved)
     assert beyond(allocated, amounts("1c", pods=1), deserved) == ("cpu",)

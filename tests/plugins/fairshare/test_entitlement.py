@@ -83,7 +83,7 @@ def test_k3_the_share_of_a_quota(allocated: Amounts, want: float) -> None:
     assert capacity_rank(allocated, amounts("2c", "2Gi")) == (want, False)
 
 
-def test_e85_e86_a_tenant_without_a_quota_comes_after_all_but_the_exceeding() -> None:
+def test_a_tenant_without_a_quota_comes_after_all_but_the_exceeding() -> None:
     ranks = {
         "no quota": capacity_rank(NO_AMOUNTS, NO_AMOUNTS),
         "half": capacity_rank(amounts("1c"), amounts("2c")),
@@ -179,7 +179,7 @@ def test_k4_leaves_are_compared_at_the_first_ancestors_that_differ() -> None:
     assert sorted(("sci", "dev", "prod"), key=lambda name: order_key(tree[name])) == ["prod", "dev", "sci"]
 
 
-def test_e90_priority_comes_before_share() -> None:
+def test_priority_comes_before_share() -> None:
     quotas = [Quota("root"), Quota("a", deserved=amounts("1c"), priority=10), Quota("b", deserved=amounts("1c"))]
     tree = build_tree(quotas, {"a": Demand(allocated=amounts("5c"))}, CLUSTER)
     assert before(tree["a"], tree["b"])

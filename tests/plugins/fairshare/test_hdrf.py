@@ -210,17 +210,17 @@ def test_when_a_job_is_saturated(case: Saturation, mode: Mode) -> None:
 
 
 @pytest.mark.parametrize("weights", ["1/0.3", "1/abc", "1/-4"])
-def test_e53_odd_weights_count_as_1(weights: str) -> None:
+def test_odd_weights_count_as_1(weights: str) -> None:
     shared = SharedTree(amounts("8c"), [TreeJob("a", "root/a", weights, CPU)])
     assert shared.node("root/a").weight == 1
 
 
-def test_e54_a_node_keeps_its_first_weight() -> None:
+def test_a_node_keeps_its_first_weight() -> None:
     jobs = [TreeJob("a", "root/eng", "1/2", CPU), TreeJob("b", "root/eng", "1/5", CPU)]
     assert SharedTree(amounts("8c"), jobs).node("root/eng").weight == 2
 
 
-def test_e55_fewer_weights_than_levels_are_refused() -> None:
+def test_fewer_weights_than_levels_are_refused() -> None:
     with pytest.raises(ValueError, match="2 weights for 3 levels"):
         parse_hierarchy("root/a/b", "1/2")
 
@@ -231,12 +231,12 @@ def test_d14_an_empty_path_hangs_the_job_under_the_root() -> None:
     assert shared.node("root/a").is_job
 
 
-def test_e56_a_tenant_without_a_path_has_no_opinion() -> None:
+def test_a_tenant_without_a_path_has_no_opinion() -> None:
     shared = SharedTree(amounts("8c"), [TreeJob("j", "", "", CPU, 2, 1), TreeJob("b", "root/a", "1/1", CPU)])
     assert compare_paths(shared.tree, (), ("a",)) == 0
 
 
-def test_e60_an_unsaturated_tenant_comes_before_a_poorer_saturated_one() -> None:
+def test_an_unsaturated_tenant_comes_before_a_poorer_saturated_one() -> None:
     jobs = [
         TreeJob("rich", "root/rich", "1/1", amounts("9c"), 2, 1),
         TreeJob("poor", "root/poor", "1/1", amounts(0, "1G"), 1, 1),
@@ -247,7 +247,7 @@ def test_e60_an_unsaturated_tenant_comes_before_a_poorer_saturated_one() -> None
     assert SharedTree(total, [*jobs, idle]).compare("root/rich", "root/poor") > 0
 
 
-def test_e61_no_tolerance_is_applied() -> None:
+def test_no_tolerance_is_applied() -> None:
     jobs = [
         TreeJob("a", "root/a", "1/3", amounts("0.1c"), 10, 3),
         TreeJob("b", "root/b", "1/1", amounts("0.1c"), 10, 1),

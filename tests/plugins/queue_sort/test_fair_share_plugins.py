@@ -524,7 +524,7 @@ def test_a_queue_that_goes_and_comes_back_finds_everything_as_it_was() -> None:
 # --- inside a cycle -------------------------------------------------------------------------------------------------
 
 
-def test_e69_a_gang_that_its_tenant_cannot_have_whole_is_rolled_back() -> None:
+def test_a_gang_that_its_tenant_cannot_have_whole_is_rolled_back() -> None:
     objects: list[ClusterObject] = [node("n", 6), queue("a"), queue("b")]
     for tenant in ("a", "b"):
         objects += [gang(f"g{tenant}", 4, tenant), *pods(tenant, 4, group=f"g{tenant}")]
@@ -543,7 +543,7 @@ def test_e69_a_gang_that_its_tenant_cannot_have_whole_is_rolled_back() -> None:
     engine.core._check()
 
 
-def test_e52_tentative_pods_count_inside_a_cycle_and_not_after_it() -> None:
+def test_tentative_pods_count_inside_a_cycle_and_not_after_it() -> None:
     small = [node("n", 10), queue("a", capability=cpus(3)), gang("g", 2, "a"), *pods("g", 5, group="g")]
     engine = engine_with(("Proportion",), small)
     engine.run_ready()

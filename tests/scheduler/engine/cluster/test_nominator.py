@@ -34,7 +34,7 @@ def test_a_nomination_comes_from_the_status_unless_a_node_is_given() -> None:
     assert (found.nominated_node(p), names(found, "n2")) == ("", [])
 
 
-def test_row_109_an_assigned_or_deleted_pod_is_not_nominated() -> None:
+def test_an_assigned_or_deleted_pod_is_not_nominated() -> None:
     p = nominated("p", "n1")
     found = nominator(p.bound_to("n2"))
     found.add(p)

@@ -41,7 +41,7 @@ def _broken(pod: Pod, old: object, new: object) -> Hint:
     raise ValueError("a bug in a hint")
 
 
-def test_row_78_a_hint_cannot_return_an_error_and_an_exception_is_a_bug_that_shows() -> None:
+def test_a_hint_cannot_return_an_error_and_an_exception_is_a_bug_that_shows() -> None:
     # upstream takes an error for Queue; here a hint answers with a Hint, and what it raises is not swallowed
     cluster = Cluster(node("n"), pod("p"), plugins=[("filter", BrokenHint, {})])
     cluster.cycle()

@@ -49,7 +49,7 @@ def placements(text: str) -> str:
 # --- partial success ------------------------------------------------------------------------------------------------
 
 
-def test_row_113_of_a_gang_of_two_with_three_pods_and_room_for_two_two_are_bound_and_the_third_stays_active() -> None:
+def test_of_a_gang_of_two_with_three_pods_and_room_for_two_two_are_bound_and_the_third_stays_active() -> None:
     cluster = Cluster(node("n", cpu=2), leaf("g", 2), pods("g", 3))
     report = cluster.cycle()
     assert set(cluster.bound) == {"g-0", "g-1"}
@@ -58,7 +58,7 @@ def test_row_113_of_a_gang_of_two_with_three_pods_and_room_for_two_two_are_bound
     assert cluster.where == {"g-2": "active"}
 
 
-def test_row_114_of_a_gang_of_three_with_room_for_two_nobody_is_bound_and_the_placed_carry_the_groups_message() -> None:
+def test_of_a_gang_of_three_with_room_for_two_nobody_is_bound_and_the_placed_carry_the_groups_message() -> None:
     cluster = Cluster(node("n", cpu=2), leaf("g", 3), pods("g", 3))
     report = cluster.cycle()
     text = placements("minCount (3) cannot be satisfied: 2 scheduled, 0 remaining")
@@ -72,7 +72,7 @@ def test_row_114_of_a_gang_of_three_with_room_for_two_nobody_is_bound_and_the_pl
     assert cluster.condition("g") == ("False", "Unschedulable", f"{text}, {NO_VICTIMS}")
 
 
-def test_row_115_a_gang_that_cannot_reach_its_minimum_any_more_is_aborted_and_the_rest_is_not_tried() -> None:
+def test_a_gang_that_cannot_reach_its_minimum_any_more_is_aborted_and_the_rest_is_not_tried() -> None:
     unfit = [pod(f"g-{i}", "g", cpu=9) for i in range(3)]
     cluster = Cluster(node("n"), leaf("g", 3), unfit, pods("g", 2, start=3))
     report = cluster.cycle()
@@ -82,7 +82,7 @@ def test_row_115_a_gang_that_cannot_reach_its_minimum_any_more_is_aborted_and_th
     assert messages(report)["g-3"] == messages(report)["g-4"] == text
 
 
-def test_row_116_of_a_basic_group_as_many_are_bound_as_there_is_room_for() -> None:
+def test_of_a_basic_group_as_many_are_bound_as_there_is_room_for() -> None:
     cluster = Cluster(node("n", cpu=1), leaf("g"), pods("g", 3))
     cluster.cycle()
     assert set(cluster.bound) == {"g-0"}
@@ -90,7 +90,7 @@ def test_row_116_of_a_basic_group_as_many_are_bound_as_there_is_room_for() -> No
     assert cluster.where == {"g-1": "active", "g-2": "active"}
 
 
-def test_row_117_a_basic_group_without_any_room_is_unschedulable_and_backs_off() -> None:
+def test_a_basic_group_without_any_room_is_unschedulable_and_backs_off() -> None:
     cluster = Cluster(node("n", cpu=0), leaf("g"), pods("g", 2))
     cluster.cycle()
     assert not cluster.bound
@@ -100,14 +100,14 @@ def test_row_117_a_basic_group_without_any_room_is_unschedulable_and_backs_off()
     assert cluster.where == {"g-0": "backoff", "g-1": "backoff"}
 
 
-def test_row_118_a_new_pod_of_a_gang_that_runs_already_is_bound_when_it_fits() -> None:
+def test_a_new_pod_of_a_gang_that_runs_already_is_bound_when_it_fits() -> None:
     cluster = Cluster(node("n", cpu=3), leaf("g", 2), pods("g", 2, on="n"), pods("g", 1, start=2))
     report = cluster.cycle()
     assert asked(report, "g") == [(1, 2, "Success"), (0, 3, "Success")]
     assert binds(report) == {"g-2": "n"}
 
 
-def test_row_119_when_nothing_new_is_placed_the_root_is_unschedulable_and_a_true_condition_stays() -> None:
+def test_when_nothing_new_is_placed_the_root_is_unschedulable_and_a_true_condition_stays() -> None:
     cluster = Cluster(node("n", cpu=2), leaf("g", 2), pods("g", 2))
     cluster.cycle()
     cluster.add(pods("g", 1, start=2))
@@ -121,7 +121,7 @@ def test_row_119_when_nothing_new_is_placed_the_root_is_unschedulable_and_a_true
     assert cluster.where == {"g-2": "backoff"}
 
 
-def test_row_120_running_and_fitting_pods_below_the_minimum_together_are_not_bound() -> None:
+def test_running_and_fitting_pods_below_the_minimum_together_are_not_bound() -> None:
     cluster = Cluster(node("n", cpu=2), leaf("g", 3), pods("g", 1, on="n"), pods("g", 2, start=1))
     report = cluster.cycle()
     assert not binds(report)
@@ -131,7 +131,7 @@ def test_row_120_running_and_fitting_pods_below_the_minimum_together_are_not_bou
 # --- errors and other answers -----------------------------------------------------------------------------------------
 
 
-def test_row_121_an_error_of_one_pod_is_an_error_of_all_and_clears_their_nominations() -> None:
+def test_an_error_of_one_pod_is_an_error_of_all_and_clears_their_nominations() -> None:
     broken = [("filter", FilterByPod, {"answers": {"g-1": error("broken")}})]
     cluster = Cluster(node("n"), leaf("g", 4), pods("g", 4), plugins=broken)
     cluster.change("g-0", status=evolve(cluster.pod("g-0").status, nominated_node_name="n"))
@@ -152,14 +152,14 @@ def feasible(*answers: Status | None) -> Cluster:
     return Cluster(node("n"), leaf("g"), pods("g", 2), plugins=plugins)
 
 
-def test_row_122_an_error_of_placement_feasible_is_an_error_of_the_group() -> None:
+def test_an_error_of_placement_feasible_is_an_error_of_the_group() -> None:
     report = feasible(None, error("lost")).cycle()
     assert groups(report) == {"g": "Error"}
     assert report.groups[report.entity].status.message == "failed to evaluate placement feasibility: lost"
     assert codes(report) == {"g-0": "Error", "g-1": "Error"}
 
 
-def test_row_123_unresolvable_from_placement_feasible_aborts_at_once() -> None:
+def test_unresolvable_from_placement_feasible_aborts_at_once() -> None:
     # The code went on; with placements on the group's own status is built anew, so preemption is asked after it
     report = feasible(None, unresolvable("hopeless")).cycle()
     assert tried(report) == ["g-0"]
@@ -167,7 +167,7 @@ def test_row_123_unresolvable_from_placement_feasible_aborts_at_once() -> None:
     assert report.groups[report.entity].status.message.startswith(placements("hopeless"))
 
 
-def test_row_123_without_placements_the_status_stays_unresolvable_and_no_post_filter_runs() -> None:
+def test_without_placements_the_status_stays_unresolvable_and_no_post_filter_runs() -> None:
     script = {"answers": {"g": [None, unresolvable("hopeless")]}}
     plugins = [("placementFeasible", ScriptedPlacementFeasible, script)]
     gates = {"TopologyAwareWorkloadScheduling": False, "CompositePodGroup": False}
@@ -179,7 +179,7 @@ def test_row_123_without_placements_the_status_stays_unresolvable_and_no_post_fi
     assert cluster.where == {"g-0": "backoff", "g-1": "backoff"}
 
 
-def test_row_124_wait_after_the_last_pod_is_unschedulable() -> None:
+def test_wait_after_the_last_pod_is_unschedulable() -> None:
     report = feasible(None, None, Status(Code.WAIT, ("not yet",))).cycle()
     assert groups(report) == {"g": "Unschedulable"}
     assert report.groups[report.entity].status.message.startswith(placements("not yet"))
@@ -242,7 +242,7 @@ def mark_deleting(cluster: Cluster, *names: str) -> None:
         cluster.change(name, deletion_timestamp=cluster.core.now)
 
 
-def test_row_145_when_every_popped_pod_is_being_deleted_the_cycle_ends_in_success_and_newcomers_are_queued() -> None:
+def test_when_every_popped_pod_is_being_deleted_the_cycle_ends_in_success_and_newcomers_are_queued() -> None:
     cluster = Cluster(node("n"), leaf("g", 2), pods("g", 2))
     mark_deleting(cluster, "g-0", "g-1")
     report = cluster.cycle(after_algorithm=lambda: cluster.add(pods("g", 1, start=2)))
@@ -255,7 +255,7 @@ def test_row_145_when_every_popped_pod_is_being_deleted_the_cycle_ends_in_succes
     assert cluster.where == {"g-2": "active"}
 
 
-def test_row_146_a_pod_being_deleted_is_left_out_and_the_rest_misses_the_minimum() -> None:
+def test_a_pod_being_deleted_is_left_out_and_the_rest_misses_the_minimum() -> None:
     cluster = Cluster(node("n"), leaf("g", 2), pods("g", 2))
     mark_deleting(cluster, "g-0")
     report = cluster.cycle()
@@ -266,7 +266,7 @@ def test_row_146_a_pod_being_deleted_is_left_out_and_the_rest_misses_the_minimum
 
 
 @pytest.mark.parametrize(("point", "plugin"), [("reserve", ReserveByPod), ("permit", PermitByPod)])
-def test_row_147_a_refusal_at_submit_fails_that_pod_alone(point: str, plugin: type) -> None:
+def test_a_refusal_at_submit_fails_that_pod_alone(point: str, plugin: type) -> None:
     refusing = [(point, plugin, {"answers": {"g-0": unschedulable("not now")}})]
     cluster = Cluster(node("n"), leaf("g", 2), pods("g", 2), plugins=refusing)
     report = cluster.cycle()
@@ -277,7 +277,7 @@ def test_row_147_a_refusal_at_submit_fails_that_pod_alone(point: str, plugin: ty
     assert cluster.used_cpu() == {"n": 1000}
 
 
-def test_row_148_a_pod_assigned_by_someone_else_meanwhile_gets_event_and_condition_but_is_not_requeued() -> None:
+def test_a_pod_assigned_by_someone_else_meanwhile_gets_event_and_condition_but_is_not_requeued() -> None:
     cluster = Cluster(node("n", cpu=1), node("other", cpu=0), leaf("g"), pods("g", 2))
     report = cluster.cycle(after_algorithm=lambda: cluster.change("g-1", node_name="other"))
     assert any(event.startswith("FailedScheduling g-1: 0/2 nodes are available") for event in events(report))
@@ -304,14 +304,14 @@ def test_a_pod_assigned_by_someone_else_between_pop_and_algorithm_leaves_the_cyc
     assert cluster.used_cpu() == {"n": 2000}
 
 
-def test_row_149_a_failed_pod_that_was_deleted_meanwhile_is_dropped() -> None:
+def test_a_failed_pod_that_was_deleted_meanwhile_is_dropped() -> None:
     cluster = Cluster(node("n", cpu=1), leaf("g"), pods("g", 2))
     report = cluster.cycle(after_algorithm=lambda: cluster.delete("g-1"))
     assert cluster.where == {}
     assert any(event.startswith("FailedScheduling g-1") for event in events(report))
 
 
-def test_row_150_the_new_pod_of_a_replaced_one_takes_the_way_of_every_new_pod() -> None:
+def test_the_new_pod_of_a_replaced_one_takes_the_way_of_every_new_pod() -> None:
     cluster = Cluster(node("n", cpu=1), leaf("g"), pods("g", 2))
 
     def replace() -> None:
@@ -363,20 +363,20 @@ def apart(name: str) -> Pod:
     return built.anti_affinity("kubernetes.io/hostname", {"app": "x"}).obj()
 
 
-def test_row_151_members_that_repel_each_other_are_put_on_different_nodes_in_one_cycle() -> None:
+def test_members_that_repel_each_other_are_put_on_different_nodes_in_one_cycle() -> None:
     cluster = Cluster(node("n1"), node("n2"), leaf("g", 2), [apart("g-0"), apart("g-1")])
     report = cluster.cycle()
     assert set(binds(report).values()) == {"n1", "n2"}
 
 
-def test_row_151_a_third_member_that_repels_them_finds_no_node() -> None:
+def test_a_third_member_that_repels_them_finds_no_node() -> None:
     cluster = Cluster(node("n1"), node("n2"), leaf("g", 2), [apart(f"g-{i}") for i in range(3)])
     report = cluster.cycle()
     text = "0/2 nodes are available: 2 node(s) didn't match pod anti-affinity rules."
     assert messages(report) == {"g-2": text}
 
 
-def test_row_152_a_cycle_leaves_the_snapshot_as_it_was() -> None:
+def test_a_cycle_leaves_the_snapshot_as_it_was() -> None:
     ports = [make_pod(f"g-{i}").requests(cpu=1).host_port(80).in_group("g").obj() for i in range(2)]
     cluster = Cluster(node("n"), leaf("g", 4), ports, [apart("g-2"), apart("g-3")])
     before = _picture(cluster)
@@ -394,7 +394,7 @@ def _picture(cluster: Cluster) -> list[object]:
     return [*rows, [dict(p) for p in table.pods], dict(table.affinity_pods), dict(table.ports), snapshot.scheduled(key)]
 
 
-def test_row_153_without_nodes_a_pod_is_unresolvable_and_the_group_unschedulable_by_its_count() -> None:
+def test_without_nodes_a_pod_is_unresolvable_and_the_group_unschedulable_by_its_count() -> None:
     cluster = Cluster(leaf("g", 2), pods("g", 2))
     report = cluster.cycle()
     assert messages(report)["g-0"] == "no nodes available to schedule pods"
@@ -403,7 +403,7 @@ def test_row_153_without_nodes_a_pod_is_unresolvable_and_the_group_unschedulable
     assert asked(report, "g")[1] == (1, 0, "Unschedulable")
 
 
-def test_row_154_the_counted_reasons_are_sorted_as_text() -> None:
+def test_the_counted_reasons_are_sorted_as_text() -> None:
     small = make_pod("p").requests(cpu=8, memory="100Gi").obj()
     nodes = [node("n1"), evolve(node("n2"), allocatable=evolve(node("n2").allocatable, memory=2**40))]
     report = Cluster(nodes, small).cycle()

@@ -56,7 +56,7 @@ class ScoreByPlacement:
         return self.answers.get(placement.name, 0)
 
 
-def test_row_180_without_constraint_there_is_one_placement_and_a_failure_says_so() -> None:
+def test_without_constraint_there_is_one_placement_and_a_failure_says_so() -> None:
     cluster = Cluster(node("n", cpu=1), leaf("g", 2), pods("g", 2))
     report = cluster.cycle()
     quorum = "minCount (2) cannot be satisfied: 1 scheduled, 0 remaining"
@@ -72,21 +72,21 @@ def test_without_a_generator_of_placements_a_group_is_evaluated_in_that_of_its_p
     assert report.groups[report.entity].status.reasons[:2] == (UNSCHEDULABLE, text)
 
 
-def test_row_181_the_rack_with_room_for_all_is_taken() -> None:
+def test_the_rack_with_room_for_all_is_taken() -> None:
     nodes = [*rack("r1", "a1", "a2", "a3"), *rack("r2", "b1", "b2", "b3", "b4", "b5")]
     cluster = Cluster(nodes, leaf("g", 5, topology="rack"), pods("g", 5))
     report = cluster.cycle()
     assert sorted(binds(report).values()) == ["b1", "b2", "b3", "b4", "b5"]
 
 
-def test_row_182_a_node_without_the_label_is_left_out() -> None:
+def test_a_node_without_the_label_is_left_out() -> None:
     cluster = Cluster(node("bare", cpu=9), rack("r1", "a1"), leaf("g", 2, topology="rack"), pods("g", 2))
     report = cluster.cycle()
     assert not binds(report)
     assert messages(report)["g-1"] == "0/1 nodes are available: 1 Insufficient cpu."
 
 
-def test_row_183_a_group_with_a_running_pod_stays_in_its_rack() -> None:
+def test_a_group_with_a_running_pod_stays_in_its_rack() -> None:
     nodes = [*rack("r1", "a1", "a2"), *rack("r2", "b1", "b2", cpu=9)]
     cluster = Cluster(nodes, leaf("g", 2, topology="rack"), pods("g", 1, on="a1"), pods("g", 2, start=1))
     report = cluster.cycle()
@@ -107,7 +107,7 @@ PINNED = {
 
 
 @pytest.mark.parametrize(("running", "text"), PINNED.values(), ids=PINNED)
-def test_rows_184_and_185_running_pods_without_one_domain_are_an_error(running: list[Pod], text: str) -> None:
+def test_running_pods_without_one_domain_are_an_error(running: list[Pod], text: str) -> None:
     nodes = [*rack("r1", "a1"), *rack("r2", "b1"), node("bare")]
     cluster = Cluster(nodes, leaf("g", 1, topology="rack"), running, pods("g", 1, start=2))
     report = cluster.cycle()
@@ -116,7 +116,7 @@ def test_rows_184_and_185_running_pods_without_one_domain_are_an_error(running: 
     assert cluster.entity("g").heap == "error"
 
 
-def test_row_185_a_running_pod_whose_node_has_vanished_is_an_error() -> None:
+def test_a_running_pod_whose_node_has_vanished_is_an_error() -> None:
     cluster = Cluster(rack("r1", "a1", "a2"), leaf("g", 1, topology="rack"), pods("g", 1, on="a1"))
     cluster.add(pods("g", 1, start=1))
     cluster.delete("a1")
@@ -126,7 +126,7 @@ def test_row_185_a_running_pod_whose_node_has_vanished_is_an_error() -> None:
 
 
 @pytest.mark.parametrize(("scores", "chosen"), [({"r1": 50, "r2": 90}, "b1"), ({"r1": 90, "r2": 50}, "a1"), ({}, "a1")])
-def test_row_186_the_placement_of_the_higher_score_is_taken_of_equal_ones_the_first(
+def test_the_placement_of_the_higher_score_is_taken_of_equal_ones_the_first(
     scores: dict[str, int], chosen: str
 ) -> None:
     args: dict[str, Any] = {"answers": scores, "asked": []}
@@ -136,7 +136,7 @@ def test_row_186_the_placement_of_the_higher_score_is_taken_of_equal_ones_the_fi
     assert args["asked"] == ["r1", "r2"]
 
 
-def test_row_187_the_only_feasible_placement_is_not_scored() -> None:
+def test_the_only_feasible_placement_is_not_scored() -> None:
     args: dict[str, Any] = {"answers": {"r1": 90}, "asked": []}
     scorer = [("placementScore", ScoreByPlacement, args)]
     nodes = [*rack("r1", "a1"), *rack("r2", "b1", "b2")]
@@ -145,7 +145,7 @@ def test_row_187_the_only_feasible_placement_is_not_scored() -> None:
     assert args["asked"] == []
 
 
-def test_row_188_blocks_and_racks() -> None:
+def test_a_tree_takes_one_block_and_each_leaf_one_rack_in_it() -> None:
     nodes = [
         *rack("a1", "a1-0", "a1-1", "a1-2", block="a"),
         *rack("a2", *(f"a2-{i}" for i in range(5)), block="a"),
@@ -162,7 +162,7 @@ def test_row_188_blocks_and_racks() -> None:
     assert where == {**{f"g-{i}": "b1" for i in range(5)}, **{f"h-{i}": "b2" for i in range(5)}}
 
 
-def test_row_189_a_node_a_sibling_took_in_thought_is_taken() -> None:
+def test_a_node_a_sibling_took_in_thought_is_taken() -> None:
     tree: list[Group] = [inner("R", 2), leaf("a", 1, "R"), leaf("b", 1, "R")]
     cluster = Cluster(node("n", cpu=1), tree, pods("a", 1), pods("b", 1))
     report = cluster.cycle()
@@ -171,7 +171,7 @@ def test_row_189_a_node_a_sibling_took_in_thought_is_taken() -> None:
 
 
 @pytest.mark.parametrize("pinned", ["R", "a"])
-def test_row_190_an_error_of_the_generator_is_an_error_of_the_cycle(pinned: str) -> None:
+def test_an_error_of_the_generator_is_an_error_of_the_cycle(pinned: str) -> None:
     tree: list[Group] = [inner("R", 1, topology="rack" if pinned == "R" else ""), leaf("b", 1, "R")]
     tree.append(leaf("a", 1, "R", topology="rack" if pinned == "a" else ""))
     cluster = Cluster(node("bare"), tree, pods("a", 1, on="bare"), pods("a", 1, start=1), pods("b", 1))
@@ -181,7 +181,7 @@ def test_row_190_an_error_of_the_generator_is_an_error_of_the_cycle(pinned: str)
     assert not binds(report)
 
 
-def test_row_191_an_error_in_the_second_placement_is_an_error_though_the_first_was_only_infeasible() -> None:
+def test_an_error_in_the_second_placement_is_an_error_though_the_first_was_only_infeasible() -> None:
     script = {"answers": {"g": [None, error("lost")]}}
     plugins = [("placementFeasible", ScriptedPlacementFeasible, script)]
     # the first call is the pre-check in r1, where Fit refuses; the second is the pre-check in r2
@@ -192,7 +192,7 @@ def test_row_191_an_error_in_the_second_placement_is_an_error_though_the_first_w
     assert report.groups[report.entity].status.message == "failed to evaluate placement feasibility: lost"
 
 
-def test_row_191_after_an_infeasible_first_placement() -> None:
+def test_a_filter_error_after_an_infeasible_first_placement_is_an_error() -> None:
     plugins = [("filter", FilterByPod, {"answers": {"g-1": error("broken")}})]
     nodes = [*rack("r1", "a1", cpu=0), *rack("r2", "b1", "b2")]
     cluster = Cluster(nodes, leaf("g", 2, topology="rack"), pods("g", 2), plugins=plugins)
@@ -206,20 +206,20 @@ def nominated(name: str, to: str) -> Pod:
     return evolve(waiting, status=evolve(waiting.status, nominated_node_name=to))
 
 
-def test_row_192_a_nomination_does_not_make_its_rack_win() -> None:
+def test_a_nomination_does_not_make_its_rack_win() -> None:
     # v1.37.2 has no fast path: the packed rack wins
     nodes = [*rack("r1", "a1", cpu=2), *rack("r2", "b1", cpu=8)]
     cluster = Cluster(nodes, leaf("g", 1, topology="rack"), nominated("g-0", "b1"))
     assert binds(cluster.cycle()) == {"g-0": "a1"}
 
 
-def test_row_193_nominations_in_two_racks_decide_nothing() -> None:
+def test_nominations_in_two_racks_decide_nothing() -> None:
     nodes = [*rack("r1", "a1", "a2", cpu=1), *rack("r2", "b1", "b2", cpu=4)]
     cluster = Cluster(nodes, leaf("g", 2, topology="rack"), nominated("g-0", "a1"), nominated("g-1", "b1"))
     assert set(binds(cluster.cycle()).values()) == {"a1", "a2"}
 
 
-def test_row_194_a_basic_group_goes_to_one_rack_and_the_rest_waits_for_that_rack_only() -> None:
+def test_a_basic_group_goes_to_one_rack_and_the_rest_waits_for_that_rack_only() -> None:
     nodes = [*rack("r1", "a1", "a2", "a3"), *rack("r2", "b1")]
     cluster = Cluster(nodes, leaf("g", topology="rack"), pods("g", 4))
     report = cluster.cycle()

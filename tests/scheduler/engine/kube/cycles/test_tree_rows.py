@@ -37,7 +37,7 @@ def placements(text: str) -> str:
 # --- quorum of child groups -----------------------------------------------------------------------------------------
 
 
-def test_row_125_one_of_two_children_is_enough_for_a_minimum_of_one() -> None:
+def test_one_of_two_children_is_enough_for_a_minimum_of_one() -> None:
     cluster = Cluster(
         node("n", cpu=2), inner("R", 1), leaf("a", 1, "R"), leaf("b", 1, "R"), pod("a-0", "a", 9), pod("b-0", "b")
     )
@@ -49,7 +49,7 @@ def test_row_125_one_of_two_children_is_enough_for_a_minimum_of_one() -> None:
     assert (a[:2], b) == (("False", "Unschedulable"), ("True", "Scheduled", ""))
 
 
-def test_row_126_two_of_three_children_are_enough_for_a_minimum_of_two() -> None:
+def test_two_of_three_children_are_enough_for_a_minimum_of_two() -> None:
     leaves = [leaf(name, 1, "R") for name in "abc"]
     cluster = Cluster(node("n"), inner("R", 2), leaves, pod("a-0", "a", 9), pod("b-0", "b"), pod("c-0", "c"))
     report = cluster.cycle()
@@ -57,7 +57,7 @@ def test_row_126_two_of_three_children_are_enough_for_a_minimum_of_two() -> None
     assert set(cluster.bound) == {"b-0", "c-0"}
 
 
-def test_row_127_a_child_that_fits_falls_with_its_parent_and_its_pods_stay_unbound() -> None:
+def test_a_child_that_fits_falls_with_its_parent_and_its_pods_stay_unbound() -> None:
     leaves = [leaf(name, 1, "R") for name in "ab"]
     cluster = Cluster(node("n"), inner("R", 2), leaves, pod("a-0", "a"), pod("b-0", "b", 9))
     report = cluster.cycle()
@@ -75,7 +75,7 @@ def test_row_127_a_child_that_fits_falls_with_its_parent_and_its_pods_stay_unbou
     assert "default/a-0" not in waiting.rejected_by  # PreEnqueue's gate is forgotten
 
 
-def test_row_128_a_parent_with_too_few_children_is_stopped_by_its_pre_check_and_they_share_its_status() -> None:
+def test_a_parent_with_too_few_children_is_stopped_by_its_pre_check_and_they_share_its_status() -> None:
     leaves = [leaf(name, 1, "R") for name in "ab"]
     cluster = Cluster(node("n"), inner("R", 2), leaves, pods("a", 1), pods("b", 1))
     cluster.change("R", minimum=3)
@@ -87,7 +87,7 @@ def test_row_128_a_parent_with_too_few_children_is_stopped_by_its_pre_check_and_
     assert messages(report)["a-0"] == placements("minCount (3) cannot be satisfied: 0 scheduled, 2 remaining")
 
 
-def test_row_129_a_composite_group_without_children_is_unschedulable() -> None:
+def test_a_composite_group_without_children_is_unschedulable() -> None:
     cluster = Cluster(node("n"), inner("R", 1), inner("E", 1, "R"), leaf("g", 1, "R"), pods("g", 1))
     report = cluster.cycle()
     assert asked(report, "E") == [(0, 0, "Unschedulable")]
@@ -99,7 +99,7 @@ def test_row_129_a_composite_group_without_children_is_unschedulable() -> None:
     )
 
 
-def test_row_130_when_two_of_three_children_failed_the_third_is_not_evaluated_and_shares_the_status() -> None:
+def test_when_two_of_three_children_failed_the_third_is_not_evaluated_and_shares_the_status() -> None:
     leaves = [leaf(name, 1, "R") for name in "abc"]
     cluster = Cluster(node("n"), inner("R", 2), leaves, pod("a-0", "a", 9), pod("b-0", "b", 9), pod("c-0", "c"))
     report = cluster.cycle()
@@ -109,7 +109,7 @@ def test_row_130_when_two_of_three_children_failed_the_third_is_not_evaluated_an
     assert report.groups[leaf("c").key].status.message == report.groups[report.entity].status.message
 
 
-def test_row_131_an_error_of_a_child_is_an_error_of_the_tree_at_once() -> None:
+def test_an_error_of_a_child_is_an_error_of_the_tree_at_once() -> None:
     broken = [("filter", FilterByPod, {"answers": {"a-0": error("broken")}})]
     leaves = [leaf(name, 1, "R") for name in "ab"]
     cluster = Cluster(node("n"), inner("R", 1), leaves, pods("a", 1), pods("b", 1), plugins=broken)
@@ -135,14 +135,14 @@ def test_an_error_after_a_child_is_an_error_of_that_child_too() -> None:
     assert cluster.used_cpu() == {"n": 0}
 
 
-def test_row_132_of_a_basic_root_the_leaf_that_fits_is_bound() -> None:
+def test_of_a_basic_root_the_leaf_that_fits_is_bound() -> None:
     leaves = [leaf(name, 2, "R") for name in "ab"]
     cluster = Cluster(node("n", cpu=2), inner("R"), leaves, pods("a", 2, cpu=2), pods("b", 2))
     cluster.cycle()
     assert set(cluster.bound) == {"b-0", "b-1"}
 
 
-def test_row_133_what_a_failed_subtree_had_taken_is_free_again_for_its_siblings() -> None:
+def test_what_a_failed_subtree_had_taken_is_free_again_for_its_siblings() -> None:
     cluster = Cluster(
         node("n", cpu=2),
         inner("R", 1),
@@ -156,7 +156,7 @@ def test_row_133_what_a_failed_subtree_had_taken_is_free_again_for_its_siblings(
     assert groups(report)["a"] == "Unschedulable"
 
 
-def test_row_134_a_greedy_child_may_take_what_its_sibling_needs() -> None:
+def test_a_greedy_child_may_take_what_its_sibling_needs() -> None:
     leaves = [leaf(name, 1, "R") for name in "ab"]
     cluster = Cluster(node("n", cpu=4), inner("R", 2), leaves, pods("a", 4), pods("b", 1))
     report = cluster.cycle()
@@ -165,7 +165,7 @@ def test_row_134_a_greedy_child_may_take_what_its_sibling_needs() -> None:
     assert set(cluster.where.values()) == {"backoff"}
 
 
-def test_row_135_a_subtree_that_cannot_reach_its_minimum_of_groups_is_not_tried_and_its_siblings_are_bound() -> None:
+def test_a_subtree_that_cannot_reach_its_minimum_of_groups_is_not_tried_and_its_siblings_are_bound() -> None:
     cluster = Cluster(
         node("n", cpu=200),
         inner("R", 2),
@@ -181,7 +181,7 @@ def test_row_135_a_subtree_that_cannot_reach_its_minimum_of_groups_is_not_tried_
     assert messages(report)["a-50"] == placements("minCount (2) cannot be satisfied: 0 scheduled, 1 remaining")
 
 
-def test_row_136_a_child_whose_pods_all_run_counts_as_scheduled() -> None:
+def test_a_child_whose_pods_all_run_counts_as_scheduled() -> None:
     leaves = [leaf("a", 2, "R"), leaf("b", 1, "R")]
     cluster = Cluster(node("n", cpu=8), inner("R", 2), leaves, pods("a", 2, on="n"), pods("b", 1))
     report = cluster.cycle()
@@ -190,7 +190,7 @@ def test_row_136_a_child_whose_pods_all_run_counts_as_scheduled() -> None:
     assert set(cluster.bound) == {"b-0"}
 
 
-def test_row_136_it_does_so_after_a_child_of_which_something_was_placed() -> None:
+def test_a_running_child_counts_after_a_child_that_was_placed() -> None:
     leaves = [leaf("a", 1, "R"), leaf("b", 2, "R")]
     cluster = Cluster(node("n", cpu=8), inner("R", 2), leaves, pods("a", 1), pods("b", 2, on="n"))
     assert set(binds(cluster.cycle())) == {"a-0"}
@@ -210,7 +210,7 @@ def walkthrough() -> Cluster:
     )
 
 
-def test_row_137_the_contention_walk_through() -> None:
+def test_a_subtree_that_misses_its_minimum_is_reverted_and_its_sibling_stays() -> None:
     cluster = walkthrough()
     report = cluster.cycle()
     calls = [(s.subject.rsplit("/", 1)[1], *(s.progress or ()), s.text) for s in report.trace if s.kind == "feasible"]
@@ -246,7 +246,7 @@ def test_row_137_the_contention_walk_through() -> None:
     assert cluster.entity("root").unschedulable == 0
 
 
-def test_row_138_its_second_cycle_places_nothing_new() -> None:
+def test_the_cycle_after_a_reverted_subtree_places_nothing_new() -> None:
     cluster = walkthrough()
     cluster.cycle()
     report = cluster.cycle()
@@ -275,7 +275,7 @@ def two_leaves() -> Cluster:
 
 
 @pytest.mark.parametrize("running", [False, True])
-def test_row_139_pods_of_different_schedulers_are_an_error_of_all_and_every_group_says_so(running: bool) -> None:
+def test_pods_of_different_schedulers_are_an_error_of_all_and_every_group_says_so(running: bool) -> None:
     cluster = two_leaves()
     cluster.add(evolve(pod("b-1", "b", on="n" if running else ""), scheduler_name="other"))
     report = cluster.cycle()
@@ -289,7 +289,7 @@ def test_row_139_pods_of_different_schedulers_are_an_error_of_all_and_every_grou
 
 
 @pytest.mark.parametrize("running", [False, True])
-def test_row_140_a_pod_of_another_priority_than_its_root_is_an_error_of_all_even_a_running_one(running: bool) -> None:
+def test_a_pod_of_another_priority_than_its_root_is_an_error_of_all_even_a_running_one(running: bool) -> None:
     cluster = two_leaves()
     cluster.add(pod("b-1", "b", priority=5, on="n" if running else ""))
     report = cluster.cycle()
@@ -298,7 +298,7 @@ def test_row_140_a_pod_of_another_priority_than_its_root_is_an_error_of_all_even
     assert cluster.condition("b") == ("False", "SchedulerError", text)
 
 
-def test_row_141_a_child_group_of_another_priority_than_the_root_is_an_error_of_all() -> None:
+def test_a_child_group_of_another_priority_than_the_root_is_an_error_of_all() -> None:
     cluster = two_leaves()
     cluster.delete("b")
     cluster.add(leaf("b", 1, "R", priority=7))
@@ -310,7 +310,7 @@ def test_row_141_a_child_group_of_another_priority_than_the_root_is_an_error_of_
     all_in_error(cluster, report, text)
 
 
-def test_row_142_different_class_names_of_one_number_are_accepted() -> None:
+def test_different_class_names_of_one_number_are_accepted() -> None:
     cluster = two_leaves()
     cluster.change("a", priority_class_name="low", priority=0)
     cluster.change("b", priority_class_name="lowest")
@@ -318,7 +318,7 @@ def test_row_142_different_class_names_of_one_number_are_accepted() -> None:
     assert set(binds(report)) == {"a-0", "b-0"}
 
 
-def test_row_143_a_group_removed_after_the_pop_is_an_error_of_all_and_its_pods_become_incomplete() -> None:
+def test_a_group_removed_after_the_pop_is_an_error_of_all_and_its_pods_become_incomplete() -> None:
     cluster = Cluster(node("n"), leaf("g", 2), pods("g", 2))
     report = cluster.cycle(after_pop=lambda: cluster.delete("g"))
     assert messages(report) == dict.fromkeys(
@@ -328,7 +328,7 @@ def test_row_143_a_group_removed_after_the_pop_is_an_error_of_all_and_its_pods_b
     assert cluster.where == {"g-0": "incomplete", "g-1": "incomplete"}
 
 
-def test_row_144_a_child_that_came_after_the_pop_is_an_error_of_all_and_the_rebuilt_tree_has_it() -> None:
+def test_a_child_that_came_after_the_pop_is_an_error_of_all_and_the_rebuilt_tree_has_it() -> None:
     cluster = Cluster(node("n"), inner("R", 1), leaf("a", 1, "R"), pods("a", 1))
     report = cluster.cycle(after_pop=lambda: cluster.add(leaf("b", 1, "R"), pods("b", 1)))
     text = "different number of children in composite pod group between snapshot (2) and queued entity (1)"
@@ -375,7 +375,7 @@ def _group(cluster: Cluster) -> PodGroup:
     return group
 
 
-def test_row_155_a_true_condition_survives_a_later_failure_unchanged() -> None:
+def test_a_true_condition_survives_a_later_failure_unchanged() -> None:
     cluster = Cluster(node("n", cpu=1), leaf("g", 1), pods("g", 1))
     cluster.cycle()
     cluster.advance(5)
@@ -397,14 +397,14 @@ def test_a_later_success_renews_the_generation_of_a_true_condition_and_keeps_its
     assert scheduled(cluster) == ("True", 0, 2)
 
 
-def test_row_156_the_same_failure_again_writes_nothing() -> None:
+def test_the_same_failure_again_writes_nothing() -> None:
     cluster = Cluster(node("n", cpu=1), leaf("g", 2), pods("g", 2))
     assert condition_writes(cluster.cycle()) == ["g"]
     cluster.advance(2)
     assert condition_writes(cluster.cycle()) == []
 
 
-def test_row_157_another_failure_changes_the_message_and_keeps_the_time() -> None:
+def test_another_failure_changes_the_message_and_keeps_the_time() -> None:
     cluster = Cluster(node("n", cpu=1), leaf("g", 3), pods("g", 3))
     cluster.cycle()
     before = cluster.condition("g")
@@ -415,7 +415,7 @@ def test_row_157_another_failure_changes_the_message_and_keeps_the_time() -> Non
     assert cluster.condition("g") != before
 
 
-def test_row_158_from_false_to_true_the_transition_time_is_new() -> None:
+def test_from_false_to_true_the_transition_time_is_new() -> None:
     cluster = Cluster(node("n", cpu=1), leaf("g", 2), pods("g", 2))
     cluster.cycle()
     cluster.add(node("m", cpu=1))
@@ -424,14 +424,14 @@ def test_row_158_from_false_to_true_the_transition_time_is_new() -> None:
     assert scheduled(cluster)[:2] == ("True", 2 * 10**9)
 
 
-def test_row_159_a_group_deleted_before_its_condition_is_written_is_no_error() -> None:
+def test_a_group_deleted_before_its_condition_is_written_is_no_error() -> None:
     cluster = Cluster(node("n"), inner("R", 1), [leaf("g", 1, "R"), leaf("h", 1, "R")], pods("g", 1), pods("h", 1))
     report = cluster.cycle(after_algorithm=lambda: cluster.delete("g"))
     assert sorted(condition_writes(report)) == ["R", "h"]
     assert set(binds(report)) == {"g-0", "h-0"}
 
 
-def test_row_160_a_true_condition_stays_when_the_minimum_is_raised_above_what_runs() -> None:
+def test_a_true_condition_stays_when_the_minimum_is_raised_above_what_runs() -> None:
     cluster = Cluster(node("n", cpu=2), leaf("g", 2), pods("g", 2))
     cluster.cycle()
     cluster.change("g", minimum=5)
