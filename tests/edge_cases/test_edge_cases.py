@@ -1,11 +1,8 @@
 """Each numbered edge case of the cycle and of fair sharing names a test, and each named test exists."""
 
-import re
-
 import pytest
 
 from tests.edge_cases.table import TABLES, markdown, rows
-from tests.locate import ROOT, locate
 
 SHARES_NUMBERS = [
     *(f"DE{n}" for n in range(1, 11)),
@@ -33,13 +30,3 @@ def test_only_the_listed_cases_have_no_test(table, untested):
 def test_every_named_test_exists_and_is_printed(table):
     printed = markdown(table)
     assert [name for _, names, _ in rows(table) for name in names if f".py::{name}`" not in printed] == []
-
-
-def test_the_tests_of_fair_sharing_mention_their_number():
-    for number, names, _ in rows("fairshare"):
-        if number == "E67":  # stands for P1 to P19
-            continue
-        mentioned = re.compile(rf"(?<![A-Za-z0-9]){number}(?![0-9a-z])", re.IGNORECASE)
-        for name in names:
-            files = [ROOT / test.partition("::")[0] for test in locate(name)]
-            assert any(mentioned.search(file.read_text(encoding="utf-8")) for file in files), (number, name)

@@ -1,4 +1,4 @@
-"""Small wrong changes of queue, framework and engine, each of which the tests must notice.
+"""Small wrong changes of the source, each of which the tests must notice.
 
 ``old`` stands exactly once in ``file``; a mutation whose text is gone fails loudly and must be rewritten or dropped
 with the rule it broke.
@@ -10,7 +10,9 @@ from attrs import frozen
 
 QUEUE = "queue/gangsched_queue"
 FRAMEWORK = "framework/gangsched_framework"
-ENGINE = "scheduler/gangsched/engine"
+PLUGINS = "plugins/gangsched_plugins"
+PRODUCT = "scheduler/gangsched"
+ENGINE = f"{PRODUCT}/engine"
 
 
 @frozen
@@ -33,6 +35,14 @@ def _framework(file: str, what: str, old: str, new: str) -> Mutation:
 
 def _engine(file: str, what: str, old: str, new: str) -> Mutation:
     return Mutation(what, f"{ENGINE}/{file}.py", old, new)
+
+
+def _plugins(file: str, what: str, old: str, new: str) -> Mutation:
+    return Mutation(what, f"{PLUGINS}/{file}.py", old, new)
+
+
+def _product(file: str, what: str, old: str, new: str) -> Mutation:
+    return Mutation(what, f"{PRODUCT}/{file}.py", old, new)
 
 
 MUTATIONS: tuple[Mutation, ...] = (
@@ -875,4 +885,77 @@ MUTATIONS: tuple[Mutation, ...] = (
     ),
     _engine("cluster/world", "a fork forgets which pods are assumed", 'self._assumed.update(state["assumed"])', "pass"),
     _engine("scheduler", "a fork restarts the search at the first node", 'state["next_start"]', "0"),
+    # --- single rules of the queue, the framework and the engine ------------------------------------------------------
+    _queue(
+        "scheduling_queue",
+        "a tree is as old as its first member by name",
+        "(each[1].timestamp, each[1].pod.key)",
+        "each[1].pod.key",
+    ),
+    _framework(
+        "state/readiness",
+        "a terminating Volcano member counts for the quorum",
+        "len(self.pods) - len(self.terminating) +",
+        "len(self.pods) +",
+    ),
+    _engine(
+        "volcano/actions/reclaim",
+        "reclaim ignores reclaimable: false",
+        "and other.job.queue.queue.reclaimable",
+        "and True",
+    ),
+    _engine(
+        "accel/retries/skipper",
+        "skipped retries are one attempt of a member",
+        "member.attempts += count",
+        "member.attempts += 1",
+    ),
+    # --- plugins ------------------------------------------------------------------------------------------------------
+    _plugins("queue_sort/queue_drf", "QueueDRF ignores the weight", "held / (total * weight)", "held / total"),
+    _plugins(
+        "queue_sort/drf", "DRF prefers the largest share", "(self.book.share(job.key),)", "(-self.book.share(job.key),)"
+    ),
+    _plugins(
+        "gang_scheduling",
+        "a gang needs one pod more than its minimum",
+        "remaining + scheduled < minimum",
+        "remaining + scheduled <= minimum",
+    ),
+    _plugins("gang_scheduling", "a lower minimum wakes no gang", "new.minimum >= old.minimum", "True"),
+    # --- host ---------------------------------------------------------------------------------------------------------
+    _product(
+        "host/admission", "a pod may not fill a quota", "+ value > quota.hard[name]", "+ value >= quota.hard[name]"
+    ),
+    _product("host/victims", "a job fails one eviction early", "> reaction.retries", ">= reaction.retries"),
+    _product("host/victims", "a victim without a controller comes back", "and not has_controller(victim)", "and False"),
+    _product("host/clock", "work ends only after its time", "time <= self._core.now", "time < self._core.now"),
+    _product(
+        "host/daemon_sets", "a daemon may not fill its node", "amount <= free.get(name)", "amount < free.get(name)"
+    ),
+    # --- live ---------------------------------------------------------------------------------------------------------
+    _product("live/guard", "a pod preempts once more than the limit", ">= MAX_PREEMPTIONS", "> MAX_PREEMPTIONS"),
+    _product(
+        "live/guard",
+        "a pod that comes straight back is evicted",
+        "self.returning | self.refused | self.stuck if self.refused or self.stuck else self.returning",
+        "self.refused | self.stuck",
+    ),
+    _product("live/lease", "a Lease never lapses", "time.monotonic() < self._valid_until", "self._valid_until > 0"),
+    # --- why ----------------------------------------------------------------------------------------------------------
+    _product("why/remedies/proof", "a remedy may start an eviction loop", " or self._starts_loop(fork)", ""),
+    _product(
+        "why/remedies/proof", "a smaller job may lose a role", "(not shrinks or self._every_role_runs(fork))", "True"
+    ),
+    _product("why/remedies/proof", "a remedy may harm the cluster", "not harms_cluster and ", ""),
+    # --- replay -------------------------------------------------------------------------------------------------------
+    _product(
+        "replay/job_level/backfill",
+        "a job that ends at the reservation may not pass",
+        "self._reservation.time < min(",
+        "self._reservation.time <= min(",
+    ),
+    _product(
+        "replay/ledger", "a job starts with its first pod", "gang.running >= gang.group.required", "gang.running >= 1"
+    ),
+    _product("replay/ledger", "a job ends with its first pod", "gang.succeeded + gang.unneeded < gang.pods or ", ""),
 )

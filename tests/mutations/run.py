@@ -20,10 +20,11 @@ import pytest
 from hypothesis import Phase, settings
 
 from tests.locate import ROOT, locate
-from tests.mutations.mutations import MUTATIONS, QUEUE
+from tests.mutations.mutations import ENGINE, MUTATIONS, PRODUCT
 
 SOURCES = ("scheduler", "framework", "plugins", "queue")
-FOLDERS = ("cycles", "queue*", "framework", "scheduler/engine", "scheduler/policies", "properties")
+FOLDERS = ("queue", "framework", "scheduler/engine", "scheduler/policies", "properties")
+"""The tests that are searched for a mutation of the core."""
 LAST = ("machine", "costs", "properties", "idle")
 """Test files with one of these words in their path are expensive and run last."""
 SELECTION = "not reach_what_they_are_about and not columns_are_used"
@@ -57,11 +58,21 @@ def attempts(mutation, known, search):
         yield tests
         yield ["-m", "", "--hypothesis-profile=thorough", *tests]
     if search:
-        paths = [path for folder in FOLDERS for path in sorted(ROOT.glob(f"tests/{folder}/**/test_*.py"))]
-        own = "tests/queue" if mutation.file.startswith(QUEUE) else "tests/scheduler/engine/kube/cycles"
+        own = own_folder(mutation)
+        is_core = own.startswith(FOLDERS)
+        folders = FOLDERS if is_core else (own,)
+        paths = [path for folder in folders for path in sorted(ROOT.glob(f"tests/{folder}/**/test_*.py"))]
         stem = Path(mutation.file).stem
         files = [path.relative_to(ROOT).as_posix() for path in paths]
         yield sorted(files, key=lambda name: (stem not in name, any(word in name for word in LAST), own not in name))
+
+
+def own_folder(mutation):
+    """The folder below ``tests`` that guards the mutated file."""
+    if mutation.file.startswith(ENGINE):
+        return "scheduler/engine/kube/cycles"
+    package, _, subpackage, *_ = mutation.file.split("/")
+    return f"{package}/{subpackage}" if mutation.file.startswith(PRODUCT) else package
 
 
 def try_mutation(mutation, tree, known, search):

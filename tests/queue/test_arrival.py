@@ -1,4 +1,4 @@
-"""Arrival order, readiness, gating. One test a row, as far as the queue shows it."""
+"""Arrival order, readiness, gating."""
 
 from __future__ import annotations
 
@@ -413,3 +413,12 @@ def test_a_tree_stays_schedulable_through_a_sibling_when_a_leaf_loses_its_last_p
     cluster.pop()
     cluster.finish(rejected(), SUCCESS)
     assert cluster.where == {"q": "active"}
+
+
+def test_a_tree_is_as_old_as_the_oldest_pod_that_waited_for_its_group() -> None:
+    cluster = told(pod("z", "g"))
+    first_arrival = cluster.clock.time
+    cluster.advance(5 * SECOND)
+    cluster.add_pod(pod("a", "g"))
+    cluster.add_group(group("g", 2))
+    assert cluster.entity("a").ts == first_arrival

@@ -13,6 +13,7 @@ from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, 
 
 from gangsched_framework.objects import COMPOSITE_POD_GROUP, POD_GROUP, EntityKey, Group, Pod, PodGroup
 from gangsched_framework.state.hierarchy import Forest, HierarchyError
+from gangsched_framework.state.readiness import VOLCANO_GROUP_API
 from gangsched_framework.testing import make_composite_pod_group, make_pod, make_pod_group
 from tests.budget import examples, first
 
@@ -628,3 +629,11 @@ class ForestMachine(RuleBasedStateMachine):
 
 ForestMachine.TestCase.settings = settings(max_examples=examples(150), stateful_step_count=30)
 TestForestMachine = ForestMachine.TestCase
+
+
+@pytest.mark.parametrize(("api_group", "ready"), [(VOLCANO_GROUP_API, False), ("scheduling.k8s.io", True)])
+def test_a_terminating_member_counts_for_the_quorum_except_under_volcano(api_group: str, ready: bool) -> None:
+    leaving = pod("a", "g", node="n1")
+    world = World().add(evolve(leaf("g", 2), api_group=api_group), leaving, pod("b", "g"))
+    assert world.ready(key("g"))
+    assert world.replace(leaving, evolve(leaving, deletion_timestamp=1)).ready(key("g")) is ready

@@ -693,3 +693,10 @@ def test_limits_without_an_order_park_plain_pods_and_wake_them_when_the_room_gro
     assert engine.queue_state().parked == (parked,), "no more room, so it is not woken"
     engine.apply(queue("a", capability=cpus(3)))
     assert not engine.queue_state().parked
+
+
+def test_queue_drf_divides_a_tenants_share_by_its_weight() -> None:
+    waiting = [*pods("a", 8, "a"), *pods("b", 8, "b")]
+    engine = engine_with(["QueueDRF"], [node("n", 8), queue("a", 3), queue("b", 1), *waiting])
+    engine.run()
+    assert bound(engine) == {"a": 6, "b": 2}

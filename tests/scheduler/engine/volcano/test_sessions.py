@@ -262,3 +262,9 @@ def test_a_session_plugin_does_not_hide_the_line_about_the_default_configuration
 
     assert "default configuration" in cluster(None, *job("j"), plugins=[Mine]).volcano_note
     assert not cluster(RECLAIM, *job("j"), plugins=[Mine]).volcano_note
+
+
+@pytest.mark.parametrize(("reclaimable", "started"), [(True, ["j-0"]), (False, [])])
+def test_reclaim_takes_only_from_a_reclaimable_queue(reclaimable, started):
+    engine = cluster(RECLAIM, Queue("c", reclaimable=reclaimable), *job("old", 4, 1, queue="c", node="n"), *job("j"))
+    assert (bound(engine), len(engine.evicted)) == (started, len(started))

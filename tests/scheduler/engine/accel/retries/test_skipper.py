@@ -8,6 +8,7 @@ from random import Random
 import pytest
 
 from gangsched import Engine
+from gangsched.engine.accel.retries.skipper import record_retries
 from gangsched.replay.decision_log import OutcomeLog
 from gangsched.replay.player import Player
 from gangsched.replay.share_series import ShareSeries
@@ -16,6 +17,8 @@ from gangsched.traces.formats import open_trace
 from gangsched.traces.nodes import nodes_of
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.testing import make_node, make_pod, make_pod_group
+from tests.queue.cluster import Cluster, group, key
+from tests.queue.cluster import pod as member
 
 SECOND = 1_000_000_000
 
@@ -114,3 +117,14 @@ def test_the_condition_of_a_skipped_retry_does_not_replace_a_newer_one(fits):
 
     condition = engine.core.pod("default/b").condition("PodScheduled")
     assert (condition.status, condition.message[:9]) == (("True", "") if fits else ("False", "0/1 nodes"))
+
+
+def test_skipped_retries_count_as_attempts_of_the_tree_and_of_each_member():
+    cluster = Cluster()
+    cluster.add_group(group("g", 1))
+    cluster.add_pod(member("p", "g"))
+    entity, _ = cluster.queue.waiting.find_tree(key("g"))
+
+    record_retries(entity, count=5, last=30 * SECOND, due=40 * SECOND)
+
+    assert [(each.attempts, each.timestamp) for each in (entity, *entity.members())] == [(5, 30 * SECOND)] * 2
