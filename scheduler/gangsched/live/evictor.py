@@ -55,6 +55,8 @@ class Preemption:
     evicted: list[Victim] = field(factory=list)
     refused_victims: dict[Ref, ApiError] = field(factory=dict)
     refused_nodes: dict[str, ApiError] = field(factory=dict)
+    accepting_node: str = ""
+    """A node that the preemptor avoids, although it no longer refuses its bindings."""
 
 
 @define(eq=False)
@@ -88,7 +90,8 @@ class Evictor:
         for victim in plan.victims:
             places.add(_place(self._cache.objects[victim.pod.key]))
             self._cache.assume_evicted(victim.pod, victim.condition)
-        self._writer.submit(Lane.EVICTION, partial(self._evict, plan, others), partial(self._answered, plan))
+        avoided = self._setbacks.nodes_to_ask_again(plan.by, plan.by_uid)
+        self._writer.submit(Lane.EVICTION, partial(self._evict, plan, others, avoided), partial(self._answered, plan))
 
     def withdraw(self, key: Key, reason: str) -> None:
         """Stop the preemptions that need this node, pod or group."""
@@ -111,7 +114,7 @@ class Evictor:
                 self._setbacks.spare_controller(preemptor, pod)
                 return
 
-    def _evict(self, plan: Preemption, others: list[Victim], request: Request) -> None:
+    def _evict(self, plan: Preemption, others: list[Victim], avoided: list[str], request: Request) -> None:
         """Runs in a writer's thread. Raises ApiError if the plan is withdrawn, or a binding could not be tried."""
         request = partial(request, objection=lambda: plan.withdrawn)
         for victim in (*plan.victims, *others):
@@ -127,6 +130,10 @@ class Evictor:
                 plan.refused_nodes[node] = error
         if plan.refused_nodes:
             return
+        for node in avoided:  # last, so that an outage cannot end between this check and the others
+            if all(_would_bind(pod, node, request) for pod in plan.nominations):
+                plan.accepting_node = node
+                return
         for victim in plan.victims:
             send = partial(request, attempts=_ATTEMPTS_ONCE_BEGUN) if plan.evicted else request
             plan.stage = Stage.DELETING
@@ -183,6 +190,8 @@ class Evictor:
         elif plan.refused_nodes:
             cause = f"its binding would be refused: {next(iter(plan.refused_nodes.values()))}"
             setbacks.avoid_nodes(plan.by, plan.refused_nodes, Reason.PREEMPTION, cause)
+        elif plan.accepting_node:
+            setbacks.return_instead_of_evicting(plan.by, plan.by_uid, plan.accepting_node)
         elif isinstance(error, Withdrawn):  # the engine has seen the cause, and plans without it
             setbacks.report(plan.by, Reason.PREEMPTION, f"a preemption is cancelled: {plan.by}: {error}")
         else:
@@ -195,6 +204,16 @@ class Evictor:
             for pod in plan.nominations:
                 self._clear_nomination(pod)
         self._cache.retry_waiting()  # no deletion will wake those who counted on these victims
+
+
+def _would_bind(pod: Ref, node: str, request: Request) -> bool:
+    try:
+        writes.bind(pod, node, request, attempts=1, dryRun="All")
+    except Withdrawn:
+        raise
+    except ApiError:
+        return False
+    return True
 
 
 def _place(pod: Pod) -> object:

@@ -52,6 +52,8 @@ class Setbacks:
     """The avoided nodes that an entity takes again if it finds no others."""
     _without_choice: set[EntityKey] = field(init=False, factory=set)
     """The gangs that have just done so."""
+    _trusted_dry_run: set[str] = field(init=False, factory=set)
+    """The uids of the preemptors that have gone back to such nodes, because a dry run was accepted."""
 
     def avoid_nodes(self, entity: EntityKey, nodes: Collection[str], reason: Reason, cause: str) -> None:
         """Place the entity's waiting pods elsewhere. Others may use the nodes: a policy can refuse just one tenant."""
@@ -84,6 +86,19 @@ class Setbacks:
         self._timers.after(stay, lambda: self._without_choice.discard(gang))
         return True
 
+    def nodes_to_ask_again(self, preemptor: EntityKey, uid: str) -> list[str]:
+        """The nodes that had room for the preemptor, but refused it. If that is over, it needs no victims.
+
+        A webhook can treat dry runs differently, so one that has misled the preemptor is not trusted again.
+        """
+        return [] if uid in self._trusted_dry_run else sorted(self._refused_bindings.get(preemptor, ()))
+
+    def return_instead_of_evicting(self, preemptor: EntityKey, uid: str, accepting_node: str) -> None:
+        self._trusted_dry_run.add(uid)
+        self._stop_avoiding(preemptor, uid, set(self._refused_bindings.get(preemptor, ())))
+        note = f"node {accepting_node} accepts its bindings again; it tries that before it evicts"
+        self.report(preemptor, Reason.PREEMPTION, f"{preemptor} changes its plan: {note}")
+
     def spare_victims(self, entity: EntityKey, victims: Collection[Ref], cause: str) -> None:
         """No preemptor evicts these pods."""
         uids = {victim.uid for victim in victims}
@@ -111,6 +126,7 @@ class Setbacks:
     def forget(self, uid: str) -> None:
         """The object is gone, or one of its pods is bound. Its next setback is a short one again."""
         self._pauses.pop(uid, None)
+        self._trusted_dry_run.discard(uid)
 
     def report(self, entity: EntityKey, reason: Reason, note: str) -> None:
         """The operator reads the log, and the job's owner the events of its first waiting pod."""

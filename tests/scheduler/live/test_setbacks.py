@@ -168,3 +168,19 @@ def test_a_preemptor_whose_dry_runs_get_no_answer_evicts_nobody_for_a_while(monk
     assert [note.endswith("it evicts nobody for 10 s") for note in changes(live)] == [True]
     live.fault = None
     assert live.settle() == {"g-0": "n1"}
+
+
+@pytest.mark.parametrize("size", [1, 2])
+@pytest.mark.parametrize("code", [403, 500])
+def test_nobody_is_evicted_to_avoid_a_free_node_that_accepts_bindings_again(code, size):
+    live = SteppedHost(*nodes(2 * size), *running(size), *preemptor(size), preempt=True)
+    live.fault = lambda request: code if request.path.endswith("/binding") and not changes(live) else None
+    assert (len(live.settle(60)), live.evicted) == (size, [])
+    assert "accepts its bindings again" in changes(live)[-1]
+
+
+@pytest.mark.parametrize("also_dry_runs", [True, False])
+def test_a_preemptor_evicts_if_the_free_node_goes_on_refusing_it(also_dry_runs):
+    live, refusal = SteppedHost(*nodes(2), *running(1), *preemptor(1), preempt=True), refusing("n2")
+    live.fault = lambda request: refusal(request) if also_dry_runs or not request.dry_run else None
+    assert (live.settle(), live.evicted) == ({"g-0": "n1"}, ["low-1"])
