@@ -19,6 +19,7 @@ from tests.scheduler.live.objects import COSCHEDULING, VOLCANO, job, pod
 from tests.scheduler.live.proxy import FaultyProxy
 
 PRIORITIES = {"": 0, "middle": 50, "high": 100}
+_NEW_PROCESS = "--- a new process ---\n"
 _PROCESSES = multiprocessing.get_context("forkserver")  # a restart then costs no imports
 _PROCESSES.set_forkserver_preload([__name__, "gangsched.cli.live", "gangsched.live.serve", "structlog", "pytest"])
 
@@ -144,7 +145,7 @@ class FaultRun:
 
     def unsettled(self):
         """The pods that are leaving, and the jobs that wait although they fit, if need be by preemption."""
-        log = self.log.read_text()
+        log = self._log_of_each_process()[-1]  # a new process may preempt again
         leaving = (name for name in self.pods if name in self._grace)
         found = [name for name in leaving if self.pods[name]["spec"].get("nodeName") not in self.unreachable]
         for name, (_, size, cpu, priority) in self.jobs.items():
@@ -157,12 +158,17 @@ class FaultRun:
         return sum("nodeName" in each["spec"] for each in self._members(name))
 
     def most_preemptions_in_a_row(self):
-        """Of one job without a binding in between, across restarts too."""
-        rounds, most = Counter(), 0
-        for evicts, binds in re.findall(r"default/(\w+)\S* has evicted|Scheduled default/(\w+)", self.log.read_text()):
-            rounds[evicts or binds] = rounds[evicts] + 1 if evicts else 0
-            most = max(most, *rounds.values())
+        """Of one job in one process, without a binding in between."""
+        most = 0
+        for log in self._log_of_each_process():
+            rounds = Counter()
+            for evicts, binds in re.findall(r"default/(\w+)\S* has evicted|Scheduled default/(\w+)", log):
+                rounds[evicts or binds] = rounds[evicts] + 1 if evicts else 0
+                most = max(most, *rounds.values())
         return most
+
+    def _log_of_each_process(self):
+        return self.log.read_text().split(_NEW_PROCESS)
 
     def _remove(self, name):
         try:
@@ -199,6 +205,8 @@ class FaultRun:
             return outage[1]
 
     def _start(self):
+        with self.log.open("a") as log:
+            log.write(_NEW_PROCESS)
         process = _PROCESSES.Process(target=_schedule, args=(self.plane.kubeconfig("proxy"), self.log), daemon=True)
         process.start()
         self.scheduler = process
