@@ -4,7 +4,7 @@
 
 The scheduler starts with all pods waiting, its default QPS and burst, and the ServiceAccount of deploy/. The burst
 would flatter it, so the clock runs from the binding that ends the burst to the last one. The result is the median
-ratio of that rate to the QPS.
+rate and its ratio to the QPS. A ratio above 1 means that the bucket of the rate limit was not empty yet.
 """
 
 import argparse
@@ -17,11 +17,12 @@ from contextlib import closing
 from itertools import islice
 
 from gangsched.cli.live import schedule
-from tests.scheduler.live.control_plane import ABSENT, EVENTS, INSTALLED, LEASES, PODS, ControlPlane
+from tests.scheduler.live.control_plane import ABSENT, INSTALLED, LEASES, PODS, ControlPlane
 from tests.scheduler.live.objects import nodes, pod
 
 DEFAULTS = {option.name: option.default for option in schedule.params}
 QPS, BURST = float(str(DEFAULTS["qps"])), int(str(DEFAULTS["burst"]))
+PODS_A_NODE = 110
 
 
 def binding_times(plane: ControlPlane, version: str) -> Iterator[float]:
@@ -35,12 +36,11 @@ def binding_times(plane: ControlPlane, version: str) -> Iterator[float]:
     raise TimeoutError("not every pod was bound")
 
 
-def measure(plane: ControlPlane, pods: int) -> float:
-    """Bindings a second, after the burst."""
-    for path in (PODS, EVENTS, LEASES):
-        plane.delete(path)
+def measure(plane: ControlPlane, pods: int, prefix: str) -> float:
+    """Bindings a second, after the burst. The pods stay, since deleting them takes as long as binding them."""
+    plane.delete(LEASES)
     with ThreadPoolExecutor(4) as pool:
-        list(pool.map(plane.create, (pod(f"p{index}", cpu="100m") for index in range(pods))))
+        list(pool.map(plane.create, (pod(f"{prefix}-{index}", cpu="10m") for index in range(pods))))
     version = plane.admin.get(PODS, limit=1)["metadata"]["resourceVersion"]
     scheduler = plane.gangsched("schedule")
     times = list(islice(binding_times(plane, version), pods))[BURST:]
@@ -51,22 +51,22 @@ def measure(plane: ControlPlane, pods: int) -> float:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--nodes", type=int, default=200)
-    parser.add_argument("--pods", type=int, default=3000)
+    parser.add_argument("--pods", type=int, default=1200)
     parser.add_argument("--rounds", type=int, default=3)
     args = parser.parse_args()
     if not INSTALLED:
         parser.error(ABSENT)
-    if not 2 * BURST <= args.pods <= 40 * args.nodes:
-        parser.error(f"--pods must be at least {2 * BURST}, and at most 40 a node")
+    if args.pods < 2 * BURST or not 0 < args.rounds * args.pods <= PODS_A_NODE * args.nodes:
+        parser.error(f"--pods must be at least {2 * BURST}, and all rounds may have at most {PODS_A_NODE} a node")
     with tempfile.TemporaryDirectory() as folder, closing(ControlPlane(folder)) as plane:
         plane.start()
         plane.create(*nodes(args.nodes))
-        ratios = []
-        for _ in range(args.rounds):
-            rate = measure(plane, args.pods)
-            ratios.append(rate / QPS)
-            print(f"bindings/s: {rate:.0f} at a limit of {QPS:.0f}; ratio {ratios[-1]:.2f}", flush=True)
-        print(f"median ratio: {statistics.median(ratios):.2f}")
+        rates = []
+        for number in range(1, args.rounds + 1):
+            rates.append(measure(plane, args.pods, prefix=f"round{number}"))
+            print(f"round {number}: {rates[-1]:.0f} bindings/s", flush=True)
+        median = statistics.median(rates)
+        print(f"median of {len(rates)}: {median:.0f} bindings/s at a limit of {QPS:.0f}; ratio {median / QPS:.2f}")
 
 
 if __name__ == "__main__":

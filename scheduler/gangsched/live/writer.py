@@ -15,6 +15,12 @@ from gangsched.live.inbox import Inbox
 from gangsched.live.pacing import RateLimit, backoff
 
 _ATTEMPTS = 4
+_EVENT_PAUSE = 1.0
+"""Seconds that a thread rests after an event while bindings are queued.
+
+An event costs both sides as much as a binding, and the rate limit holds events back only if it is the bottleneck.
+Some still get through, since they may say why the bindings are slow.
+"""
 
 
 class Lane(Enum):
@@ -163,7 +169,8 @@ class Writer:
 
     def _work(self, lane: Lane) -> None:
         while self.send_next(lane, wait=True):
-            pass
+            if lane is Lane.EVENT and not self._queues[Lane.BINDING].empty():
+                self._stop.wait(_EVENT_PAUSE)
 
     def _answer(self, lane: Lane, done: Done, failure: ApiError | None) -> None:
         self.unanswered[lane] -= 1

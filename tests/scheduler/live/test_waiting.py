@@ -91,3 +91,15 @@ def test_a_scheduler_that_cannot_reach_its_server_for_minutes_is_not_alive(monke
     assert not any([not_alive_at(0, failure), not_alive_at(100, 404), not_alive_at(200, failure)])
     assert not_alive_at(330, failure) == "the API server has been out of reach for 130 s"
     assert not not_alive_at(331, {})
+
+
+@pytest.mark.parametrize("queued_bindings, pauses", [(0, 0), (1, 3)])
+def test_events_are_slowed_but_not_stopped_while_bindings_are_queued(queued_bindings, pauses):
+    sent, waited = [], []
+    writer = writers.Writer(ScriptedClient(), Inbox(), lambda: True, RateLimit(1e9, 1000), lambda: False)
+    writer._stop = SimpleNamespace(wait=waited.append)
+    for lane in [writers.Lane.BINDING] * queued_bindings + [writers.Lane.EVENT] * 3:
+        writer.submit(lane, sent.append, print)
+    writer._queues[writers.Lane.EVENT].put(None)
+    writer._work(writers.Lane.EVENT)
+    assert (len(sent), len(waited)) == (3, pauses)
