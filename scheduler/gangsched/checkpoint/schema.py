@@ -98,8 +98,8 @@ STATE = _keys(
         "quotas",
         victims=_keys("returning count failed leaving gone evictions"),
         clock=_keys(
-            "enabled resumes restart_cost due",
-            works=[_keys("root duration members running succeeded done setup since rate end")],
+            "enabled resumes restart_cost checkpoint slowdowns due",
+            works=[_keys("root duration members running succeeded done setup since rate end slowdown")],
         ),
         loops=_keys("evictions replacements current seen"),
     ),

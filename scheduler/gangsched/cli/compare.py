@@ -19,7 +19,7 @@ from gangsched.config import parse_choices
 from gangsched.config.policies import POLICIES
 from gangsched.documents.errors import found
 from gangsched.experiments import comparison, sweeps
-from gangsched.experiments.policies import Options, parse_policy
+from gangsched.experiments.policies import VARIED, Options, parse_policy
 from gangsched.gc_tuning import calm_collector
 from gangsched.replay.folder import write_csv
 from gangsched.replay.result_tables import Row
@@ -27,11 +27,14 @@ from gangsched.replay.result_tables import Row
 _OF_REPLAY = (
     *("format", "columns", "queues", "until", "retry", "plugins", "gates", "groups"),
     *("lenient", "pod_per_gpu", "gangs", "evicted", "grace", "restart_cost", "resample", "full_engine"),
+    *("job_gangs", "topology", "slowdown", "failures", "mtbf", "repair", "checkpoint"),
 )
 _HOW_TO_VARY = {
     "nodes": "gangsched sweep takes several clusters, and a node table describes a mixed one",
     **dict.fromkeys(("load", "seed"), "gangsched sweep takes several loads and seeds"),
     "retry": "compare retry modes with --policy kube --policy kube+on-release",
+    "job_gangs": "compare them with --policy kube --policy kube+gangs=none",
+    **{name: f"vary it with --policy kube+{name}=…" for name in VARIED if name not in ("gangs", "restart-cost")},
 }
 
 
@@ -52,7 +55,8 @@ class _Experiment(Grouped):
 
 
 def _shared_options(*of_replay: str) -> list[click.Parameter]:
-    policy = f"One of {', '.join(POLICIES)}; a configuration file; or a mix like fifo+mine.py:Pack. May be repeated."
+    policy = f"One of {', '.join(POLICIES)}; a configuration file; or a mix like fifo+mine.py:Pack or "
+    policy += "kube+gangs=none. May be repeated."
     config = "A configuration under every policy. Repeat it to compare configurations."
     parallel = "How many replays run at once.  [default: about one for each CPU]"
     return [
@@ -73,6 +77,7 @@ def _arguments(policies: Sequence[str], configs: Sequence[str], gates: str, grou
             name = "+".join(filter(None, [config if len(configs) > 1 else "", text])) or config or "kube"
             named[name] = {**own, "config": [config, *own.get("config", ())]} if config else own
     rest["operator_gangs"] = rest.pop("gangs")
+    rest["gangs"], rest["slowdown"] = rest.pop("job_gangs"), rest["slowdown"] or None
     return {**rest, "policies": named, "feature_gates": gates, "group_scheduling": parse_choices(groups)}
 
 
@@ -133,7 +138,10 @@ def _factors(_context: click.Context, _option: click.Parameter, texts: tuple[str
 @click.command(cls=_Experiment, params=_shared_options())
 @click.argument("traces", metavar="TRACE…", nargs=-1, required=True)
 @click.option(
-    "--nodes", multiple=True, metavar="FILE|COUNTxSHAPE", help="A cluster, such as 80x8gpu. Repeat it to try several."
+    "--nodes",
+    multiple=True,
+    metavar="FILE|COUNTxSHAPE",
+    help="A cluster, such as 80x8gpu, or sizes with a step: 32..64:8x8gpu. May be repeated.",
 )
 @click.option(
     "--load",
@@ -164,7 +172,7 @@ def sweep(output: str, cache: str, no_cache: bool, per_run: bool, **asked: Any) 
     \b
     Examples:
       gangsched sweep jobs.csv --nodes 64x8gpu --policy sjf --load 1,1.5
-      gangsched sweep jobs.csv --nodes 32x8gpu --nodes 64x8gpu --seeds 5
+      gangsched sweep jobs.csv --nodes 32..64:8x8gpu --seeds 5
     """
     if per_run and output == "table":
         raise click.UsageError("--per-run needs -o csv")

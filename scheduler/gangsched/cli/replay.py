@@ -40,6 +40,7 @@ from gangsched.replay.run import nanoseconds, replay_trace
 from gangsched.replay.text import replay_text
 from gangsched.replay.waits import WaitWatch
 from gangsched.traces.formats import FORMATS
+from gangsched.traces.tables.trace import Gangs
 from gangsched.traces.tables.variation import Resample
 
 
@@ -72,6 +73,7 @@ _GROUPS = {
     "Reading the trace": "--format --columns --pod-per-gpu --operator-gangs --lenient --load --seed --seeds --resample",
     "Cluster": "--nodes --queues",
     "Scheduling": "--policy --retry --config --plugin --feature-gates --group-scheduling",
+    "Gangs, racks and failures": "--gangs --topology --slowdown --failures --mtbf --repair --checkpoint",
     "Time and evictions": "--until --evicted --restart-cost --grace",
     "Results": "--output --per-run --out --report",
     "Running many replays": "--processes --scheduler --cache --no-cache",
@@ -123,6 +125,30 @@ class Grouped(Reporting):
     help="What a seed does: draw jobs with replacement, or shuffle whole weeks or days, which keeps the load.",
 )
 @gangs_option
+@click.option(
+    "--gangs",
+    "job_gangs",
+    type=Words(get_args(Gangs)),
+    default="tree",
+    show_default=True,
+    help="Job tables: a gang for each role and a gang of those, one flat gang, or no gang.",
+)
+@click.option("--topology", metavar="LABEL", help="Job tables: keep each job in one domain of this node label.")
+@click.option(
+    "--slowdown",
+    cls=Assignments,
+    metavar="LABEL=FACTOR,…",
+    help="A job whose nodes differ in the label runs so many times as long, such as rack=1.5.",
+)
+@click.option("--failures", metavar="FILE", help="Outages of nodes: a table with the columns node, down and up.")
+@click.option("--mtbf", type=Moment(), metavar="DURATION", help="Draw outages: each node's mean time between failures.")
+@click.option("--repair", type=Moment(), metavar="DURATION", help="How long a drawn outage lasts.  [default: 1h]")
+@click.option(
+    "--checkpoint",
+    type=Moment(),
+    metavar="DURATION",
+    help="Jobs save their progress at this interval, and resume from there after a failure or an eviction.",
+)
 @policy_option
 @retry_option
 @config_option
@@ -216,6 +242,7 @@ def replay(
 
     asked |= {"feature_gates": gates, "group_scheduling": parse_choices(groups), "tracing": traced, "logging": verbose}
     asked["operator_gangs"] = asked.pop("gangs")
+    asked["gangs"], asked["slowdown"] = asked.pop("job_gangs"), asked["slowdown"] or None
     progress, watch = Progress(), WaitWatch(why)
     asked |= {"on_progress": progress, "on_note": lambda line: print_text(line, err=True)}
     asked |= {"on_start": start if traced or explain else None, "on_instant": watch if why else None}

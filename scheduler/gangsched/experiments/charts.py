@@ -17,6 +17,7 @@ from numpy.typing import NDArray
 from gangsched.experiments.metrics import SIZE_UNITS, size_unit
 from gangsched.experiments.run import Run
 from gangsched.replay.result_tables import Row
+from gangsched.replay.trees import whole_job_rows
 from gangsched_framework.errors import on_one_line
 
 POINTS = 300
@@ -26,6 +27,7 @@ MOST_JOBS = 30
 Floats = NDArray[np.float64]
 
 _COLOURS = ("#0072b2", "#d55e00", "#009e73", "#cc79a7", "#e69f00", "#56b4e9", "#000000", "#7f3c8d", "#8c8c8c")
+_GPU_TIME = {"useful": "#7cc7a8", "held": "#f0c05a", "lost": "#e8906a", "idle": "#dddddd"}
 _RECORDED: Any = {"color": "#444444", "linestyle": "--"}
 _TICKS = {0: "0", 1: "1 s", 10: "10 s", 60: "1 min", 600: "10 min", 3600: "1 h", 21_600: "6 h", 86_400: "1 d"}
 _TICKS |= {604_800: "7 d", 2_592_000: "30 d", 31_536_000: "365 d"}
@@ -58,11 +60,12 @@ def svg(draw: Callable[..., Figure], *arguments: Any) -> str:
 
 def waiting_cdf(runs: Sequence[Run], recorded: Sequence[float] = ()) -> Figure:
     figure, (axes,) = _figure(runs, recorded=bool(recorded))
-    waits = [np.sort([job["wait"] for job in run.jobs if job["wait"] is not None]) for run in runs]
+    jobs = [whole_job_rows(run.jobs) for run in runs]
+    waits = [np.sort([job["wait"] for job in each if job["wait"] is not None]) for each in jobs]
     longest = 1.2 * max(each.max(initial=10) for each in (*waits, np.array(recorded)))
     times = np.concatenate(([0], np.geomspace(0.1, longest, POINTS)))
-    for number, (run, each) in enumerate(zip(runs, waits, strict=True)):
-        started = np.searchsorted(each, times, side="right") / max(len(run.jobs), 1)
+    for number, each in enumerate(waits):
+        started = np.searchsorted(each, times, side="right") / max(len(jobs[number]), 1)
         axes.plot(times, started, color=_colour(number))
     if recorded:
         axes.plot(times, np.searchsorted(np.sort(recorded), times, side="right") / len(recorded), **_RECORDED)
@@ -99,6 +102,25 @@ def waiting_by_size(runs: Sequence[Run], by_size: Sequence[Row]) -> Figure:
     measured = SIZE_UNITS[by_size[0]["unit"] if by_size else "pods"] + "s"
     axes.set(xlabel=f"{measured} per job", ylabel=f"mean wait ({unit})", ylim=(0, 1.05 * longest / seconds or 1))
     axes.grid(visible=False, axis="x")
+    return figure
+
+
+def gpu_time(runs: Sequence[Run]) -> Figure:
+    height = 1 + 0.4 * len(runs)
+    figure = Figure((9, height))
+    figure.subplots_adjust(0.26, 0.55 / height, 0.97, 1 - 0.4 / height)
+    axes = figure.subplots()
+    left = np.zeros(len(runs))
+    for part, colour in _GPU_TIME.items():
+        shares = np.array([run.summary["gpu_seconds"][part] / run.summary["gpu_seconds"]["capacity"] for run in runs])
+        bars = axes.barh(range(len(runs)), shares, 0.7, left, color=colour, label=part)
+        axes.bar_label(bars, [f"{share:.0%}" if share >= 0.04 else "" for share in shares], label_type="center")
+        left += shares
+    axes.set_yticks(range(len(runs)), [_short(run.name, 32) for run in runs])
+    axes.set(xlim=(0, 1), ylim=(len(runs) - 0.5, -0.5), xlabel="share of the GPU time")
+    axes.xaxis.set_major_formatter(PercentFormatter(1))
+    axes.grid(visible=False)
+    figure.legend(loc="upper center", ncols=len(_GPU_TIME), frameon=False)
     return figure
 
 

@@ -18,6 +18,7 @@ from gangsched.experiments.finding import finding
 from gangsched.experiments.inputs import rereadable, with_own_plugins
 from gangsched.experiments.metrics import (
     DEFINITIONS,
+    GPU_TIME,
     METRICS,
     SIZE_UNITS,
     Metric,
@@ -39,6 +40,7 @@ from gangsched.experiments.workers import in_processes, usable_cpus
 from gangsched.replay.options import File, ReplayKeywords, ReplayOptions, lists_options, merge_options
 from gangsched.replay.result_tables import Row
 from gangsched.replay.run import Replay, replay_trace
+from gangsched.replay.trees import whole_job_rows
 from gangsched_framework.errors import on_one_line
 
 
@@ -137,7 +139,10 @@ class Comparison:
     def _cells(self) -> list[list[str]]:
         records = [*self.table, *([{"run": "recorded", **self.recorded}] if self.recorded else [])]
         lines = [["", *(row["run"] for row in records)]]
+        wastes_gpus = any(row.get("gpu_held") or row.get("gpu_lost") for row in records)
         for name, metric in METRICS.items():
+            if name in GPU_TIME and not wastes_gpus:
+                continue  # the utilisation says it all
             values = [row.get(name) for row in records]
             not_asked_for = metric.unit == "part" and not any(values)
             if any(value is not None for value in values) and not not_asked_for:
@@ -167,7 +172,7 @@ class Comparison:
 
 def _same_arrivals(one: Run, other: Run) -> bool:
     """To within a second, as a run folder may round its times."""
-    ours, theirs = (sorted(job["created"] for job in run.jobs) for run in (one, other))
+    ours, theirs = (sorted(job["created"] for job in whole_job_rows(run.jobs)) for run in (one, other))
     return len(ours) == len(theirs) and all(abs(a - b) < 1 for a, b in zip(ours, theirs, strict=True))
 
 

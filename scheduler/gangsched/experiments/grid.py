@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import os
+import re
 from collections.abc import Iterable, Mapping
 from itertools import product
 from typing import Any
@@ -21,6 +22,7 @@ from gangsched_framework.objects import Node
 MOST_RUNS = 100_000
 _SET_BY_SWEEP = ("trace", "nodes", "load", "seed", "out")
 _MANIFEST_KEYS = ("apiVersion", "metadata", "items")
+_SIZES = re.compile(r"([0-9]{1,9})\.\.([0-9]{1,9})(?::([0-9]{1,9}))?(x.+)")
 
 
 @frozen
@@ -71,11 +73,24 @@ def _by_name(given: Any, kind: str) -> dict[str | None, Any]:
         inputs = [inputs]  # the rows or objects of one input
     named: dict[str | None, Any] = {}
     for number, each in enumerate(inputs, start=1):
-        if is_path(each):
+        if kind == "nodes" and isinstance(each, str) and not os.path.exists(each):
+            named |= {shape: shape for shape in _each_size(each)}
+        elif is_path(each):
             named[os.fspath(each)] = os.fspath(each)
         else:
             named[f"<{kind} {number}>"] = each
     return named
+
+
+def _each_size(text: str) -> list[str]:
+    """The clusters of ``FIRST..LAST[:STEP]xSHAPE``. Waits do not always fall with the size, so each one is replayed."""
+    match = _SIZES.fullmatch(text)
+    if match is None:
+        return [text]
+    first, last, step = int(match[1]), int(match[2]), int(match[3] or 1)
+    if not 1 <= first <= last or not step or (last - first) // step >= MOST_RUNS:
+        raise found(repr(text), f"a rising range of at most {MOST_RUNS:,} sizes, such as 32..64:8x8gpu", "--nodes")
+    return [f"{count}{match[4]}" for count in range(first, last + 1, step)]
 
 
 def _is_whole(value: object) -> bool:

@@ -31,7 +31,7 @@ from gangsched.traces.nodes import nodes_of
 from gangsched_framework.errors import GangschedError, InputError, unreadable
 
 LARGEST_FILE = 2**30
-_FILE_OPTIONS = ("trace", "nodes", "queues", "config")
+_FILE_OPTIONS = ("trace", "nodes", "queues", "config", "failures")
 _HERE = "<inputs>/"
 _PICKLE = "<pickle>"
 """In packed options, ``{_PICKLE: path}`` stands for the object in that file."""
@@ -148,7 +148,7 @@ class Packer:
 
         def as_file(option: str, value: Any) -> Any:
             if not is_path(value):  # a table may be large, and JSON would lose the types of its cells
-                return as_pickle(value) if option in ("trace", "nodes") else value
+                return as_pickle(value) if option in ("trace", "nodes", "failures") else value
             if option == "nodes" and self._is_shape(str(value)):
                 return value
             name, members = self._bundle(os.fspath(value), option)

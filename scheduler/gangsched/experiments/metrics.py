@@ -10,6 +10,7 @@ from gangsched.documents.columns import duration
 from gangsched.replay.queue_summary import jain
 from gangsched.replay.result_tables import Row
 from gangsched.replay.spread import SLOWDOWN_BOUND, Spread
+from gangsched.replay.trees import whole_job_rows
 
 Unit = Literal["count", "seconds", "part", "ratio", "index"]
 
@@ -40,14 +41,20 @@ METRICS = {
     "jain_share": Metric("fairness of shares", "index", "most"),
     "jain_waiting": Metric("fairness of waits", "index", "most"),
     "evictions": Metric("evictions", "count"),
+    "goodput": Metric("goodput", "part", "most"),
+    "gpu_idle": Metric("GPU time idle", "part", None),
+    "gpu_held": Metric("GPU time held", "part"),
+    "gpu_lost": Metric("GPU time lost", "part"),
 }
-OPTIONAL = ("cpu_utilisation_until_last_arrival", "memory_utilisation_until_last_arrival")
-"""A run has one of these metrics if GPUs are not its main resource."""
+GPU_TIME = {"goodput": "useful", "gpu_idle": "idle", "gpu_held": "held", "gpu_lost": "lost"}
+"""Each of these metrics is a part of the summary's ``gpu_seconds``, divided by the capacity."""
+OPTIONAL = ("cpu_utilisation_until_last_arrival", "memory_utilisation_until_last_arrival", *GPU_TIME)
+"""A run has one of the first two if GPUs are not its main resource, and the others if its nodes have GPUs."""
 
 SIZE_UNITS = {"gpus": "GPU", "cpus": "CPU", "pods": "pod"}
 
 DEFINITIONS = {
-    "job": "A PodGroup, or a pod without one.",
+    "job": "A tree of groups, a PodGroup by itself, or a pod without one.",
     "wait": "From a job's arrival until its minimum number of pods runs. Jobs that were never placed are counted "
     "separately, so read the two together.",
     "completion": "From a job's arrival to the end of its last pod, for jobs that finished.",
@@ -57,6 +64,8 @@ DEFINITIONS = {
     "bounded slowdown": f"max(1, completion / max(duration, {SLOWDOWN_BOUND} s)), for jobs that finished.",
     "utilisation": "What running pods request, divided by what the nodes offer, over the whole run. The figure to the "
     "last arrival leaves out the tail in which the cluster empties.",
+    "goodput": "The part of the GPU time that went into progress that was kept. The rest was idle, held by jobs that "
+    "lacked their minimum, or lost to restarts and slowdown.",
     "deserved": "A queue's fair part of the cluster, given the weights and the demand of all queues at that moment.",
     "fairness of shares": "Jain's index of each queue's allocated / deserved while it asked for more than it held. "
     "1 is even; 1/n means that one of n queues got everything.",
@@ -71,6 +80,7 @@ DEFINITIONS = {
 
 def measure(summary: Mapping[str, Any], jobs: Sequence[Row]) -> dict[str, float | None]:
     """A value for each of ``METRICS`` that is not optional; None where the run has nothing to measure."""
+    jobs = whole_job_rows(jobs)
     waits: dict[str, list[float]] = {}
     for job in jobs:
         if job["wait"] is not None:
@@ -99,6 +109,8 @@ def optional_metrics(summary: Mapping[str, Any], jobs: Sequence[Row], unit: str)
         values[name] = summary["main_utilisation_until_last_arrival"]
     if summary.get("recorded"):
         values["recorded_wait_mean"] = summary["recorded"]["waiting_seconds"]["mean"]
+    if (time := summary.get("gpu_seconds")) and time["capacity"]:
+        values |= {name: round(time[part] / time["capacity"], 6) for name, part in GPU_TIME.items()}
     return values
 
 
@@ -106,7 +118,7 @@ def as_recorded(jobs: Sequence[Row]) -> list[Row]:
     """The jobs whose start the trace records, with their recorded times in place of the simulated ones."""
     return [
         {**job, "wait": wait, "completion": None if job["duration"] is None else wait + job["duration"]}
-        for job in jobs
+        for job in whole_job_rows(jobs)
         if (wait := job.get("recorded_wait")) is not None
     ]
 
@@ -167,7 +179,7 @@ def gpus_or_pods(runs: Sequence[Sequence[Row]]) -> str:
 def waits_by_size(jobs: Sequence[Row], unit: str) -> list[Row]:
     """One row for each class of sizes that has jobs: 0, 1, 2, 3-4, 5-8 and so on."""
     classes: dict[int, list[float | None]] = {}
-    for job in jobs:
+    for job in whole_job_rows(jobs):
         size = int(-(-(job[unit] or 0) // 1))
         classes.setdefault(1 << (size - 1).bit_length() if size else 0, []).append(job["wait"])
     rows = []

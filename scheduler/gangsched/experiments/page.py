@@ -22,11 +22,12 @@ _MOST_QUEUE_ROWS = 1000
 _FLAGS = (
     *("nodes", "policy", "retry", "config", "plugins", "queues", "format", "columns", "pod_per_gpu", "load", "seed"),
     *("lenient", "until", "evicted", "grace", "operator_gangs", "feature_gates", "group_scheduling"),
-    *("resample", "restart_cost"),
+    *("resample", "restart_cost", "gangs", "topology", "slowdown", "failures", "mtbf", "repair", "checkpoint"),
 )
 _DEFAULTS = {
     "format": "auto",
     "load": 1,
+    "gangs": "tree",
     "resample": "jobs",
     "restart_cost": "0s",
     "grace": "0s",
@@ -119,6 +120,7 @@ def report_page(
             f"Each point is the mean over {step}. Equal curves hide each other.{tail}",
             charts.svg(charts.over_time, runs, start, end),
         ),
+        *_gpu_time(runs),
         *_timeline(runs),
         *_queues(runs, start, end),
         *_longest_waits(runs),
@@ -130,6 +132,15 @@ def report_page(
         *(_tag("pre", f"# {run.name}: {run.summary['decisions_hash']}", replay_command(run.options)) for run in runs),
     ]
     return "\n".join(parts) + "\n"
+
+
+def _gpu_time(runs: Sequence[Run]) -> Iterator[str]:
+    from gangsched.experiments import charts
+
+    # The folders of older releases do not have these figures.
+    if measured := [run for run in runs if run.summary.get("gpu_seconds", {}).get("capacity")]:
+        text = "Each bar is a run's capacity from its start to its end. Its useful part is the goodput."
+        yield _chart("Where the GPU time went", text, charts.svg(charts.gpu_time, measured))
 
 
 def _timeline(runs: Sequence[Run]) -> Iterator[str]:
@@ -197,7 +208,7 @@ def replay_command(options: Options) -> str:
     words = ["gangsched", "replay", _word(options["trace"])]
     for name in _FLAGS:
         flag, value = "--plugin" if name == "plugins" else f"--{name.replace('_', '-')}", options.get(name)
-        if isinstance(value, Mapping) and name in ("columns", "feature_gates", "group_scheduling"):
+        if isinstance(value, Mapping) and name in ("columns", "feature_gates", "group_scheduling", "slowdown"):
             value = ",".join(f"{key}={_word(each)}" for key, each in value.items())
         several = isinstance(value, list | tuple) and all(isinstance(each, str | os.PathLike) for each in value)
         for each in listed(value) if several or name in ("config", "plugins") else [value]:

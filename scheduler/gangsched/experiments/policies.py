@@ -19,6 +19,10 @@ Options = dict[str, Any]
 Policies = str | Iterable[str] | Mapping[str, ReplayOptions | Mapping[str, Any]]
 
 
+VARIED = ("gangs", "topology", "slowdown", "failures", "mtbf", "repair", "checkpoint", "evicted", "restart-cost")
+"""The options that a policy's text may set, as in ``kube+gangs=none``."""
+
+
 def listed(given: Any) -> list[Any]:
     """None, one value or several, as a list."""
     if given is None:
@@ -47,11 +51,14 @@ def named_policies(policies: Policies | None, common: ReplayOptions) -> dict[str
 
 
 def parse_policy(given: object) -> Options:
-    """A preset, a retry mode, configuration files and plugins, joined by ``+``: ``fifo+mine.py:Pack``."""
+    """A preset, a retry mode, configuration files, plugins and options, joined by ``+``: ``fifo+mine.py:Pack``."""
     text = str(given)
     options: Options = {}
     for part in [text] if os.path.isfile(text) else text.split("+"):
-        if part in POLICIES or part in RETRIES:
+        name, equals, value = part.partition("=")
+        if equals and name in VARIED and not os.path.isfile(part):
+            options[name.replace("-", "_")] = value or None
+        elif part in POLICIES or part in RETRIES:
             kind = "policy" if part in POLICIES else "retry"
             if options.setdefault(kind, part) != part:
                 raise found(f"{options[kind]} and {part}", "one of them; repeat --policy to compare them", "--policy")
@@ -60,6 +67,6 @@ def parse_policy(given: object) -> Options:
         elif ":" in part or part in plugin_registry():
             options.setdefault("plugins", []).append(part)
         else:
-            allowed = f"{', '.join(POLICIES)}, a configuration file or FILE.py:CLASS"
+            allowed = f"{', '.join(POLICIES)}, a configuration file, FILE.py:CLASS or an option such as gangs=none"
             raise found(describe(part), allowed, "--policy", hint=closest(part, POLICIES))
     return options

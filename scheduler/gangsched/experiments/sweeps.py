@@ -47,10 +47,12 @@ TABLE_COLUMNS = (*AXES, "metric", "n", "mean", "ci_low", "ci_high")
 
 _HEADLINES = {
     "wait_mean": "MEAN WAIT",
+    "wait_p90": "P90 WAIT",
     "slowdown_mean": "SLOWDOWN",
     "gpu_utilisation_until_last_arrival": "GPU USE",
     "cpu_utilisation_until_last_arrival": "CPU USE",
     "memory_utilisation_until_last_arrival": "MEMORY USE",
+    "goodput": "GOODPUT",
     "never_placed": "UNPLACED",
 }
 _NOT_METRICS = (*AXES, "seed", "error", "decisions_hash")
@@ -84,6 +86,8 @@ class Sweep:
         axes = [axis for axis in AXES if axis == "policy" or len({run[axis] for run in self.runs}) > 1]
         cells = {(_setting(row), row["metric"]): row for row in self.table}
         used = {row["metric"] for row in self.table if row["mean"]}
+        if used.isdisjoint(("gpu_held", "gpu_lost")):
+            used.discard("goodput")  # the utilisation says it all
         headlines = {name: title for name, title in _HEADLINES.items() if name in used or METRICS[name].unit != "part"}
         lines = [[*map(str.upper, axes), "RUNS", *headlines.values()]]
         for setting, run in {_setting(run): run for run in self.runs}.items():

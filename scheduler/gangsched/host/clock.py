@@ -1,18 +1,20 @@
 """The clock of running work: how far each job has come, and when it will end. It is off unless the caller asks.
 
 A job whose root group has a duration runs as a whole. It progresses only while it has its minimum, at the rate of its
-running pods over all its pods. Any other pod with a duration is a piece of work by itself.
+running pods over all its pods, divided by any slowdown. Any other pod with a duration is a piece of work by itself.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from fractions import Fraction
 from heapq import heappop, heappush
 from typing import NamedTuple
 
 from attrs import asdict, define, evolve, field
 
 from gangsched.engine.scheduler import Scheduler
+from gangsched.host.needs import meets_needs
 from gangsched_framework.durations import DURATION, FOREVER, LATEST, TIME_LIMIT, duration_of, estimate_of
 from gangsched_framework.job_rules import count_with_tasks, has_minimum
 from gangsched_framework.objects import EntityKey, Group, Pod
@@ -39,6 +41,8 @@ class Work:
     rate: tuple[int, int] = (0, 1)
     """Progress per time, as a fraction."""
     end: int | None = None
+    slowdown: tuple[int, int] = (1, 1)
+    """How many times as long the work takes on its present nodes, as a fraction. ``rate`` includes it."""
 
     def progress_to(self, time: int) -> None:
         numerator, denominator = self.rate
@@ -72,6 +76,12 @@ class Clock:
         """Whether interrupted work keeps its progress. Otherwise it starts again from the beginning."""
         self.restart_cost = 0
         """The nanoseconds that resumed work loses each time."""
+        self.checkpoint = 0
+        """If it is set, resumed work keeps only whole multiples of so many nanoseconds of progress."""
+        self.slowdowns: dict[str, tuple[int, int]] = {}
+        """For each node label, the factor on the run time of a job whose nodes differ in it, as a fraction."""
+        self.on_settled: list[Callable[[Work, int], None]] = []
+        """Each gets work that has changed or ended, and the nanoseconds of progress that it has just lost."""
         self._works: dict[str, Work] = {}  # by the key of the root group or of the pod
         self._work_of: dict[str, Work] = {}  # by the key of each member
         self._changed: dict[Work, None] = {}
@@ -166,6 +176,14 @@ class Clock:
         else:
             del self._works[work.root or key]
             self._changed.pop(work, None)
+            self._tell(work)
+
+    def _tell(self, work: Work, progress_lost: int = 0) -> None:
+        for listener in self.on_settled:
+            listener(work, progress_lost)
+
+    def work_of(self, key: str) -> Work | None:
+        return self._work_of.get(key)
 
     def job_of(self, key: str) -> EntityKey | None:
         """The root of the job that the pod ends with, if it has no timer of its own."""
@@ -183,13 +201,6 @@ class Clock:
             if name in pod.annotations
         }
         return evolve(pod, annotations={**pod.annotations, **left})
-
-    def setup_left(self, key: str, time: int) -> int:
-        """How much of the restart cost the pod's work will not have paid by ``time``."""
-        work = self._work_of.get(key)
-        if work is None:
-            return 0
-        return max(0, work.setup - (time - work.since)) if work.rate[0] else work.setup
 
     # --- ends ---------------------------------------------------------------------------------------------------------
 
@@ -221,20 +232,43 @@ class Clock:
         now = self._core.now
         for work in changed:
             work.progress_to(now)
-            was_running, work.rate = work.rate[0] > 0, self._rate(work)
+            was_running = work.rate[0] > 0
+            work.slowdown = self._slowdown(work)
+            work.rate = self._rate(work)
+            progress_lost = 0
             if work.rate[0]:
                 self._plan_end(work, now + work.time_left())
-                continue
-            work.end = None
-            if was_running and self.resumes:
-                work.setup = self.restart_cost
             elif was_running:
-                work.done = 0
+                progress_lost = self._interrupt(work)
+            self._tell(work, progress_lost)
+
+    def _interrupt(self, work: Work) -> int:
+        """Go back to where the work will start again. Returns the progress that this loses."""
+        work.end = None
+        if self.resumes:
+            work.setup = self.restart_cost
+            lost = work.done % self.checkpoint if self.checkpoint else 0
+        else:
+            lost = work.done
+        work.done -= lost
+        return lost
+
+    def _slowdown(self, work: Work) -> tuple[int, int]:
+        if not self.slowdowns:
+            return 1, 1
+        names = dict.fromkeys(pod.node_name for pod in map(self._core.pod, work.running) if pod is not None)
+        nodes = [node for node in map(self._core.world.nodes.get, names) if node is not None]
+        factor = Fraction(1)
+        for label, slowdown in self.slowdowns.items():
+            if len({node.labels.get(label) for node in nodes}) > 1:
+                factor *= Fraction(*slowdown)
+        return factor.as_integer_ratio()
 
     def _rate(self, work: Work) -> tuple[int, int]:
         if not work.running or (work.root is not None and not self._has_minimum(work, work.root)):
             return 0, 1
-        return len(work.running), len(work.members)
+        slower, faster = work.slowdown
+        return len(work.running) * faster, len(work.members) * slower
 
     def _has_minimum(self, work: Work, key: EntityKey) -> bool:
         def count(leaf: Group) -> int:
@@ -244,8 +278,10 @@ class Clock:
             return count_with_tasks(leaf, [*self._forest.scheduled_pods(leaf.key).values(), *succeeded])
 
         root = self._forest.group(key)
-        # Pods whose group is deleted run on.
-        return root is None or self._forest.root(key) is None or has_minimum(root, self._forest.child_groups, count)
+        if root is None or self._forest.root(key) is None:
+            return True  # pods whose group is deleted run on
+        running = filter(None, map(self._core.pod, work.running))
+        return has_minimum(root, self._forest.child_groups, count) and meets_needs(root, running)
 
     def _plan_end(self, work: Work, end: int) -> None:
         if end != work.end:
@@ -277,6 +313,8 @@ class Clock:
             for member in work.members:
                 del self._work_of[member]
             departures.append(Departure(sorted(work.members), root=work.root))
+            work.running.clear()
+            self._tell(work)
         return sorted(departures, key=lambda each: (each.keys[0], each.victim_uid))
 
     # --- fork and checkpoint ------------------------------------------------------------------------------------------
@@ -287,12 +325,15 @@ class Clock:
             "enabled": self.enabled,
             "resumes": self.resumes,
             "restart_cost": self.restart_cost,
+            "checkpoint": self.checkpoint,
+            "slowdowns": self.slowdowns.copy(),
             "works": [asdict(_copy(work), recurse=False) for work in self._works.values()],
             "due": sorted(entry for entry in set(self._due) if self._stands(*entry)),
         }
 
     def restore_state(self, state: State) -> None:
         self.enabled, self.resumes, self.restart_cost = state["enabled"], state["resumes"], state["restart_cost"]
+        self.checkpoint, self.slowdowns = state.get("checkpoint", 0), dict(state.get("slowdowns", {}))
         for fields in state["works"]:
             work = _copy(Work(**fields))
             self._works[work.root or next(iter(work.members))] = work

@@ -222,6 +222,18 @@ class Lifecycle:
         self._core.update(evolve(victim, deletion_timestamp=end))
         self.clock.end_grace_at(victim, end)
 
+    def fail_node(self, node: Node, on_stop: Callable[[Outcome], None]) -> None:
+        """Delete the node, and stop each job that has a pod on it. ``on_stop`` hears of each job beforehand."""
+        self.delete(node)
+        for pod in self.jobs.by_node().pods(node.name):
+            current = self._core.pod(pod.key)
+            has_stopped = current is None or current.node_name != node.name
+            is_daemon = pod.owner is not None and pod.owner[0] == "DaemonSet"  # its controller deletes it
+            if not has_stopped and not is_daemon:
+                outcome = self.victims.outcome_of_node_failure(pod)
+                on_stop(outcome)
+                self._carry_out(outcome)
+
     # --- controllers --------------------------------------------------------------------------------------------------
 
     def reconcile(self) -> None:

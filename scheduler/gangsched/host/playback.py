@@ -46,9 +46,13 @@ class Playback(Observer):
 
     def changed(self) -> None:
         """The cluster has changed, so every waiting job may fit now."""
+        self.try_again()
+        self.last_change = self._core.now
+
+    def try_again(self) -> None:
+        """Like ``changed``, for a change that does not make the simulation longer unless it affects a job."""
         self._tried.clear()
         self._retries_before = self._core.idle_retries
-        self.last_change = self._core.now
 
     def next_instant(self, arrival: int | None = None) -> int | None:
         """The time of the next arrival, end or retry. None if nothing more can change."""

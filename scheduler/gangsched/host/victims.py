@@ -91,6 +91,15 @@ class Victims:
         pods = [pod for pod in self._pods_of_workload(victim) if reaction.takes_along(victim, pod)]
         return Outcome(replaced=pods, readmitted=None if reaction.same_labels else victim.group_key)
 
+    def outcome_of_node_failure(self, pod: Pod) -> Outcome:
+        """The pod's node has failed, which stops its whole gang. A pod without a group goes alone."""
+        self.count += 1  # which gives the replacements new uids
+        root = self._jobs.root_of(pod)
+        pods = [pod] if root is None else self._jobs.by_job().pods(str(root))
+        if self.returning == "none" or (self.returning == "controlled" and not has_controller(pod)):
+            return Outcome(lost=pods, ends_job=True, ended_roots=[] if root is None else [root])
+        return Outcome(replaced=[each for each in pods if each.node_name])
+
     def _without_return(self, victim: Pod, timed_root: EntityKey | None) -> Outcome:
         """A job that can never have its minimum again would hold its other nodes for ever, so it ends."""
         forest = self._jobs.core.world.forest

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 
 from gangsched.config import SchedulerConfig
 from gangsched.replay.records import JobRecord, Records
+from gangsched.replay.studies import TOPOLOGY_PLUGIN
 from gangsched.traces.tables.gangs import GPUS_PER_POD
 from gangsched.traces.tables.trace import TableTrace
 from gangsched_framework.objects import Node, Queue
@@ -19,6 +20,30 @@ def caveats(
 ) -> Iterator[str]:
     """One sentence for each."""
     yield from _missing_filters(table, config)
+    yield from _ignored_topology(table, config)
+    yield from _doubtful_splits(records, table)
+    yield from _pods_that_never_ran(records, table)
+    if evicted:
+        yield "a wait ends at the job's first start and leaves out the time after an eviction; read completion too"
+    # The other limits matter only if some job had to wait.
+    if waited := [job for job in records.jobs if job.placed is not None and job.placed > job.created]:
+        yield from _fixed_splits(waited, table)
+        yield from _limits_of_policy(records, table, config)
+        yield from _pod_slots(records, table, [obj for obj in present if isinstance(obj, Node)])
+
+
+def _ignored_topology(table: TableTrace, config: SchedulerConfig) -> Iterator[str]:
+    if not table.topology.labels:
+        return
+    if table.scheduler == VOLCANO and config.volcano is not None:
+        plugin, plugins = TOPOLOGY_PLUGIN, set(config.volcano.plugins)
+    else:
+        plugin, plugins = names.TOPOLOGY_PLACEMENT_GENERATOR, _plugins_of_profile(table, config)
+    if plugin not in plugins:
+        yield f"the jobs' topology is ignored, because the configuration lacks the plugin {plugin}"
+
+
+def _doubtful_splits(records: Records, table: TableTrace) -> Iterator[str]:
     unplaced = {(job.pods, job.gpus) for job in records.jobs if job.placed is None and job.pods > 1}
     spread = (size for size in table.sizes if size.distinct_nodes and (size.pods, size.gpus) in unplaced)
     if any(len(table.pools.of(size).capacities) > 1 for size in spread):
@@ -26,25 +51,23 @@ def caveats(
             "a job of several nodes was never placed; the nodes differ and the trace gives only its totals, "
             "so another split may fit"
         )
+
+
+def _pods_that_never_ran(records: Records, table: TableTrace) -> Iterator[str]:
     if any(size.minimum for size in table.sizes):
-        started = {job.key for job in records.jobs if job.placed is not None}
-        if short := {run.job for run in records.pods.runs() if run.bound is None and run.job in started}:
+        started = {job.key: job.root or job.key for job in records.jobs if job.placed is not None}
+        if short := {started[run.job] for run in records.pods.runs() if run.bound is None and run.job in started}:
             yield f"jobs that started with their minimum, but have pods that never ran: {len(short):,}"
-    if evicted:
-        yield "a wait ends at the job's first start and leaves out the time after an eviction; read completion too"
-    waited = [job for job in records.jobs if job.placed is not None and job.placed > job.created]
-    if not waited:
-        return
-    nodes = [obj for obj in present if isinstance(obj, Node)]
-    profiles = (profile for profile in config.profiles if profile.scheduler_name == table.scheduler)
-    plugins = {name for profile in profiles for name in profile.plugin_names()}
-    yield from _fixed_splits(waited, table)
-    if names.EASY_BACKFILL in plugins or names.NO_BACKFILL in plugins:
-        if table.pools.has_separate_partitions(table.sizes):
-            yield (
-                "easy and strict-fifo protect one first job across all partitions, unlike Slurm; "
-                "use --policy conservative, or replay each partition alone"
-            )
+
+
+def _limits_of_policy(records: Records, table: TableTrace, config: SchedulerConfig) -> Iterator[str]:
+    plugins = _plugins_of_profile(table, config)
+    protects_first_job = names.EASY_BACKFILL in plugins or names.NO_BACKFILL in plugins
+    if protects_first_job and table.pools.has_separate_partitions(table.sizes):
+        yield (
+            "easy and strict-fifo protect one first job across all partitions, unlike Slurm; "
+            "use --policy conservative, or replay each partition alone"
+        )
     if names.CONSERVATIVE_BACKFILL in plugins and names.ARRIVAL_SORT not in plugins:
         yield (
             "conservative reserves nodes as jobs arrive, so the queue order only decides who moves up first; "
@@ -55,6 +78,14 @@ def caveats(
             "all jobs are in one queue, so past usage has no effect under fairshare; "
             "name the column to share by, such as --columns queue=user"
         )
+
+
+def _plugins_of_profile(table: TableTrace, config: SchedulerConfig) -> set[str]:
+    profiles = (profile for profile in config.profiles if profile.scheduler_name == table.scheduler)
+    return {name for profile in profiles for name in profile.plugin_names()}
+
+
+def _pod_slots(records: Records, table: TableTrace, nodes: Sequence[Node]) -> Iterator[str]:
     if not table.limits_pods and _has_small_pods(table) and _ran_out_of_slots(records, nodes):
         yield "a node ran as many pods as it has slots; to allow more, give --nodes more, such as pods=10000"
 

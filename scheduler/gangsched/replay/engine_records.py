@@ -6,9 +6,10 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from attrs import frozen
 
+from gangsched.host.needs import NEEDS
 from gangsched.replay.ledger import GangRecord, PodRecord
 from gangsched.replay.player import ReplayResult
-from gangsched.replay.records import JobRecord, NeverPlaced, PodRun, Records
+from gangsched.replay.records import JobRecord, NeverPlaced, PodRun, Records, Stuck
 from gangsched.replay.unplaced import Reasons
 from gangsched.traces.annotations import JOB_NAME, recorded_wait_of, source_of
 from gangsched_framework.job_columns import columns_of
@@ -26,6 +27,7 @@ def records_of(result: ReplayResult, extra_columns: Sequence[str] = ()) -> Recor
     jobs = [_gang(gang, columns, reasons) for gang in ledger.all_gangs()]
     firsts = (record for record in alone if not record.restarts)
     jobs += [_pod(first, last_run.get((first.pod.key, first.arrived), first), columns, reasons) for first in firsts]
+    assert result.gpu_time is not None
     return Records(
         path="engine",
         header=result.header,
@@ -43,7 +45,18 @@ def records_of(result: ReplayResult, extra_columns: Sequence[str] = ()) -> Recor
         cycles=result.tries,
         decisions=result.decisions,
         decisions_hash=result.decisions_hash,
+        gpu_time=result.gpu_time,
+        deadlock=() if result.work_left else tuple(_stuck(result)),
     )
+
+
+def _stuck(result: ReplayResult) -> Iterator[Stuck]:
+    """Call this only if no running job will end, and so make room."""
+    ledger = result.ledger
+    for key, gang in ledger.gangs.items():
+        if gang.running and NEEDS in gang.group.annotations and not ledger.has_minimum(gang):
+            held = sum(record.gpus for record in ledger.members[key].values() if record.running)
+            yield Stuck(key.full_name, gang.name, gang.running, gang.minimum, held)
 
 
 def _gang(gang: GangRecord, columns: Sequence[str], reasons: Reasons) -> JobRecord:
@@ -57,7 +70,7 @@ def _gang(gang: GangRecord, columns: Sequence[str], reasons: Reasons) -> JobReco
         own_queue=queue,
         priority=group.effective_priority if gang.priority is None else gang.priority,
         pods=gang.pods,
-        minimum=group.required,
+        minimum=gang.minimum,
         gpus=gang.gpus,
         milli_cpu=gang.milli_cpu,
         duration=gang.duration,
@@ -68,6 +81,7 @@ def _gang(gang: GangRecord, columns: Sequence[str], reasons: Reasons) -> JobReco
         finished=gang.finished,
         deleted=gang.gone,
         why=reasons.of_gang(gang) if gang.placed is None else None,
+        root=gang.root,
     )
 
 

@@ -8,7 +8,9 @@ from attrs import define, field, frozen
 
 from gangsched.api import Engine
 from gangsched.engine.model.decisions import Evict
+from gangsched.replay.gpu_time import GpuMeter, Loss
 from gangsched.replay.ledger import Ledger, PodRecord
+from gangsched_framework.gpus import WHOLE_GPU
 from gangsched_framework.objects import Pod
 from gangsched_framework.state.hierarchy import Forest, HierarchyError
 
@@ -30,15 +32,12 @@ class Victim:
     record: PodRecord
     priority: int
     time: int
-    repeated: int | None = None
-    """If it resumes: the nanoseconds that the eviction adds to its run time."""
+    loss: Loss = field(factory=Loss)
 
     @property
     def lost(self) -> int:
-        """GPU-nanoseconds: the run time that it must repeat × its GPUs; 0 when it finished within the grace period."""
-        if self.record.bound is None or self.record.finished is not None:
-            return 0
-        return round((self.time - self.record.bound if self.repeated is None else self.repeated) * self.record.gpus)
+        """GPU-nanoseconds of progress thrown away and of restart cost. A job's last victim bears it for all pods."""
+        return self.loss.amount // WHOLE_GPU
 
 
 @define(eq=False)
@@ -56,6 +55,7 @@ class Evictions:
     count: int = 0
     victims: list[Victim] = field(factory=list)
     restart_cost: int = field(default=0, kw_only=True)
+    meter: GpuMeter = field(init=False)
 
     def __attrs_post_init__(self) -> None:
         lifecycle = self.engine.lifecycle
@@ -63,16 +63,16 @@ class Evictions:
         lifecycle.victims.returning = "none" if self.fate == "lost" else "all"
         lifecycle.clock.resumes = self.fate == "resume"
         lifecycle.clock.restart_cost = self.restart_cost
+        self.meter = GpuMeter(lifecycle.clock, self.ledger)
         self.engine.host.evict = self._evict
 
     def _evict(self, evict: Evict) -> None:
         core, lifecycle = self.engine.core, self.engine.lifecycle
         pod = core.pod(evict.pod)
         assert pod is not None  # decided in this very instant
-        repeated = None
-        if self.fate == "resume":  # a restart that is cut short costs only the time spent on it
-            repeated = self.restart_cost - lifecycle.clock.setup_left(pod.key, core.now + self.grace)
-        self.victims.append(Victim(self.ledger.pods[pod.key], _priority(pod, core.world.forest), core.now, repeated))
+        victim = Victim(self.ledger.pods[pod.key], _priority(pod, core.world.forest), core.now)
+        self.victims.append(victim)
+        self.meter.blame(pod.key, victim.loss)
         if self.grace:
             lifecycle.terminate(pod, self.grace)
         else:

@@ -5,11 +5,13 @@ It is fed with decisions and events only and never asks the engine, so it can al
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from functools import lru_cache
 
 from attrs import define, field, frozen
 
+from gangsched.host.needs import NEEDS, meets_needs, needs_of
 from gangsched.traces.annotations import recorded_wait_of, source_of
 from gangsched_framework.gpus import GPU_MILLI, WHOLE_GPU
 from gangsched_framework.job_columns import columns_of
@@ -37,6 +39,8 @@ class PodRecord:
     gang: GangRecord | None = None
     unneeded: bool = False
     arrived: int = field(init=False)
+    timed: int | None = field(init=False, default=None)
+    """Since when the clock counts its progress."""
 
     def __attrs_post_init__(self) -> None:
         self.arrived = self.created
@@ -44,6 +48,10 @@ class PodRecord:
     @property
     def gpus(self) -> float:
         return gpus_in(self.pod.incoming.requested.scalars)
+
+    @property
+    def milli_gpus(self) -> int:
+        return milli_gpus_in(self.pod.incoming.requested.scalars)
 
     @property
     def running(self) -> bool:
@@ -75,6 +83,10 @@ class GangRecord:
     queue: str = ""
     priority: int | None = None
     """Both as the engine's index gave them when the gang was placed, or when the replay ended."""
+    root: str = field(init=False, default="")
+    """The CompositePodGroup at the top of its tree, if there is one."""
+    minimum: int = field(init=False)
+    """The pods that must run for it to be placed."""
     name: str = field(init=False)
     row: int | None = field(init=False)
     unneeded: int = field(init=False, default=0)
@@ -85,6 +97,7 @@ class GangRecord:
 
     def __attrs_post_init__(self) -> None:
         self.name, self.row = source_of(self.group)
+        self.minimum = _minimum_of(self.group)
         self.recorded_wait, self.columns = recorded_wait_of(self.group), columns_of(self.group)
 
     def shrink(self, members: Iterable[PodRecord]) -> None:
@@ -147,6 +160,8 @@ class Ledger:
     served: dict[str, int] = field(factory=dict)
     arrived: Integrals = Integrals()
     now: int = 0
+    _before_outages: Integrals = Integrals()
+    _trees_named: Counter[EntityKey] = field(factory=Counter)
 
     # --- time -------------------------------------------------------------------------------------------------------
 
@@ -163,8 +178,14 @@ class Ledger:
         """Something arrives now."""
         self.arrived = Integrals(self.now, dict(self.offered), dict(self.served))
 
+    def keep_integrals_at(self, time: int) -> None:
+        """The capacity is about to change, but the replay may turn out to have ended at ``time``."""
+        self._before_outages = self.integrals_at(time)
+
     def integrals_at(self, time: int) -> Integrals:
-        """The integrals at ``time``, not after ``now``, if nothing has changed since then."""
+        """The integrals at ``time``, not after ``now``, if they were kept or nothing has changed since then."""
+        if time == self._before_outages.time:
+            return self._before_outages
         rest = self.now - time
         offered = {name: amount - self.capacity[name] * rest for name, amount in self.offered.items()}
         served = {name: amount - self.used[name] * rest for name, amount in self.served.items()}
@@ -175,13 +196,16 @@ class Ledger:
     def node_added(self, node: Node) -> None:
         self.nodes[node.name] = node
         _count(self.capacity, amounts(node.allocatable), 1)
+        _count(self.capacity, self.on_node.get(node.name, {}), -1)
 
     def node_updated(self, node: Node) -> None:
         self.node_deleted(node.name)
         self.node_added(node)
 
     def node_deleted(self, name: str) -> None:
+        """Its pods may run on. What they use counts as capacity until they end."""
         _count(self.capacity, amounts(self.nodes.pop(name).allocatable), -1)
+        _count(self.capacity, self.on_node.get(name, {}), 1)
 
     def group_added(self, group: Group) -> None:
         self.groups[group.key] = group
@@ -196,11 +220,14 @@ class Ledger:
                 gang.running += record.running
                 gang.succeeded += record.finished is not None
             self._look_whether_placed(gang)
+        else:
+            self._trees_named[group.key] += 1
 
     def group_updated(self, group: Group) -> None:
         self.groups[group.key] = group
         if isinstance(group, PodGroup):
             self.gangs[group.key].group = group
+            self.gangs[group.key].minimum = _minimum_of(group)
 
     def group_deleted(self, key: EntityKey) -> None:
         parent = self.groups.pop(key).parent_key
@@ -304,12 +331,23 @@ class Ledger:
         for name, amount in requested(record.pod).items():
             used[name] = used.get(name, 0) + sign * amount
             on_node[name] = on_node.get(name, 0) + sign * amount
+        if record.node not in self.nodes:
+            _count(self.capacity, requested(record.pod), sign)
 
     def _look_whether_placed(self, gang: GangRecord) -> None:
-        if gang.placed is None and gang.running >= gang.group.required:
+        if gang.placed is None and self.has_minimum(gang):
             gang.placed = self.now
 
     # --- views ------------------------------------------------------------------------------------------------------
+
+    def has_minimum(self, gang: GangRecord) -> bool:
+        running = (record.pod for record in self.members.get(gang.group.key, {}).values() if record.running)
+        return gang.running >= gang.minimum and meets_needs(gang.group, running)
+
+    def tree_name(self, root: EntityKey) -> str:
+        """A later tree of the same name is another job, so it gets a number."""
+        number = self._trees_named[root]
+        return f"{root}#{number}" if number > 1 else str(root)
 
     def gang_of(self, pod: Pod) -> GangRecord | None:
         """The gang a pod belongs to, None for a plain pod or an unknown group."""
@@ -334,6 +372,15 @@ def gpus_in(requests: Mapping[str, int]) -> float:
     """The GPUs of any vendor among some requests. An int unless they include part of a GPU."""
     count = sum(amount for name, amount in requests.items() if name.endswith("/gpu"))
     return count + requests[GPU_MILLI] / WHOLE_GPU if requests.get(GPU_MILLI) else count
+
+
+def milli_gpus_in(requests: Mapping[str, int]) -> int:
+    whole = sum([amount for name, amount in requests.items() if name.endswith("/gpu")])
+    return whole * WHOLE_GPU + requests.get(GPU_MILLI, 0)
+
+
+def _minimum_of(group: PodGroup) -> int:
+    return max(group.required, needs_of(group).total()) if NEEDS in group.annotations else group.required
 
 
 def requested(pod: Pod) -> dict[str, int]:

@@ -7,6 +7,7 @@ import os
 import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from datetime import timedelta
+from fractions import Fraction
 from typing import Any, Literal, Self, TypedDict, TypeVar, cast, get_args
 
 import numpy as np
@@ -19,6 +20,7 @@ from gangsched.documents.errors import closest, found, invalid, not_one_of, prin
 from gangsched.manifests.context import OperatorGangs
 from gangsched.replay.evictions import Fate
 from gangsched.replay.player import Player
+from gangsched.traces.tables.trace import Gangs
 from gangsched.traces.tables.variation import Resample
 from gangsched.traces.times import parse_seconds, parse_span
 from gangsched_framework.errors import InputError, is_timedelta, on_one_line
@@ -29,11 +31,14 @@ Config = File | Mapping[str, Any] | Sequence[File | Mapping[str, Any]] | Schedul
 Time = float | str | timedelta
 _Function = TypeVar("_Function", bound=Callable[..., Any])
 
-TIMES = ("until", "grace", "restart_cost")
+MOST_SLOWDOWN = 1000
+TIMES = ("until", "grace", "restart_cost", "mtbf", "repair", "checkpoint")
 """The options that take a ``Time``."""
 _TYPES: dict[str, tuple[tuple[type, ...], str]] = {
     "columns": ((str, Mapping), "text or a dict"),
     "feature_gates": ((str, Mapping), "text or a dict"),
+    "topology": ((str,), "the name of a node label"),
+    "slowdown": ((str, Mapping), "text or a dict"),
     "out": ((str, os.PathLike), "a path"),
 }
 
@@ -73,6 +78,21 @@ class ReplayOptions:
     """Whether a seed draws ``jobs`` with replacement, or shuffles whole ``weeks`` or ``days``."""
     lenient: bool = False
     """Skip and count bad lines."""
+
+    gangs: Gangs = "tree"
+    """A table's job is a ``tree`` with a gang for each role, one ``flat`` gang, or ``none``."""
+    topology: str | None = None
+    """A node label. Each job of a table stays in one of its domains, unless the job's row names another label."""
+    slowdown: str | Mapping[str, float] | None = None
+    """A job whose nodes differ in a label runs so many times as long, such as ``{"rack": 1.5}``."""
+    failures: File | Iterable[Any] | None = None
+    """The outages of nodes: a path, a DataFrame or rows, with the columns ``node``, ``down`` and ``up``."""
+    mtbf: Time | None = None
+    """Draw outages, with this mean time between the failures of each node. ``seed`` varies them."""
+    repair: Time | None = None
+    """How long a drawn outage lasts; by default an hour."""
+    checkpoint: Time | None = None
+    """A job saves its progress at this interval, and resumes from there after a failure or an eviction."""
 
     policy: str | None = None
     """A preset such as ``"fifo"``. This option and those down to ``idle`` are the arguments of ``Engine``."""
@@ -117,7 +137,8 @@ class ReplayOptions:
         return object.__new__(cls)
 
     def __attrs_post_init__(self) -> None:
-        for name, words in (("evicted", Fate), ("operator_gangs", OperatorGangs), ("resample", Resample)):
+        choices = {"evicted": Fate, "operator_gangs": OperatorGangs, "resample": Resample, "gangs": Gangs}
+        for name, words in choices.items():
             if getattr(self, name) not in (*get_args(words), fields_dict(ReplayOptions)[name].default):
                 raise not_one_of(getattr(self, name), get_args(words), name)
         for name, (kinds, allowed) in _TYPES.items():
@@ -128,9 +149,18 @@ class ReplayOptions:
                 nanoseconds(time, name)
         if self.evicted not in (None, "resume") and nanoseconds(self.restart_cost, "restart_cost"):
             raise invalid(f"applies only to pods that resume; leave out --evicted {self.evicted}", "--restart-cost")
-        for name in ("plugins", "nodes", "queues"):
+        self._check_failures()
+        slowdowns(self.slowdown)
+        for name in ("plugins", "nodes", "queues", "failures"):
             if isinstance(items := getattr(self, name), Iterator):  # a second replay would get none
                 object.__setattr__(self, name, tuple(items))
+
+    def _check_failures(self) -> None:
+        for name in ("mtbf", "checkpoint"):
+            if (time := getattr(self, name)) is not None and not nanoseconds(time, name):
+                raise found(repr(time), "a time above 0", f"--{name}")
+        if self.evicted not in (None, "resume") and self.checkpoint is not None:
+            raise invalid(f"applies only to jobs that resume; leave out --evicted {self.evicted}", "--checkpoint")
 
     def keywords(self) -> dict[str, Any]:
         """The options that differ from their defaults."""
@@ -157,6 +187,13 @@ class ReplayKeywords(TypedDict, total=False):
     seed: int | None
     resample: Resample
     lenient: bool
+    gangs: Gangs
+    topology: str | None
+    slowdown: str | Mapping[str, float] | None
+    failures: File | Iterable[Any] | None
+    mtbf: Time | None
+    repair: Time | None
+    checkpoint: Time | None
     policy: str | None
     retry: str | None
     config: Config
@@ -208,6 +245,22 @@ def _require_known(names: Iterable[str], suggestions: Iterable[str] = ()) -> Non
             meant = closest(name, list(suggestions) or known)
             hint = f"did you mean {meant}?" if meant else "help(gangsched.ReplayOptions) lists the options"
             raise UnknownOption("", None, f"there is no option {printable(name)}; {hint}")
+
+
+def slowdowns(given: str | Mapping[str, float] | None) -> dict[str, tuple[int, int]]:
+    """The factor of each label as a fraction, from a dict or from ``rack=1.5,zone=2``. Raises InputError."""
+    items = given.split(",") if isinstance(given, str) else [f"{name}={each}" for name, each in (given or {}).items()]
+    factors = {}
+    for item in filter(None, items):
+        label, _, text = (part.strip() for part in item.partition("="))
+        try:
+            factor = float(text)
+        except ValueError:
+            factor = 0
+        if not label or not 1 <= factor <= MOST_SLOWDOWN:
+            raise found(repr(item), f"LABEL=FACTOR such as rack=1.5, from 1 to {MOST_SLOWDOWN}", "--slowdown")
+        factors[label] = Fraction(str(factor)).as_integer_ratio()
+    return factors
 
 
 def nanoseconds(time: Time, name: str) -> int:

@@ -7,6 +7,7 @@ from typing import Literal, NamedTuple, Protocol
 
 from attrs import define, frozen
 
+from gangsched.replay.gpu_time import GpuTime
 from gangsched.replay.ledger import Integrals
 from gangsched.traces.events import TraceHeader
 
@@ -39,6 +40,8 @@ class JobRecord:
     finished: int | None = None
     deleted: int | None = None
     why: str | None = None
+    root: str = ""
+    """The CompositePodGroup at the top of its tree, if there is one."""
 
 
 class PodRun(NamedTuple):
@@ -65,6 +68,17 @@ class NeverPlaced:
     since: int
     why: str
     name: str = ""
+
+
+@frozen
+class Stuck:
+    """A job that holds nodes at the end, but can never get the rest of its minimum."""
+
+    job: str
+    name: str
+    pods_bound: int
+    pods_needed: int
+    gpus_held: float
 
 
 class Pods(Protocol):
@@ -101,3 +115,5 @@ class Records:
     cycles: int
     decisions: int
     decisions_hash: str
+    gpu_time: GpuTime
+    deadlock: Sequence[Stuck] = ()

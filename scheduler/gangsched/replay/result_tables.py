@@ -8,6 +8,7 @@ from typing import Any
 from gangsched.replay.records import Records
 from gangsched.replay.share_log import ShareLog
 from gangsched.replay.summary import ReplaySummary
+from gangsched.replay.trees import whole_job_rows
 from gangsched.traces.times import seconds
 
 Row = dict[str, Any]
@@ -18,8 +19,10 @@ GROUP_COLUMNS = (
     *("name", "row", "gpus", "duration", "cpus", "recorded_wait"),
 )
 """The columns of pods.csv and groups.csv. Scripts read them by number, so new ones go at the end."""
+ROOT = "root"
+"""The last column of those two: the CompositePodGroup at the top of the job's tree, or else the job itself."""
 SHARE_COLUMNS = ("time", "queue", "resource", "allocated", "deserved", "share")
-_OWN_COLUMNS = frozenset({*GROUP_COLUMNS, *POD_COLUMNS, *SHARE_COLUMNS, "priority", "wait", "completion"})
+_OWN_COLUMNS = frozenset({*GROUP_COLUMNS, *POD_COLUMNS, *SHARE_COLUMNS, ROOT, "priority", "wait", "completion"})
 
 
 def extra_columns(records: Records) -> list[str]:
@@ -35,10 +38,12 @@ def extra_columns(records: Records) -> list[str]:
 
 def pod_rows(records: Records) -> Iterator[Row]:
     """One row per run of a pod. ``queue`` is the one that the pod names itself."""
+    roots = {job.key: job.root for job in records.jobs if job.root}
     for run in records.pods.runs():
         row = run._asdict()
         for name in ("created", "bound", "finished", "deleted"):
             row[name] = _seconds(row[name])
+        row[ROOT] = roots.get(run.job or "", run.job)
         yield row
 
 
@@ -72,6 +77,7 @@ def job_rows(records: Records) -> Iterator[Row]:
             "cpus": job.milli_cpu / 1000 if job.milli_cpu % 1000 else job.milli_cpu // 1000,
             "recorded_wait": _seconds(job.recorded_wait),
             **{name: cell or None for name, cell in zip(extra, job.extra, strict=True)},
+            ROOT: job.root or job.key,
         }
 
 
@@ -86,7 +92,7 @@ def queue_rows(summary: ReplaySummary, jobs: Sequence[Row]) -> Iterator[Row]:
     """One row per queue that had jobs, by name."""
     shares = {queue.name: queue.share for queue in summary.queues.queues} if summary.queues is not None else {}
     members: dict[str, list[Row]] = {}
-    for job in jobs:
+    for job in whole_job_rows(jobs):
         members.setdefault(job["queue"], []).append(job)
     for name, rows in sorted(members.items()):
         waits = [row["wait"] for row in rows if row["wait"] is not None]

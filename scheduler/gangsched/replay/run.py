@@ -19,6 +19,7 @@ from gangsched.engine.inspection import Inspector
 from gangsched.host.playback import LOOP_EVICTIONS_PLAYED
 from gangsched.manifests.sources import manifests_in
 from gangsched.replay import result_tables as tables
+from gangsched.replay import studies
 from gangsched.replay.caveats import caveats
 from gangsched.replay.decision_log import OutcomeLog
 from gangsched.replay.evictions import Fate, default_fate
@@ -129,6 +130,8 @@ def replay_trace(
     source = _open(options, complaints)
     engine = _engine(options, source.header, complaints)
     present = _cluster(source, engine, options.nodes, options.queues, options.policy, complaints.tell)
+    if (config := studies.config_for_topology(source, engine)) is not None:
+        engine = _engine(evolve(options, config=config, policy=None), source.header, complaints)
     if options.on_start is not None:
         options.on_start(engine)
     with ExitStack() as stack:
@@ -158,7 +161,8 @@ def _until(options: ReplayOptions) -> int | None:
 
 
 def _fate(options: ReplayOptions, engine: Engine) -> Fate:
-    return options.evicted or ("resume" if nanoseconds(options.restart_cost, "restart_cost") else default_fate(engine))
+    resumes = options.checkpoint is not None or nanoseconds(options.restart_cost, "restart_cost") > 0
+    return options.evicted or ("resume" if resumes else default_fate(engine))
 
 
 def _open(options: ReplayOptions, complaints: Complaints) -> EventSource:
@@ -167,6 +171,7 @@ def _open(options: ReplayOptions, complaints: Complaints) -> EventSource:
     source = open_trace(complaints, known, pod_per_gpu=options.pod_per_gpu, columns=options.columns, rows=rows)
     source.decoder.context.operator_gangs = options.operator_gangs
     _vary(source, Variation(options.load, options.seed, options.resample))
+    studies.shape_jobs(source, options)
     return source
 
 
@@ -227,16 +232,23 @@ def _play_events(
         restart_cost=nanoseconds(options.restart_cost, "restart_cost"),
         grace=nanoseconds(options.grace, "grace"),
         declare_queues=series is not None and isinstance(source, TableTrace),
+        failures=studies.failures_of(options, source, present),
     )
+    studies.set_clock(engine, options)
     if log is None and options.on_start is None and options.on_instant is None:  # nobody reads each retry's outcome
         engine.core.skip_below_minimum()
     notes.watch_retries(complaints.tell)
-    result = player.play(notes.watching(for_engine(source, engine, options.policy)), present)
+    result = player.play(
+        notes.watching(for_engine(source, engine, options.policy)), [*present, *studies.hypernodes(source)]
+    )
     if result.skipped_loops:
         complaints.tell(WARNING + _SKIPPED_LOOPS)
     of_table = (source.reader.left_out, source.extra_columns) if isinstance(source, TableTrace) else (None, ())
     skipped = tuple(source.decoder.context.skipped_workloads.values())
-    return Replay(evolve(summarise(result, series, *of_table), skipped=skipped), None if series is None else series.log)
+    figures = evolve(summarise(result, series, *of_table), skipped=skipped)
+    for text in studies.warnings(result, figures.records):
+        complaints.tell(WARNING + text)
+    return Replay(figures, None if series is None else series.log)
 
 
 def _vary(source: EventSource, variation: Variation) -> None:
@@ -287,7 +299,7 @@ def _cluster(
 def _publish(folder: RunFolder, replay: Replay, engine: Engine, source: EventSource, options: dict[str, Any]) -> None:
     from importlib.metadata import version  # slow to import, and only a run folder needs it
 
-    given = (options[name] for name in ("config", "nodes", "queues"))
+    given = (options.get(name) for name in ("config", "nodes", "queues", "failures"))
     named = [name for each in given for name in (each if isinstance(each, list) else [each])]
     named += [plugin.rpartition(":")[0] or plugin for plugin in options["plugins"]]
     files = [file for name in named if name for file in _files(name)]
@@ -300,9 +312,9 @@ def _publish(folder: RunFolder, replay: Replay, engine: Engine, source: EventSou
         "options": {**options, "load": variation.load, "operator_gangs": source.decoder.context.operator_gangs},
     }
     csvs: dict[str, CsvTable] = {
-        "pods.csv": (tables.POD_COLUMNS, tables.pod_rows(replay.figures.records)),
+        "pods.csv": ((*tables.POD_COLUMNS, tables.ROOT), tables.pod_rows(replay.figures.records)),
         "groups.csv": (
-            (*tables.GROUP_COLUMNS, *tables.extra_columns(replay.figures.records)),
+            (*tables.GROUP_COLUMNS, *tables.extra_columns(replay.figures.records), tables.ROOT),
             tables.group_rows(replay.figures.records),
         ),
     }
@@ -330,6 +342,7 @@ def _recorded(options: ReplayOptions, engine: Engine, trace: str) -> dict[str, A
         "evicted": _fate(options, engine),
         **({"restart_cost": seconds(cost)} if cost else {}),
         **({"resample": options.resample} if options.resample != "jobs" else {}),
+        **studies.recorded(options),
         "grace_nanoseconds": nanoseconds(options.grace, "grace"),
         "feature_gates": _as_flag(options.feature_gates or ""),
         "group_scheduling": _as_flag(options.group_scheduling or ""),

@@ -12,6 +12,7 @@ from gangsched.manifests.context import SkippedWorkload
 from gangsched.replay import queue_summary
 from gangsched.replay.engine_records import records_of
 from gangsched.replay.evictions import Evictions
+from gangsched.replay.gpu_time import gpu_seconds
 from gangsched.replay.ledger import Integrals, gpus_in
 from gangsched.replay.player import ReplayResult
 from gangsched.replay.queue_summary import QueuesSummary
@@ -19,6 +20,7 @@ from gangsched.replay.records import JobRecord, NeverPlaced, Records
 from gangsched.replay.share_log import ShareLog
 from gangsched.replay.share_series import ShareSeries
 from gangsched.replay.spread import SLOWDOWN_BOUND, Spread, spread_of_ratios
+from gangsched.replay.trees import whole_jobs
 from gangsched.traces.times import SECOND, seconds
 from gangsched_framework.resources import CPU, MEMORY
 
@@ -29,7 +31,7 @@ DEFINITIONS = {
     "finished: succeeded",
     "never_placed_pods": "pods that were left without a node, apart from those of the gangs in never_placed",
     "waiting": "of placed gangs, from the arrival of the group to the moment it is placed; "
-    "of placed plain pods, from arrival to the first binding",
+    "of placed plain pods, from arrival to the first binding. A tree of groups counts once, here and in completion",
     "completion": "of finished gangs, from the arrival of the group to the end of its last pod; "
     "of finished plain pods, from arrival to end",
     "recorded": "the waits that the trace itself recorded, of all jobs that arrived in the replay and have one",
@@ -39,15 +41,20 @@ DEFINITIONS = {
     "allocatable GPUs, from time 0 to the last thing that happened; resources named */gpu count",
     "gpu_utilisation_until_last_arrival": "the same up to the last event of the trace, without the tail in which "
     "the cluster empties",
+    "gpu_seconds": "where the capacity went. useful: progress that was kept, finished or not. idle: no pod had the "
+    "GPU. held: its job lacked its minimum; this is held_idle_gpu_seconds too. lost: progress that was thrown away, "
+    "restart costs and slowdown. A node that is down is no capacity",
+    "goodput": "useful GPU seconds divided by the capacity",
+    "failures": "outages: of nodes, until the end. jobs_stopped: how often a failure stopped a job. lost_gpu_seconds: "
+    "the progress that they threw away, and the restart costs",
+    "deadlock": "the jobs that hold nodes without their minimum when no running job is left to end",
     "main_resource": "what the jobs ask for: cpu if over ten times as many ask for CPUs as for GPUs, else gpu, else "
     "memory. main_utilisation is defined for it as gpu_utilisation is for GPUs",
     "path": "engine, or job-level if the replay kept one record for each job and no pods; the results are equal",
     "preemption": "cycles: those that evicted somebody. victims: evictions of pods, by priority of what was evicted "
     "(the group that decided, else the pod). finished: victims that succeeded within the grace period. "
-    "lost_gpu_seconds: of the other victims, the time from binding to the decision to evict, times the GPUs requested; "
-    "under --evicted resume, the restart cost paid in place of that time; "
-    "what they ran in the grace period is not in it. A gang keeps its time of placement; one that lost a pod for good "
-    "never finishes",
+    "lost_gpu_seconds: the part of gpu_seconds.lost that evictions caused, on all pods of the victims' jobs. "
+    "A gang keeps its time of placement; one that lost a pod for good never finishes",
     "decisions_hash": "SHA-256 chain over bindings, nominations, evictions and condition transitions with their "
     "time, in the order of decision; equal for equal inputs on every machine and Python",
 }
@@ -117,6 +124,7 @@ class ReplaySummary:
     """The player's result, if the replay ran on the engine."""
     warnings: tuple[str, ...] = ()
     """What limits the trust in a job table's result."""
+    failures: Mapping[str, Any] | None = None
 
     def utilisation_of(self, resource: str | None) -> tuple[float | None, float | None]:
         """Of ``gpu``, ``cpu`` or ``memory``: over the whole replay, and until the last arrival."""
@@ -162,6 +170,11 @@ class ReplaySummary:
             "gpu_utilisation": self.gpu_utilisation,
             "gpu_utilisation_until_last_arrival": self.gpu_utilisation_until_last_arrival,
             "utilisation": dict(self.utilisation),
+            "goodput": result.gpu_time.goodput,
+            "gpu_seconds": result.gpu_time.document(),
+            "held_idle_gpu_seconds": gpu_seconds(result.gpu_time.held),
+            **({"failures": dict(self.failures)} if self.failures is not None else {}),
+            **({"deadlock": [asdict(job) for job in result.deadlock]} if result.deadlock else {}),
             "never_placed": [
                 {"gang": gang.gang, "since_seconds": seconds(gang.since), "why": gang.why} for gang in self.never_placed
             ],
@@ -179,6 +192,7 @@ class ReplaySummary:
 
     def _definitions(self) -> dict[str, str]:
         applies = {"preemption": self.preemption is not None, "recorded": self.recorded_waiting.count > 0}
+        applies |= {"failures": self.failures is not None, "deadlock": bool(self.records.deadlock)}
         own = {name: text for name, text in DEFINITIONS.items() if applies.get(name, True)}
         return own | (queue_summary.DEFINITIONS if self.queues is not None else {})
 
@@ -191,13 +205,15 @@ def summarise(
 ) -> ReplaySummary:
     """All figures of a replay; with a ``series`` those of queues too. ``left_out``: rows of a table by reason."""
     summary = summarise_records(records_of(result, extra_columns), None if series is None else series.log, left_out)
-    return evolve(summary, preemption=PreemptionSummary.of(result.evictions), result=result)
+    failures = None if result.failures is None else result.failures.document(result.end)
+    return evolve(summary, preemption=PreemptionSummary.of(result.evictions), result=result, failures=failures)
 
 
 def summarise_records(records: Records, shares: ShareLog | None, left_out: Mapping[str, int] | None) -> ReplaySummary:
     jobs, whole = [job for job in records.jobs if job.kind != "orphan"], records.whole
     gangs = [job for job in jobs if job.kind == "gang"]
     unplaced = tuple(NeverPlaced(job.key, job.created, job.why or "", job.name) for job in gangs if job.placed is None)
+    jobs = whole_jobs(jobs)
     return ReplaySummary(
         records,
         len(gangs),

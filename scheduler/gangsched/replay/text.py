@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping, Sequence
 
 from gangsched.documents.columns import columns, duration, grouped
 from gangsched.replay.queue_summary import queues_text
-from gangsched.replay.records import NeverPlaced
+from gangsched.replay.records import NeverPlaced, Stuck
 from gangsched.replay.spread import PERCENTS, Spread
 from gangsched.replay.summary import PreemptionSummary, ReplaySummary
 from gangsched.traces.times import seconds
@@ -36,6 +36,7 @@ def replay_text(summary: ReplaySummary) -> str:
         ("virtual time", f"{duration(result.end)} (last arrival at {duration(result.arrived)})"),
         ("cycles", grouped(result.cycles)),
         *((f"{_TITLES[name]} utilisation", _utilisation(summary, name)) for name in asked),
+        *_gpu_time(summary),
         ("decisions", grouped(result.decisions)),
         ("decisions_hash", result.decisions_hash),
     ]
@@ -44,6 +45,8 @@ def replay_text(summary: ReplaySummary) -> str:
     parts = [columns(counts, right=(1, 2, 3)), columns(spreads, right=(1, 2, 3, 4, 5)), columns(facts)]
     if summary.preemption is not None:
         parts.append(_preemption(summary.preemption))
+    if result.deadlock:
+        parts.append(_deadlock(result.deadlock))
     if summary.queues is not None:
         parts.append(queues_text(summary.queues))
     if unplaced := summary.never_placed + summary.never_placed_pods:
@@ -67,6 +70,28 @@ def _utilisation(summary: ReplaySummary, resource: str) -> str:
         offered = any(amount for name, amount in summary.records.capacity.items() if name.split("/")[-1] == resource)
         return "- (no time passed)" if offered else f"- (no node has {_TITLES[resource]}{'s' * (resource != 'memory')})"
     return f"{whole:.1%}" + ("" if until is None else f" ({until:.1%} until the last arrival)")
+
+
+def _gpu_time(summary: ReplaySummary) -> Iterator[tuple[str, str]]:
+    """Without held or lost time, the utilisation says it all."""
+    time, failures = summary.records.gpu_time, summary.failures
+    if time.capacity and (time.held or time.lost):
+        rest = (f"{time.parts[name] / time.capacity:.1%} {name}" for name in ("idle", "held", "lost"))
+        yield "goodput", f"{time.goodput:.1%} of the GPU time ({', '.join(rest)})"
+    if failures is not None:
+        cost = "jobs stopped: {jobs_stopped:,}; GPU seconds lost: {lost_gpu_seconds:,.0f}".format(**failures)
+        yield "outages", f"{grouped(failures['outages'])} ({cost})"
+
+
+def _deadlock(jobs: Sequence[Stuck]) -> str:
+    rows = [("DEADLOCK", "PODS BOUND", "GPUS HELD")]
+    rows += [
+        (f"{job.job} ({job.name})", f"{job.pods_bound:,} of {job.pods_needed:,}", f"{job.gpus_held:g}")
+        for job in jobs[:_MOST_REASONS]
+    ]
+    if len(jobs) > _MOST_REASONS:
+        rows.append((f"and {grouped(len(jobs) - _MOST_REASONS)} more", "", ""))
+    return columns(rows, right=(1, 2))
 
 
 def _preemption(preemption: PreemptionSummary) -> str:

@@ -28,8 +28,8 @@ class Reasons:
 
     def of_gang(self, gang: GangRecord) -> str:
         why = self._held.get(gang.group.key) or gang.why or self._no_profile(gang.first_pod)
-        if not why and gang.pods < gang.group.required:
-            why = f"never tried: {gang.pods} pods of {gang.group.required}"
+        if not why and gang.pods < gang.minimum:
+            why = f"never tried: {gang.pods} pods of {gang.minimum}"
         return _worded(why, gang.gone)
 
     def of_pod(self, record: PodRecord) -> str:

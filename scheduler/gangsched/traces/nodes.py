@@ -35,7 +35,8 @@ Present = TypeVar("Present", Node, Queue)
 _COUNT = re.compile(r"([0-9]{1,20})x(.+)")
 _GPUS = re.compile(r"([0-9]{1,4})gpu")
 MOST_NODES = 200_000
-_LABELS = ("model=", "partition=")
+_LABELS = ("model=", "partition=", "rack=")
+RACK = "rack"
 _PLAIN = (CPU, MEMORY, PODS, EPHEMERAL_STORAGE)
 
 
@@ -44,7 +45,8 @@ def nodes_of(text: str, *, limit_pods: bool = True) -> list[Node] | None:
 
     SHAPE is a list ``NAME=QUANTITY,…``; ``8gpu`` stands for ``nvidia.com/gpu=8``; what is not named is ``AMPLE``.
     Examples: ``80x8gpu``, ``10xcpu=32,memory=128Gi,nvidia.com/gpu=8``. Nodes are named ``node-01`` … so that the
-    order of names is the order of numbers. ``model=a100`` and ``partition=gpu`` label the nodes. Without
+    order of names is the order of numbers. ``model=a100`` and ``partition=gpu`` label the nodes, and ``rack=4``
+    gives each four of them a value of the label ``rack``. Without
     ``limit_pods``, a node has a pod slot for each CPU and GPU unless the shape says otherwise. Raises InputError.
     """
     match = _COUNT.fullmatch(text)
@@ -54,15 +56,24 @@ def nodes_of(text: str, *, limit_pods: bool = True) -> list[Node] | None:
     if not 1 <= count <= MOST_NODES:
         raise found(f"{count} nodes", f"1 to {MOST_NODES}", "--nodes")
     items = match[2].split(",")
-    models, partitions = ([item.removeprefix(key) for item in items if item.startswith(key)] for key in _LABELS)
+    models, partitions, racks = ([item.removeprefix(key) for item in items if item.startswith(key)] for key in _LABELS)
     try:
         if len(models) > 1:
             raise invalid("a node has one model; give --nodes once for each")
+        if racks and (len(racks) > 1 or not re.fullmatch("[1-9][0-9]{0,5}", racks[0])):
+            raise found(describe(",".join(racks)), "one number of nodes for each rack, such as rack=4", RACK)
         allocatable = shape_of(",".join(item for item in items if not item.startswith(_LABELS)), limit_pods)
     except InputError as problem:
         raise problem.under("--nodes") from None
     width, labels = len(str(count)), ("".join(models), dict.fromkeys(partition_names(",".join(partitions))))
-    return [_node(f"node-{number:0{width}d}", allocatable, *labels) for number in range(1, count + 1)]
+    nodes = [_node(f"node-{number:0{width}d}", allocatable, *labels) for number in range(1, count + 1)]
+    if racks:
+        return [_in_rack(node, f"rack-{at // int(racks[0]) + 1:0{width}d}") for at, node in enumerate(nodes)]
+    return nodes
+
+
+def _in_rack(node: Node, rack: str) -> Node:
+    return evolve(node, labels={**node.labels, RACK: rack})
 
 
 def named_nodes(
@@ -84,7 +95,12 @@ def _joined(parts: Sequence[tuple[str, list[Node]]]) -> list[Node]:
     if len(parts) == 1:
         return parts[0][1]
     listed = [node for name, nodes in parts if os.path.exists(name) for node in nodes]
-    made = [node for name, nodes in parts if not os.path.exists(name) for node in nodes]
+    made = [
+        _in_rack(node, f"{node.labels[RACK]}-{number}") if RACK in node.labels else node  # shapes share no rack
+        for number, (name, nodes) in enumerate(parts, start=1)
+        if not os.path.exists(name)
+        for node in nodes
+    ]
     taken, total = Counter(node.name for node in listed), len(listed) + len(made)
     if len(taken) < len(listed):
         raise invalid(f"the node {taken.most_common(1)[0][0]} is listed twice; give each node once", "--nodes")

@@ -28,7 +28,7 @@ OPTIONS = frozenset(
         *("trace", "format", "columns", "pod_per_gpu", "operator_gangs", "load", "seed", "resample", "lenient"),
         *("nodes", "queues", "policy", "retry", "config", "plugins", "feature_gates", "group_scheduling"),
         # These have no effect where nothing is evicted.
-        *("evicted", "grace", "restart_cost"),
+        *("evicted", "grace", "restart_cost", "checkpoint"),
         *("until", "out", "quiet", "on_note", "on_progress"),
     }
 )
@@ -42,6 +42,7 @@ FIELDS = {
 """The fields that may differ from their defaults. A column of a table reaches a replay only through a job or size."""
 
 _FLAGS = {"check": "--check", "tracing": "--trace", "logging": "--verbose"}
+_FLAGS |= {name: f"--{name}" for name in ("gangs", "topology", "slowdown", "failures", "mtbf", "repair")}
 _FLAGS |= {"on_start": "--explain or on_start", "on_instant": "--why or on_instant"}
 _LARGEST = 1 << 55
 """Scores multiply amounts by 100, in 64 bits."""
@@ -108,6 +109,11 @@ def _of_cluster(present: Sequence[Node | Queue]) -> Iterator[str]:
 
 def _of_jobs(trace: TableTrace) -> Iterator[str]:
     jobs = trace.jobs()
+    if trace.has_roles:
+        yield "a job with several roles"
+        return
+    if trace.topology.labels:
+        yield "a job with a topology"
     sizes = list({id(job.size): job.size for job in jobs}.values())
     yield from (f"the column {name}" for name in (*_unknown_fields("job", jobs), *_unknown_fields("size", sizes)))
     for size in sizes:

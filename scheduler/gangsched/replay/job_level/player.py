@@ -11,6 +11,7 @@ from operator import attrgetter
 from gangsched.api import Engine
 from gangsched.engine.inspection import Inspector
 from gangsched.replay.decision_log import OutcomeLog
+from gangsched.replay.gpu_time import GpuTime
 from gangsched.replay.job_level.backfill import BackfillScheduler
 from gangsched.replay.job_level.cluster import Cluster
 from gangsched.replay.job_level.jobs import Job, in_queue_order, take_jobs
@@ -18,7 +19,7 @@ from gangsched.replay.job_level.outputs import Decisions, JobPods
 from gangsched.replay.job_level.queues import FairScheduler, Queues
 from gangsched.replay.job_level.scheduler import JobScheduler
 from gangsched.replay.job_level.shapes import Shape, Shapes
-from gangsched.replay.ledger import Integrals, amounts
+from gangsched.replay.ledger import Integrals, amounts, milli_gpus_in
 from gangsched.replay.records import Records
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.tables.trace import TableTrace
@@ -119,6 +120,7 @@ class JobPlayer:
         for each in self._capacities:
             capacity.update(amounts(each))
         arrived = jobs[-1].created if jobs else 0
+        whole = _integrals(jobs, capacity, end)
         return Records(
             path="job-level",
             header=self._trace.header,
@@ -126,7 +128,7 @@ class JobPlayer:
             extra_columns=self._trace.extra_columns,
             pods=JobPods(jobs, self._names),
             capacity=capacity,
-            whole=_integrals(jobs, capacity, end),
+            whole=whole,
             busy=_integrals(jobs, capacity, arrived),
             arrived=arrived,
             end=end,
@@ -136,6 +138,7 @@ class JobPlayer:
             cycles=decisions.cycles,
             decisions=decisions.hash.count,
             decisions_hash=decisions.hash.hex,
+            gpu_time=GpuTime.of(whole, useful=milli_gpus_in(whole.served)),  # nothing is held or lost on this path
         )
 
 

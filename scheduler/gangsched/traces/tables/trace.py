@@ -1,13 +1,15 @@
-"""Turn the jobs of a table into events: each job is a PodGroup ``job-000001`` and its pods."""
+"""Turn the jobs of a table into events: each job is a group ``job-000001`` and its pods."""
 
 from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from functools import lru_cache
+from functools import cached_property, lru_cache
+from typing import Any, Literal
 
 from attrs import evolve
 
+from gangsched.host.needs import NEEDS, needs_text
 from gangsched.manifests import Decoder
 from gangsched.manifests.context import GROUPS
 from gangsched.manifests.names import LABEL_VALUE
@@ -21,21 +23,38 @@ from gangsched.traces.tables.jobs import MOST_PODS, PARTITION_LIMIT, UNLIMITED, 
 from gangsched.traces.tables.layouts import LAYOUTS, Layout
 from gangsched.traces.tables.pools import Pools
 from gangsched.traces.tables.reader import JobReader
+from gangsched.traces.tables.roles import join_roles, roles_of
 from gangsched.traces.tables.rows import Table
+from gangsched.traces.tables.topology import Topology
 from gangsched.traces.tables.variation import Variation
 from gangsched_framework.containers import ContainerPort
 from gangsched_framework.errors import InputError
 from gangsched_framework.gpus import GPU_MILLI
+from gangsched_framework.hypernodes import NetworkTopology
 from gangsched_framework.job_columns import COLUMN
 from gangsched_framework.job_rules import VOLCANO_JOB_NAME
-from gangsched_framework.objects import DEFAULT_SCHEDULER, QUEUE_NAME, Node, Pod, PodGroup, PodSpec
+from gangsched_framework.objects import (
+    DEFAULT_SCHEDULER,
+    QUEUE_NAME,
+    CompositePodGroup,
+    Group,
+    Node,
+    Pod,
+    PodGroup,
+    PodSpec,
+)
 from gangsched_framework.pod_requests import containers_need
 from gangsched_framework.pod_spec import JOB_PORT
+from gangsched_framework.policies import TASK_NAME
 from gangsched_framework.quantity import UNIT
 from gangsched_framework.resources import PODS
 from gangsched_framework.volcano.tiers import VOLCANO
 
 TIME_LIMIT = f"{PREFIX}time-limit"
+_TREES = "CompositePodGroup"
+
+Gangs = Literal["tree", "flat", "none"]
+"""``tree``: a gang for each role, and a gang of those. ``flat``: one gang. ``none``: each pod is bound if it fits."""
 
 
 class TableTrace:
@@ -54,6 +73,10 @@ class TableTrace:
         self.header = TraceHeader(layout.name, layout.name)
         self.decoder = Decoder()
         self.variation = Variation()
+        self.gangs: Gangs = "tree"
+        self.default_topology = ""
+        """The node label that keeps a job in one domain, unless its row names another."""
+        self._nodes: Sequence[Node] = ()
         self.shares_gpus = False
         """Whether a pod that uses part of a GPU requests only that part."""
         self._layout = layout
@@ -67,6 +90,8 @@ class TableTrace:
         self.pools = Pools()
         self.sizes: Mapping[Size, int] = {}
         """How many jobs have each size, once the jobs are read."""
+        self.has_roles = False
+        """Whether some job has several rows, once the jobs are read."""
         self._jobs: list[Job] | None = None
         self.gang_of = lru_cache(maxsize=4096)(self._gang_of)
         """The pods of a job of this size. Call it after ``run_on``."""
@@ -81,6 +106,10 @@ class TableTrace:
         """Whether the kubelet's default limit of pods applies to the nodes."""
         return self._layout.kubernetes
 
+    @property
+    def _has_tree_gate(self) -> bool:
+        return self.decoder.context.gates.get(_TREES, True)
+
     def sha256(self) -> str:
         return self._sha256()
 
@@ -94,27 +123,41 @@ class TableTrace:
         self.scheduler = DEFAULT_SCHEDULER if DEFAULT_SCHEDULER in profiles else next(iter(profiles))
         self._node_milli_cpu = max((node.allocatable.milli_cpu for node in nodes), default=0)
         self.pools = Pools(nodes)
+        self._nodes = nodes
+
+    @cached_property
+    def topology(self) -> Topology:
+        """Use it after ``run_on``."""
+        return Topology(self.jobs(), self.extra_columns, self.default_topology, self._nodes, self._complaints.tell)
 
     def jobs(self) -> list[Job]:
         """The jobs by arrival. Each call returns the same list, which ``events`` empties. Raises InputError."""
         if self._jobs is None:
             if not self.decoder.groups:
                 self.decoder.tell(f"{self._complaints.name}: jobs are no gangs while the feature gate {GROUPS} is off")
-            jobs = self.variation.apply(self.reader.read())
-            sizes = Counter([job.size for job in jobs])
+            rows = self.reader.read()
+            self._set_partition_limits(rows)
+            joined = join_roles(rows, self.extra_columns, self._complaints.tell)
+            self.has_roles = len(joined) < len(rows)
+            jobs = self.variation.apply(joined)
+            sizes = self._count_sizes(jobs)
             for note in self._notes(jobs, sizes):
                 self._complaints.tell(f"  {note}")
-            self._set_partition_limits(jobs)
             # Only these sizes can fail to be split, so the others need not be split ahead of time.
             doubtful = {
                 size for size in sizes if size.minimum or size.milli_cpu > self._node_milli_cpu or size.gpus > MOST_PODS
             }
-            self._jobs = [job for job in jobs if job.size not in doubtful or self._splits(job)] if doubtful else jobs
-            self.sizes = sizes if len(self._jobs) == len(jobs) else Counter(job.size for job in self._jobs)
+            self._jobs = [job for job in jobs if self._splits(job, doubtful)] if doubtful else jobs
+            self.sizes = sizes if len(self._jobs) == len(jobs) else self._count_sizes(self._jobs)
         return self._jobs
+
+    def _count_sizes(self, jobs: Sequence[Job]) -> Counter[Size]:
+        rows = [row for job in jobs for row in roles_of(job).values()] if self.has_roles else jobs
+        return Counter([row.size for row in rows])
 
     def events(self) -> Iterator[TraceEvent]:
         jobs = self.jobs()
+        _ = self.topology  # it reads the jobs, which leave the list below
         jobs.reverse()
         while jobs:
             job = jobs.pop()  # frees each row as the replay's own records grow
@@ -132,6 +175,8 @@ class TableTrace:
         if not self.shares_gpus and (shared := sum(count for size, count in sizes.items() if size.gpu_milli)):
             yield f"warning: jobs that ask for part of a GPU and get a whole one: {shared:,}"
             yield "(--plugin GPUSharing lets them share, except in Volcano sessions)"
+        if self.has_roles and self.gangs == "tree" and self.scheduler != VOLCANO and not self._has_tree_gate:
+            yield f"warning: jobs with roles are no trees while the feature gate {_TREES} is off"
         if self._pod_per_gpu and any(size.distinct_nodes and size.pods and size.gpus for size in sizes):
             yield "--pod-per-gpu ignores the number of nodes of jobs with GPUs"
         yield from self.pools.notes(sizes)
@@ -164,57 +209,101 @@ class TableTrace:
             by_name=self.scheduler != VOLCANO,
         )
 
-    def _splits(self, job: Job) -> bool:
-        try:
-            self.gang_of(job.size)
-        except InputError as problem:
-            self._complaints.add(job.line, problem)
-            return False
+    def _splits(self, job: Job, doubtful: Collection[Size]) -> bool:
+        for row in roles_of(job).values():
+            try:
+                if row.size in doubtful:
+                    self.gang_of(row.size)
+            except InputError as problem:
+                self._complaints.add(row.line, problem)
+                return False
         return True
 
-    def objects(self, job: Job) -> Iterator[Pod | PodGroup]:
-        """The job's PodGroup, then its pods."""
-        name, labels, annotations = f"job-{job.number:06d}", _labels(job.queue), _annotations(job, self.extra_columns)
-        gang = self.gang_of(job.size)
-        specs = _kept_apart(gang.specs, job.number) if gang.one_per_node else gang.specs
-        is_volcano_job = self.scheduler == VOLCANO and self.decoder.groups
-        if is_volcano_job:
-            annotations[VOLCANO_JOB_NAME] = name
-        if self.decoder.groups:
-            yield PodGroup(
-                "default",
-                name,
-                f"PodGroup|default/{name}#1",
-                minimum=gang.minimum,
-                priority=job.priority,
-                # A pod that restarted alone would wait for ever once the rest of its gang had finished.
-                disruption_mode="single" if job.priority is None else "all",
-                labels=labels,
-                annotations=annotations,
-                creation_timestamp=job.submit,
-                min_resources=_min_resources(gang) if is_volcano_job else None,
-            )
-        for number, spec in enumerate(specs):
+    def objects(self, job: Job) -> Iterator[Pod | Group]:
+        """The job's groups, each followed by its pods."""
+        name, rows = f"job-{job.number:06d}", roles_of(job)
+        gangs = {role: self.gang_of(row.size) for role, row in rows.items()}
+        annotations = {role: _annotations(job, row, self.extra_columns) for role, row in rows.items()}
+        of_job = next(iter(annotations.values()))
+        if self.scheduler == VOLCANO and self.decoder.groups:
+            for each in annotations.values():
+                each[VOLCANO_JOB_NAME] = name
+        is_tree = len(rows) > 1 and self.gangs == "tree" and self.scheduler != VOLCANO and self._has_tree_gate
+        if is_tree:
+            fields = _group_fields("CompositePodGroup", name, job, of_job)
+            yield CompositePodGroup(**fields, minimum=len(rows), topology_key=self.topology.label_of(job))
+        elif self.decoder.groups:
+            yield self._only_group(name, job, gangs, of_job)
+        for role, gang in gangs.items():
+            prefix = f"{name}-{role}" if role else name
+            if is_tree:
+                fields = _group_fields("PodGroup", prefix, job, annotations[role])
+                yield PodGroup(**fields, minimum=gang.minimum, parent_name=name)
+            of_pods = annotations[role] | {TASK_NAME: role} if role else annotations[role]
+            yield from self._pods(job, gang, prefix, prefix if is_tree else name, of_pods)
+
+    def _only_group(self, name: str, job: Job, gangs: Mapping[str, Gang], annotations: Mapping[str, str]) -> PodGroup:
+        """The PodGroup of all the job's pods. Where it asks for less than the job needs, the clock is told the rest."""
+        minimums = {role: gang.minimum for role, gang in gangs.items()}
+        has_roles, label = len(gangs) > 1, self.topology.label_of(job)
+        if self.gangs == "none" or has_roles:
+            annotations = {**annotations, NEEDS: needs_text(minimums)}
+        fields = _group_fields("PodGroup", name, job, annotations)
+        fields["minimum"] = sum(minimums.values())
+        needed = tuple((gang, gang.minimum) for gang in gangs.values())
+        if self.gangs == "none":
+            # Kubernetes' basic policy, and the least that a Volcano Job can ask for.
+            fields |= {"minimum": 1 if self.scheduler == VOLCANO else None, "disruption_mode": "single"}
+            needed = ((needed[0][0], 1),)
+        if self.scheduler != VOLCANO:
+            return PodGroup(**fields, topology_key=label)
+        return PodGroup(
+            **fields,
+            min_resources=_min_resources(needed),
+            min_task_member=minimums if has_roles and self.gangs == "tree" else {},
+            network_topology=NetworkTopology(tier_name=label) if label else None,
+        )
+
+    def _pods(self, job: Job, gang: Gang, prefix: str, group: str, annotations: Mapping[str, str]) -> Iterator[Pod]:
+        labels = _labels(job.queue)
+        for number, spec in enumerate(_kept_apart(gang.specs, job.number) if gang.one_per_node else gang.specs):
             yield Pod(
                 "default",
-                f"{name}-{number}",
-                f"Pod|default/{name}-{number}#1",
+                f"{prefix}-{number}",
+                f"Pod|default/{prefix}-{number}#1",
                 spec,
                 labels=labels,
                 annotations=annotations,
                 creation_timestamp=job.submit,
                 scheduler_name=self.scheduler,
                 priority=job.priority or 0,
-                group_name=name if self.decoder.groups else "",
+                group_name=group if self.decoder.groups else "",
             )
 
 
+def _group_fields(kind: str, name: str, job: Job, annotations: Mapping[str, str]) -> dict[str, Any]:
+    """What all groups of a job have alike."""
+    return {
+        "namespace": "default",
+        "name": name,
+        "uid": f"{kind}|default/{name}#1",
+        "priority": job.priority,
+        # A job stops without its minimum, so its other pods would hold their nodes in vain.
+        "disruption_mode": "single" if job.priority is None else "all",
+        "labels": _labels(job.queue),
+        "annotations": annotations,
+        "creation_timestamp": job.submit,
+    }
+
+
 @lru_cache(maxsize=4096)
-def _min_resources(gang: Gang) -> Mapping[str, int]:
-    """What Volcano's Job controller writes into the PodGroup: the requests of the first ``minimum`` pods."""
-    total = Counter({PODS: gang.minimum * UNIT})
-    for spec in gang.specs[: gang.minimum]:
-        total.update(containers_need(spec))
+def _min_resources(needed: tuple[tuple[Gang, int], ...]) -> Mapping[str, int]:
+    """What Volcano's Job controller writes into the PodGroup: the requests of the first so many pods of each task."""
+    total: Counter[str] = Counter()
+    for gang, count in needed:
+        total[PODS] += count * UNIT
+        for spec in gang.specs[:count]:
+            total.update(containers_need(spec))
     return dict(total)
 
 
@@ -225,20 +314,20 @@ def _kept_apart(specs: Sequence[PodSpec], job: int) -> Sequence[PodSpec]:
     return [own[spec] for spec in specs]
 
 
-def _annotations(job: Job, extra_columns: tuple[str, ...]) -> dict[str, str]:
-    """The group and its pods share one mapping, which saves memory in long traces."""
+def _annotations(job: Job, row: Job, extra_columns: tuple[str, ...]) -> dict[str, str]:
+    """Those of one row of a job. The group and its pods share one mapping, which saves memory in long traces."""
     every = {
         DELETE_WHEN_FINISHED: "true",
-        ROW: str(job.row),
+        ROW: str(row.row),
         DURATION: "" if job.duration is None else f"{job.duration}ns",
         TIME_LIMIT: "" if job.time_limit is None else f"{job.time_limit}ns",
         QUEUE_NAME: job.queue,
         JOB_NAME: job.name,
-        GPU_MILLI: str(job.size.gpu_milli or ""),
+        GPU_MILLI: str(row.size.gpu_milli or ""),
         RECORDED_WAIT: "" if job.recorded_wait is None else str(job.recorded_wait),
     }
     if extra_columns:
-        every.update(zip(_column_keys(extra_columns), job.extra, strict=True))
+        every.update(zip(_column_keys(extra_columns), row.extra, strict=True))
     return {key: text for key, text in every.items() if text}
 
 

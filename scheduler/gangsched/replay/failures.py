@@ -1,0 +1,78 @@
+"""Takes the nodes of a replay down and brings them back, and keeps a record of what that costs."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Iterator
+from heapq import heappop, heappush
+from typing import Any
+
+from gangsched.replay.gpu_time import Loss, gpu_seconds
+from gangsched.traces.outages import Outage, drawn_outages
+
+MOST_IN_VAIN = 10_000
+"""The replay ends after so many outages, and 20 more for each node, between which no job arrives or ends."""
+
+_DOWN, _UP = 0, 1
+
+
+class Failures:
+    """The outages that lie ahead. With an ``mtbf`` in nanoseconds, each node that joins gets drawn ones too."""
+
+    def __init__(self, listed: Iterable[Outage] = (), mtbf: int = 0, repair: int = 0, seed: int = 0) -> None:
+        self._mtbf, self._repair, self._seed = mtbf, repair, seed
+        self._ahead: list[tuple[int, int, str, bool]] = []  # time, _DOWN or _UP, node, and whether it was drawn
+        self._draws: dict[str, Iterator[Outage]] = {}
+        self._times: list[int] = []
+        self._in_vain = 0
+        self.down: Counter[str] = Counter()
+        """The nodes that are down, each with its number of overlapping outages."""
+        self.unknown_nodes: dict[str, None] = {}
+        self.jobs_stopped = 0
+        self.loss = Loss()
+        for outage in listed:
+            self._plan(outage, is_drawn=False)
+
+    def node_joined(self, name: str, now: int) -> None:
+        if self._mtbf and name not in self._draws:
+            self._draws[name] = drawn_outages(name, now, self._mtbf, self._repair, self._seed)
+            self._plan(next(self._draws[name]), is_drawn=True)
+
+    def _plan(self, outage: Outage, is_drawn: bool) -> None:
+        heappush(self._ahead, (outage.down, _DOWN, outage.node, is_drawn))
+        if outage.up is not None:
+            heappush(self._ahead, (outage.up, _UP, outage.node, is_drawn))
+
+    def progressed(self) -> None:
+        """A job has arrived or ended."""
+        self._in_vain = 0
+
+    @property
+    def is_hopeless(self) -> bool:
+        return self._in_vain > MOST_IN_VAIN + 20 * len(self._draws)
+
+    def next_time(self) -> int | None:
+        return self._ahead[0][0] if self._ahead else None
+
+    def take_due(self, now: int) -> Iterator[str]:
+        """Each node that fails or is repaired now, once ``down`` says so."""
+        while self._ahead and self._ahead[0][0] <= now:
+            _, change, node, is_drawn = heappop(self._ahead)
+            if change == _DOWN:
+                self.down[node] += 1
+                self._times.append(now)
+                self._in_vain += is_drawn
+            else:
+                self.down[node] -= 1
+                if not self.down[node]:
+                    del self.down[node]
+                if is_drawn:
+                    self._plan(next(self._draws[node]), is_drawn=True)
+            yield node
+
+    def document(self, end: int) -> dict[str, Any]:
+        return {
+            "outages": sum(time <= end for time in self._times),
+            "jobs_stopped": self.jobs_stopped,
+            "lost_gpu_seconds": gpu_seconds(self.loss.amount),
+        }

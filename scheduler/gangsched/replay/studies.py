@@ -1,0 +1,104 @@
+"""Hands the options of a study (gangs, topology, slowdown and failures) to the trace, the engine and the player."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+from attrs import evolve
+
+from gangsched.api import Engine
+from gangsched.config import SchedulerConfig
+from gangsched.documents.columns import listed
+from gangsched.documents.errors import invalid, printable
+from gangsched.replay.failures import Failures
+from gangsched.replay.options import ReplayOptions, Time, nanoseconds, slowdowns
+from gangsched.replay.player import ReplayResult
+from gangsched.replay.records import Records
+from gangsched.traces.events import EventSource
+from gangsched.traces.outages import read_outages
+from gangsched.traces.tables.trace import TableTrace
+from gangsched.traces.times import SECOND, seconds
+from gangsched_framework.objects import HyperNode, Node, Queue
+from gangsched_framework.volcano.tiers import DEFAULT_VOLCANO, VOLCANO, PluginOption
+
+TOPOLOGY_PLUGIN = "network-topology-aware"
+_DEFAULT_REPAIR = 3600 * SECOND
+_MOST_NAMED = 5
+
+
+def shape_jobs(source: EventSource, options: ReplayOptions) -> None:
+    if isinstance(source, TableTrace):
+        source.gangs = options.gangs
+        source.default_topology = options.topology or ""
+    elif options.gangs != "tree" or options.topology:
+        flag = "--topology" if options.topology else "--gangs"
+        raise invalid("applies to job tables only; leave it out for a native trace", flag)
+
+
+def config_for_topology(source: EventSource, engine: Engine) -> SchedulerConfig | None:
+    """Volcano's default configuration ignores HyperNodes. If the jobs need them, this is it with their plugin."""
+    if not isinstance(source, TableTrace) or source.scheduler != VOLCANO:
+        return None
+    if engine.config.volcano != DEFAULT_VOLCANO or not source.topology.labels:
+        return None
+    *first, last = DEFAULT_VOLCANO.tiers
+    volcano = evolve(DEFAULT_VOLCANO, tiers=(*first, (*last, PluginOption(TOPOLOGY_PLUGIN))))
+    return evolve(engine.config, volcano=volcano)
+
+
+def hypernodes(source: EventSource) -> list[HyperNode]:
+    return source.topology.hypernodes() if isinstance(source, TableTrace) and source.scheduler == VOLCANO else []
+
+
+def set_clock(engine: Engine, options: ReplayOptions) -> None:
+    engine.lifecycle.clock.slowdowns = slowdowns(options.slowdown)
+    engine.lifecycle.clock.checkpoint = _time(options.checkpoint, "checkpoint")
+
+
+def failures_of(options: ReplayOptions, source: EventSource, present: Sequence[Node | Queue]) -> Failures | None:
+    """Raises InputError."""
+    if options.failures is None and options.mtbf is None:
+        return None
+    # A native trace may bring more nodes later.
+    names = {obj.name: None for obj in present if isinstance(obj, Node)} if isinstance(source, TableTrace) else None
+    outages = () if options.failures is None else read_outages(options.failures, names)
+    repair = _DEFAULT_REPAIR if options.repair is None else nanoseconds(options.repair, "repair")
+    return Failures(outages, _time(options.mtbf, "mtbf"), repair, options.seed or 0)
+
+
+def _time(time: Time | None, name: str) -> int:
+    return 0 if time is None else nanoseconds(time, name)
+
+
+def warnings(result: ReplayResult, records: Records) -> Iterator[str]:
+    if stuck := [printable(job.name) for job in records.deadlock]:
+        more = [f"{len(stuck) - _MOST_NAMED:,} more"] if len(stuck) > _MOST_NAMED else []
+        names = listed([*stuck[:_MOST_NAMED], *more])
+        if len(stuck) > 1:
+            yield f"deadlock: {names} hold each other up; each has some of its pods, and the rest do not fit"
+        else:
+            yield f"deadlock: {names} holds its nodes for ever, because the rest of its pods do not fit"
+    nodes = result.ledger.nodes.values()
+    for label in result.evictions.engine.lifecycle.clock.slowdowns:
+        if nodes and not any(label in node.labels for node in nodes):
+            yield f"--slowdown: no node has the label {printable(label)}, so it slows no job"
+    if result.failures is not None and result.failures.unknown_nodes:
+        first, *others = result.failures.unknown_nodes
+        yield f"nodes that did not exist at their outage: {1 + len(others):,}; the first is {printable(first)}"
+    if result.failures is not None and result.failures.is_hopeless and result.work_left:
+        yield "the replay gave up, since thousands of outages passed and no job ended; try --checkpoint"
+
+
+def recorded(options: ReplayOptions) -> dict[str, Any]:
+    """Those of these options that are set, as run.json holds them."""
+    given = options.keywords()
+    values = {name: given[name] for name in ("gangs", "topology") if name in given}
+    times = (name for name in ("mtbf", "repair", "checkpoint") if name in given)
+    values |= {name: seconds(nanoseconds(given[name], name)) for name in times}
+    if factors := slowdowns(options.slowdown):
+        values["slowdown"] = ",".join(f"{label}={slower / faster}" for label, (slower, faster) in factors.items())
+    if options.failures is not None:
+        values["failures"] = os.fspath(options.failures) if isinstance(options.failures, str | os.PathLike) else None
+    return values

@@ -1,0 +1,55 @@
+"""Counts a tree of groups as one job. The tables of a replay keep a row for each of its PodGroups."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from typing import Any, TypeVar
+
+from attrs import evolve
+
+from gangsched.replay.records import JobRecord
+from gangsched_framework.objects import COMPOSITE_POD_GROUP
+
+_Time = TypeVar("_Time", int, float)
+
+
+def whole_jobs(jobs: Iterable[JobRecord]) -> list[JobRecord]:
+    """The records, with one in place of the leaves of each tree. Only its times are those of the whole tree."""
+    whole: list[JobRecord] = []
+    trees: dict[str, list[JobRecord]] = {}
+    for job in jobs:
+        (trees.setdefault(job.root, []) if job.root else whole).append(job)
+    for leaves in trees.values():
+        times = _times_of_tree([(leaf.created, leaf.placed, leaf.finished, leaf.duration) for leaf in leaves])
+        whole.append(evolve(leaves[0], **times))
+    return whole
+
+
+def whole_job_rows(rows: Iterable[dict[str, Any]]) -> list[dict[str, Any]]:
+    """The same for the rows of ``Replay.jobs``, with sizes added up. The rows of older run folders have no root."""
+    whole: list[dict[str, Any]] = []
+    trees: dict[str, list[dict[str, Any]]] = {}
+    for row in rows:
+        is_leaf = (row.get("root") or "").startswith(f"{COMPOSITE_POD_GROUP}/")
+        (trees.setdefault(row["root"], []) if is_leaf else whole).append(row)
+    for leaves in trees.values():
+        times = _times_of_tree([(row["created"], row["placed"], row["finished"], row["duration"]) for row in leaves])
+        sizes = {unit: sum(row[unit] or 0 for row in leaves) for unit in ("pods", "gpus", "cpus")}
+        spans = {
+            name: None if times[end] is None else times[end] - times["created"]
+            for name, end in (("wait", "placed"), ("completion", "finished"))
+        }
+        whole.append(leaves[0] | times | sizes | spans)
+    return whole
+
+
+def _times_of_tree(leaves: Sequence[tuple[_Time, _Time | None, _Time | None, _Time | None]]) -> dict[str, Any]:
+    """The scheduler binds no pod of a tree below its minimum, so the tree is placed with its first leaf."""
+    created, placed, finished, durations = zip(*leaves, strict=True)
+    ends = [end for start, end in zip(placed, finished, strict=True) if start is not None]
+    return {
+        "created": min(created),
+        "placed": min((time for time in placed if time is not None), default=None),
+        "finished": None if None in ends else max(ends, default=None),
+        "duration": None if None in durations else max(durations),
+    }

@@ -1,0 +1,83 @@
+"""The outages of nodes: read from a table, or drawn at random."""
+
+from __future__ import annotations
+
+import math
+import os
+import random
+from collections.abc import Collection, Iterator, Sequence
+from typing import Any, NamedTuple
+
+from gangsched.documents.errors import closest, describe, found
+from gangsched.traces.complaints import Complaints
+from gangsched.traces.reading import TraceText
+from gangsched.traces.tables.cells import is_missing
+from gangsched.traces.tables.columns import normal
+from gangsched.traces.tables.rows import from_lines, from_objects
+from gangsched.traces.times import parse_seconds, parse_span
+from gangsched_framework.errors import InputError
+
+_COLUMNS = ("node", "down", "up")
+_MILLISECOND = 1_000_000
+
+
+class Outage(NamedTuple):
+    """Nanoseconds. ``up`` is None if the node never returns."""
+
+    node: str
+    down: int
+    up: int | None
+
+
+def read_outages(given: Any, nodes: Collection[str] | None) -> list[Outage]:
+    """The rows of a path, a DataFrame or rows. ``nodes`` are the valid names, if they are known. Raises InputError."""
+    if isinstance(given, str | os.PathLike):
+        complaints = Complaints(os.fspath(given))
+        table = from_lines(TraceText(complaints).table_lines(), _known_columns, complaints)
+    elif isinstance(given, list | tuple) and not given:
+        return []
+    else:
+        complaints = Complaints("<failures>")
+        table = from_objects(given, complaints, "failures")
+    if table is None or _known_columns(table.header) < len(_COLUMNS):
+        problem = found("no table of outages", "the columns node, down and up")
+        raise complaints.at(1 if table is None else table.line, problem)
+    positions = [[*map(normal, table.header)].index(name) for name in _COLUMNS]
+    outages = []
+    for line, cells in table.rows:
+        try:
+            outages.append(_outage([cells[at] for at in positions], nodes))
+        except InputError as problem:
+            raise complaints.at(line, problem) from None
+    return outages
+
+
+def _known_columns(header: Sequence[str]) -> int:
+    return len(set(_COLUMNS).intersection(map(normal, header)))
+
+
+def _outage(cells: Sequence[str], nodes: Collection[str] | None) -> Outage:
+    node, down, up = cells
+    if not node or (nodes is not None and node not in nodes):
+        raise found(describe(node), "the name of a node of the cluster", "node", hint=closest(node, list(nodes or ())))
+    outage = Outage(node, _time(down, "down"), None if is_missing(up) else _time(up, "up"))
+    if outage.up is not None and outage.up < outage.down:
+        raise found(describe(up), f"a time from {down} on, or an empty cell if the node never returns", "up")
+    return outage
+
+
+def _time(text: str, column: str) -> int:
+    try:
+        return parse_span(text) if text[-1:].isalpha() else parse_seconds(text)
+    except ValueError:
+        raise found(describe(text), "the time since the trace began, in seconds or such as 1d12h", column) from None
+
+
+def drawn_outages(node: str, since: int, mtbf: int, repair: int, seed: int) -> Iterator[Outage]:
+    """Endless outages with exponential times between them. They depend on no other node, and on no policy."""
+    draw = random.Random(f"{seed}/{node}").random  # the one method that Python keeps the same in every version
+    while True:
+        # Whole milliseconds hide the last digits of log, in which machines may differ.
+        down = since + math.ceil(-math.log(1 - draw()) * mtbf / _MILLISECOND) * _MILLISECOND
+        since = down + repair
+        yield Outage(node, down, since)

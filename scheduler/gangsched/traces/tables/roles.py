@@ -1,0 +1,83 @@
+"""Joins the rows of a table that describe the roles of one job, such as its launcher and its workers."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterable, Mapping, Sequence
+
+from attrs import asdict, define
+
+from gangsched.documents.errors import printable
+from gangsched.traces.tables.columns import normal
+from gangsched.traces.tables.jobs import Job
+
+_NAME_PART = re.compile(r"[a-z][a-z0-9]{0,29}")
+
+
+@define(weakref_slot=False, kw_only=True)
+class JobWithRoles(Job):
+    """Its own fields are those of its first row, with the longest duration and time limit of all rows."""
+
+    roles: Mapping[str, Job]
+    """The row of each role, under a name that can be part of a pod's name."""
+
+
+def roles_of(job: Job) -> Mapping[str, Job]:
+    """A job of one row has one role, without a name."""
+    return job.roles if isinstance(job, JobWithRoles) else {"": job}
+
+
+def position_of(column: str, extra_columns: Sequence[str]) -> int | None:
+    """Where ``Job.extra`` has the column, however the header spells it."""
+    return next((at for at, name in enumerate(extra_columns) if normal(name) == column), None)
+
+
+def join_roles(rows: list[Job], extra_columns: Sequence[str], tell: Callable[[str], None]) -> list[Job]:
+    """Rows of one name and submit time with distinct roles become one job, in the place of the first."""
+    at = position_of("role", extra_columns)
+    if at is None:
+        return rows
+    alike: dict[tuple[str, int], list[Job]] = {}
+    for row in rows:
+        if row.name and row.extra[at]:
+            alike.setdefault((row.name, row.submit), []).append(row)
+    by_row = {row.row: row for row in rows}
+    kept_apart: dict[str, list[str]] = {}
+    for parts in alike.values():
+        if len(parts) == 1:
+            continue
+        roles = [part.extra[at] for part in parts]
+        if obstacle := _obstacle(parts, roles):
+            kept_apart.setdefault(obstacle, []).append(parts[0].name)
+            continue
+        by_row[parts[0].row] = _joined(parts, roles)
+        for part in parts[1:]:
+            del by_row[part.row]
+    for obstacle, names in kept_apart.items():
+        what = f"jobs whose rows {obstacle}, and so stay separate jobs"
+        tell(f"  warning: {what}: {len(names):,}; the first is {printable(names[0])}")
+    return list(by_row.values())
+
+
+def _obstacle(parts: Sequence[Job], roles: Sequence[str]) -> str:
+    if len(set(roles)) < len(roles):
+        return "repeat a role"
+    if len({(part.queue, part.priority or 0) for part in parts}) > 1:
+        return "differ in queue or priority"
+    return ""
+
+
+def _joined(parts: Sequence[Job], roles: Sequence[str]) -> JobWithRoles:
+    names = [role.lower() for role in roles]
+    if len(set(names)) < len(names) or not all(map(_NAME_PART.fullmatch, names)):
+        names = [f"role{number}" for number in range(len(roles))]
+    fields = asdict(parts[0], recurse=False)
+    fields["duration"] = _longest(part.duration for part in parts)
+    if any(part.time_limit is not None for part in parts):
+        fields["time_limit"] = _longest(part.duration if part.time_limit is None else part.time_limit for part in parts)
+    return JobWithRoles(**fields, roles=dict(zip(names, parts, strict=True)))
+
+
+def _longest(times: Iterable[int | None]) -> int | None:
+    """None is for ever."""
+    return max(times, key=lambda time: (time is None, time or 0))

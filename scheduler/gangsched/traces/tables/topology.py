@@ -1,0 +1,73 @@
+"""Keeps a table's job in one domain of a node label. kube-scheduler reads the label, and Volcano needs HyperNodes."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Collection, Sequence
+
+from gangsched.documents.errors import printable
+from gangsched.traces.tables.cells import is_missing
+from gangsched.traces.tables.jobs import Job
+from gangsched.traces.tables.roles import position_of, roles_of
+from gangsched_framework.objects import HyperNode, Node
+
+
+class Topology:
+    """``default`` is the label for the jobs whose row names none. ``labels`` are those in use that some node has."""
+
+    def __init__(
+        self,
+        jobs: Sequence[Job],
+        columns: Sequence[str],
+        default: str,
+        nodes: Sequence[Node],
+        tell: Callable[[str], None],
+    ) -> None:
+        self._at, self._default = position_of("topology", columns), default
+        self._nodes, self._tell = nodes, tell
+        asked = Counter(map(self._asked_by, jobs)) if default or self._at is not None else Counter[str]()
+        del asked[""]
+        known = {label for node in nodes for label in node.labels} if asked else set()
+        self.labels = [label for label in asked if label in known]
+        if unknown := [label for label in asked if label not in known]:
+            what = f"jobs whose topology is no node's label, and is ignored: {sum(asked[label] for label in unknown):,}"
+            tell(f"  warning: {what}; the first is {printable(unknown[0])}")
+
+    def _asked_by(self, job: Job) -> str:
+        cells = () if self._at is None else (row.extra[self._at] for row in roles_of(job).values())
+        return next((cell for cell in cells if not is_missing(cell)), self._default)
+
+    def label_of(self, job: Job) -> str:
+        """The label in which the job's nodes must agree; '' if there is none."""
+        label = self._asked_by(job) if self.labels else ""
+        return label if label in self.labels else ""
+
+    def hypernodes(self) -> list[HyperNode]:
+        """A tier for each label, the smallest domains lowest. A label that does not nest is no longer used."""
+        domains = {label: self._domains(label) for label in self.labels}
+        hypernodes: list[HyperNode] = []
+        tops: dict[str, Collection[str]] = {}  # the HyperNodes without a parent so far, each with its nodes
+        for tier, label in enumerate(sorted(self.labels, key=lambda label: -len(domains[label])), start=1):
+            value_of = {node: value for value, nodes in domains[label].items() for node in nodes}
+            values = {top: {value_of.get(node) for node in nodes} for top, nodes in tops.items()}
+            if any(len(each) > 1 or None in each for each in values.values()):
+                self._tell(f"  warning: Volcano needs domains that nest, so the topology {printable(label)} is ignored")
+                self.labels.remove(label)
+                continue
+            covered = {node for nodes in tops.values() for node in nodes}
+            children: dict[str | None, list[str]] = {}
+            for top, (value,) in values.items():
+                children.setdefault(value, []).append(top)
+            tops = {}
+            for value, nodes in domains[label].items():
+                name, own = f"{label}={value}", tuple(node for node in nodes if node not in covered)
+                hypernodes.append(HyperNode(name, tier, label, nodes=own, children=tuple(children.get(value, ()))))
+                tops[name] = nodes
+        return hypernodes
+
+    def _domains(self, label: str) -> dict[str, list[str]]:
+        domains: dict[str, list[str]] = {}
+        for node in self._nodes:
+            if label in node.labels:
+                domains.setdefault(node.labels[label], []).append(node.name)
+        return domains
