@@ -490,6 +490,15 @@ def test_nobody_goes_for_a_gang_that_would_not_fit_into_an_empty_cluster() -> No
     assert text.startswith("pod group preemption: pod group is unschedulable, 0/1 placements are available")
 
 
+def test_a_gang_preempts_with_a_handle_that_has_only_the_released_members() -> None:
+    gang = leaf("high", 1, priority=10)
+    arena = Arena([node("n1")], [running("a", "n1", 2)], [gang])
+    assert not hasattr(arena.handle, "events_held")
+    result, _ = arena.preempt_group(gang, members(1))
+    assert result is not None
+    assert list(result.nominations.values()) == ["n1"]
+
+
 def test_every_pod_of_the_found_assignment_is_nominated() -> None:
     gang = leaf("high", 3, priority=10)
     nodes = [node(f"n{i}") for i in range(3)]

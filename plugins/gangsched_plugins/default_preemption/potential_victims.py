@@ -181,7 +181,9 @@ class LowerPriorityUnits:
     def _follow_forest(self, finder: UnitFinder) -> None:
         """Check every leaf again if the forest may have changed in a way that the node table does not show."""
         regrouped = self._handle.forest.regrouped
-        if regrouped != self._regrouped or self._handle.events_held or finder.any_on_unknown_node():
+        # Only the engine's own handle can rule out events during this cycle. The Handle protocol does not ask for that.
+        events_held = getattr(self._handle, "events_held", True)
+        if regrouped != self._regrouped or events_held or finder.any_on_unknown_node():
             self._regrouped = regrouped
             self._unchecked = dict.fromkeys(self._leaves)
 
