@@ -49,6 +49,11 @@ class ScoresAndReserves(Scores):
         self.draw("unreserve", pod, node_name)
 
 
+class ScoresAfterPreEnqueue(Scores):
+    def pre_enqueue(self, pod):
+        self.draw("pre_enqueue", pod, "")
+
+
 class CountsPods:
     """Declared, but it reads a node's pods, so its cached answers must count as calls."""
 
@@ -110,3 +115,11 @@ def test_the_plugin_gets_the_calls_of_the_plain_path(plugin, skips, priorities, 
         skipped += many - few
 
     assert skipped > 50 if skips else skipped == 0
+
+
+def test_a_score_plugin_gets_the_pre_enqueue_call_of_every_retry():
+    # The oracle checks the members of a gang in another order, so the baseline only runs every retry.
+    rows = jobs(0, (0,))
+    found = play(rows, ScoresAfterPreEnqueue, Settings(idle=True))
+
+    assert found == play(rows, ScoresAfterPreEnqueue, Settings(memo=False))
