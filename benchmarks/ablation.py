@@ -2,7 +2,7 @@
 
     python -m benchmarks.ablation [WORD]
 
-Prints the rows that contain WORD. Each is a ratio of CPU times, the median of three pairs of runs.
+Prints the rows that contain WORD. Each is a ratio of CPU times, the median of up to three pairs of runs.
 """
 
 from __future__ import annotations
@@ -10,6 +10,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Iterator
 from statistics import median
+from time import process_time
 from typing import NamedTuple
 
 from attrs import evolve
@@ -28,6 +29,8 @@ from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.status import Status, unresolvable
 
 ROUNDS = 3
+LONG_PAIR = 2.0
+"""CPU seconds. A gain whose first pair of runs takes longer is not repeated, so that the page takes five minutes."""
 SMALL_JOBS = (1, 1, 1, 1, 2, 4, 8, 16)
 
 SINGLE_PODS = Cycles(workloads.basic, Sizes(5000, 5000))
@@ -89,7 +92,10 @@ def gains() -> Iterator[Gain]:
 def gain(of: Gain, scale: float = 1, rounds: int = ROUNDS) -> float:
     """How many times the CPU the case takes without the accelerator. Exits if that changes its decisions."""
     ratios = []
-    for _ in range(rounds):
+    start = process_time()
+    for number in range(rounds):
+        if number == 1 and process_time() - start > LONG_PAIR:
+            break
         fast, found = of.case(scale)
         with OFF[of.accelerator]():
             plain, expected = of.case(scale)

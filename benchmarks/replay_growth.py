@@ -2,8 +2,9 @@
 
     python -m benchmarks.replay_growth [--rounds 3] [CASE ...]
 
-The short table is 1,000 Philly jobs. The long one repeats them ten times, so both have the same load. Each figure is
-the median CPU time of a replay on 32 nodes of 8 GPUs, without start-up.
+The short table is 1,000 Philly jobs. The long one repeats them ten times, each time on an empty cluster, so both have
+the same load. The mean waits show that. Each time is the median CPU time of a replay on 32 nodes of 8 GPUs, without
+start-up.
 
 Goals: ten times the jobs cost at most 15 times the CPU, and enableHierarchy at most 3 times flat DRF.
 """
@@ -12,9 +13,9 @@ from __future__ import annotations
 
 import argparse
 from collections.abc import Sequence
-from statistics import median
+from statistics import median_high
 from time import process_time
-from typing import Any
+from typing import Any, NamedTuple
 
 from benchmarks import job_tables
 from benchmarks.job_tables import Job
@@ -22,24 +23,31 @@ from gangsched import replay_trace
 from gangsched.gc_tuning import calm_collector
 
 NODES = 32
-LOAD = 0.9
-"""The part of the GPUs that the long table keeps busy on average. Above 1, its backlog would grow without end."""
+GAP = 86_400
+"""Seconds for the jobs that had to wait, or were preempted, to end before the next copy of the table starts."""
+
+
+class Cost(NamedTuple):
+    seconds: float
+    mean_wait: float
+
+    def __str__(self) -> str:
+        return f"{self.seconds:.1f} s (mean wait {self.mean_wait:,.0f} s)"
 
 
 def repeated(jobs: Sequence[Job], times: int) -> list[Job]:
-    gpu_seconds = sum(job["gpus"] * job["duration"] for job in jobs)
-    period = max(jobs[-1]["submit"] + 1, round(gpu_seconds / (LOAD * NODES * 8)))
+    period = max(job["submit"] + job["duration"] for job in jobs) + GAP
     return [{**job, "submit": job["submit"] + copy * period} for copy in range(times) for job in jobs]
 
 
-def seconds(jobs: Sequence[Job], options: dict[str, Any], rounds: int) -> float:
-    times = []
+def cost(jobs: Sequence[Job], options: dict[str, Any], rounds: int) -> Cost:
+    costs = []
     for _ in range(rounds):
         with calm_collector(collect=True):
             start = process_time()
-            replay_trace(jobs, f"{NODES}x8gpu", quiet=True, **options)
-            times.append(process_time() - start)
-    return median(times)
+            summary = replay_trace(jobs, f"{NODES}x8gpu", quiet=True, **options).summary
+            costs.append(Cost(process_time() - start, summary["waiting_seconds"]["mean"]))
+    return median_high(costs)
 
 
 def main() -> None:
@@ -60,14 +68,15 @@ def main() -> None:
         parser.error(f"unknown case {unknown[0]}")
     for name in asked.cases or cases:
         jobs, options = cases[name]
-        seconds(jobs[:20], options, 1)  # imports the modules
-        short = seconds(jobs, options, asked.rounds)
+        cost(jobs[:20], options, 1)  # imports the modules
+        short = cost(jobs, options, asked.rounds)
         if name == "hierarchy":
-            flat = seconds(jobs, {**options, "config": job_tables.FLAT_DRF}, asked.rounds)
-            print(f"{name:11} 1,000 jobs {short:.1f} s, flat DRF {flat:.1f} s: {short / flat:.1f} times (goal 3)")
+            flat = cost(jobs, {**options, "config": job_tables.FLAT_DRF}, asked.rounds)
+            verdict = f"flat DRF {flat}: {short.seconds / flat.seconds:.1f} times (goal 3)"
         else:
-            long = seconds(repeated(jobs, 10), options, asked.rounds)
-            print(f"{name:11} 1,000 jobs {short:.1f} s, 10,000 jobs {long:.1f} s: {long / short:.1f} times (goal 15)")
+            long = cost(repeated(jobs, 10), options, asked.rounds)
+            verdict = f"10,000 jobs {long}: {long.seconds / short.seconds:.1f} times (goal 15)"
+        print(f"{name:11} 1,000 jobs {short}, {verdict}", flush=True)
 
 
 if __name__ == "__main__":
