@@ -50,7 +50,10 @@ def why(name: str | None, everywhere: bool, output: str, **given: Any) -> None:
         caveats = Caveats(engine)
         rules = [rule for each in answers for rule in each.not_modelled if rule not in caveats.missing_pods]
         rules = [*dict.fromkeys((*obstacles_of_pending(engine, namespace), *rules, *caveats.of_pending(namespace)))]
-        text = with_caveats(waiting_text(answers, screen_width(), namespace), rules, screen_width())
+        bearing = {rule for each in answers for rule in each.not_modelled if rule not in each.beside_the_point}
+        idle = {rule for each in answers for rule in each.beside_the_point} - bearing - set(caveats.skipped)
+        shown = [rule for rule in rules if rule not in idle]
+        text = with_caveats(waiting_text(answers, screen_width(), namespace), shown, screen_width())
         document: dict[str, Any] = {"jobs": [each.document() for each in answers], "notModelled": rules}
     else:
         answer = engine.why(name, namespace=namespace)

@@ -72,7 +72,7 @@ class Facts:
 
     def forget(self, key: str) -> None:
         """The object is deleted, or is read anew. Its events are objects of their own, and stay."""
-        for table in ("caveats", "conditions", "holds", "refused", key.partition("/")[0]):
+        for table in ("caveats", "conditions", "signs", "holds", "refused", key.partition("/")[0]):
             self._tables.get(table, {}).pop(key, None)
 
     # --- manifests, in one table for each kind ----------------------------------------------------------------------
@@ -140,6 +140,35 @@ class Facts:
     def reports(self, key: str, uid: str = "") -> list[str]:
         """The object's event and condition. With ``uid``, an event of an earlier object of that name is left out."""
         return [text for text in (self._event("events", key, uid), self._get("conditions", key)) if text]
+
+    def note_warning(self, key: str, time: int, uid: str, reason: str, message: str) -> None:
+        """Of an object's Warning events, the newest of each reason is kept."""
+        known = json.loads(self._get("warnings", key) or "{}")
+        if reason not in known or known[reason][0] <= time:
+            self._set("warnings", key, json.dumps({**known, reason: [time, uid, message]}))
+
+    def warnings(self, key: str, uid: str = "") -> list[str]:
+        """Newest first. With ``uid``, those of an earlier object of that name are left out."""
+        known = json.loads(self._get("warnings", key) or "{}")
+        events = sorted(known.items(), key=lambda item: -item[1][0])
+        return [f"{reason}: {message}" for reason, (_, of, message) in events if not (uid and of) or of == uid]
+
+    def note_signs(self, key: str, texts: list[str]) -> None:
+        """The conditions and waiting reasons in the object's status that show a fault."""
+        if texts:
+            self._set("signs", key, json.dumps(texts))
+        else:
+            self._tables.get("signs", {}).pop(key, None)
+
+    def signs(self, key: str) -> list[str]:
+        return list(json.loads(self._get("signs", key) or "[]"))
+
+    def note_victim(self, preemptor_uid: str, victim: str) -> None:
+        self._set("victims", preemptor_uid, " ".join(sorted({*self.victims_of(preemptor_uid), victim})))
+
+    def victims_of(self, uid: str) -> list[str]:
+        """The pods, as ``namespace/name``, that the cluster's events say were preempted for this pod."""
+        return self._get("victims", uid).split()
 
     @property
     def ended(self) -> Mapping[str, str]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from contextlib import suppress
 
 from gangsched.manifests.context import Context
@@ -17,6 +18,12 @@ _CREATION_REASONS = ("FailedCreate", "FailedCreatePod")
 _EVENT_REASONS = ("FailedScheduling", *_CREATION_REASONS, "Unschedulable", "PodGroupPending")
 _SCALING_REASONS = ("TriggeredScaleUp", "NotTriggerScaleUp")
 _BAD_CONDITIONS = ("Unschedulable", "ReplicaFailure")
+_FAULT_IF_TRUE = re.compile(r"Fail|Error|Unschedulable|Stalled|Degraded")
+_SAYS_NOTHING = ("PodScheduled", "Ready", "ContainersReady")
+"""Conditions of a Pending pod. The first is part of the pod itself, and the others only follow from its phase."""
+_PREEMPTED_BY = re.compile(r"Preempted by pod (\S+) on node")
+OBSERVED_KINDS = ("Event", "Workload", "CronJob", *_OF_KUEUE)
+"""Answers read these, although they become no object of the engine."""
 _TIMES = ("creationTimestamp", "deletionTimestamp")
 _METADATA = ("name", "namespace", "uid", "resourceVersion", *_TIMES, "labels", "ownerReferences")
 
@@ -61,6 +68,31 @@ def note_ended_pod(context: Context, pod: Pod) -> None:
     facts.note_ended(own, f"Its phase is {pod.status.phase}.")
     for key in owners:
         facts.note_ended(key, "All its pods in the input have ended.")
+
+
+def note_pod_signs(context: Context, pod: Raw) -> None:
+    """Note why a pod of a cluster is still Pending: its containers' waiting reasons, then its false conditions."""
+    texts = []
+    if dig(pod, "status", "phase") == "Pending":
+        for each in (*items_at(pod, "status", "initContainerStatuses"), *items_at(pod, "status", "containerStatuses")):
+            if reason := text_at(each, "state", "waiting", "reason"):
+                message = text_at(each, "state", "waiting", "message")
+                texts.append(f"{reason}: container {text_at(each, 'name')} waits{f': {message}' if message else ''}")
+        false = (each for each in items_at(pod, "status", "conditions") if each.get("status") == "False")
+        texts += [
+            _condition_text(each) for each in false if each.get("type") not in _SAYS_NOTHING and each.get("message")
+        ]
+    Facts(context.facts).note_signs(key_of_manifest(pod), texts)
+
+
+def _condition_text(condition: Raw) -> str:
+    return f"{text_at(condition, 'reason') or text_at(condition, 'type')}: {text_at(condition, 'message')}"
+
+
+def _shows_fault(condition: Raw) -> bool:
+    """Most conditions are good when true. The type of the others names a fault."""
+    is_bad_when = "True" if _FAULT_IF_TRUE.search(text_at(condition, "type")) else "False"
+    return condition.get("status") == is_bad_when and bool(text_at(condition, "message"))
 
 
 def fails_to_create(facts: Facts, manifest: Raw) -> bool:
@@ -109,6 +141,10 @@ def _condition(facts: Facts, key: str, manifest: Raw) -> None:
     for each in items_at(manifest, "status", "conditions"):
         if each.get("type") in _BAD_CONDITIONS and each.get("status") == "True" and text_at(each, "message"):
             facts.note_condition(key, f"{each['type']}: {each['message']}")
+    faults = filter(_shows_fault, items_at(manifest, "status", "conditions"))
+    facts.note_signs(
+        key, [_condition_text(each) for each in faults if each.get("type") not in ("Available", "Suspended")]
+    )
     of_spark = dig(manifest, "status", "applicationState")
     if message := text_at(of_spark, "errorMessage"):
         facts.note_condition(key, f"{text_at(of_spark, 'state')}: {message}")
@@ -119,11 +155,17 @@ def _event(context: Context, event: Raw) -> None:
     paths = ("series.lastObservedTime", "lastTimestamp", "deprecatedLastTimestamp", "eventTime")
     time = _note_time(context, next(filter(None, (text_at(event, *path.split(".")) for path in paths)), ""))
     subject, message = event.get("involvedObject") or event.get("regarding"), event.get("message") or event.get("note")
-    if event.get("reason") in (*_EVENT_REASONS, *_SCALING_REASONS) and isinstance(message, str):
-        namespace = text_at(subject, "namespace") or text_at(event, "metadata", "namespace")
-        key = key_of(text_at(subject, "kind"), namespace, text_at(subject, "name"))
-        text, scaling = f"{event['reason']}: {message}", event["reason"] in _SCALING_REASONS
-        Facts(context.facts).note_event(key, time, text_at(subject, "uid"), text, of_autoscaler=scaling)
+    if not isinstance(message, str):
+        return
+    facts, reason, uid = Facts(context.facts), text_at(event, "reason"), text_at(subject, "uid")
+    namespace = text_at(subject, "namespace") or text_at(event, "metadata", "namespace")
+    key = key_of(text_at(subject, "kind"), namespace, text_at(subject, "name"))
+    if reason in (*_EVENT_REASONS, *_SCALING_REASONS):
+        facts.note_event(key, time, uid, f"{reason}: {message}", of_autoscaler=reason in _SCALING_REASONS)
+    elif preemptor := _PREEMPTED_BY.match(message):
+        facts.note_victim(preemptor[1], key.partition("/")[2])
+    elif event.get("type") == "Warning":
+        facts.note_warning(key, time, uid, reason, message)
 
 
 def _note_time(context: Context, text: str) -> int:

@@ -70,10 +70,12 @@ def trimmed_pod(manifest: Raw) -> Raw:
                 spec[name] = [_without(container, _CONTAINER) for container in spec[name]]
         if spec.get("volumes"):
             spec["volumes"] = [volume for volume in spec["volumes"] if _LOCAL_VOLUMES.isdisjoint(volume)]
+        is_pending = status.get("phase") == "Pending"  # then its status says why it has not started
+        kept = (*_CONTAINER_STATUS, "state") if is_pending else _CONTAINER_STATUS
         for name in ("containerStatuses", "initContainerStatuses"):
             if status.get(name):
-                status[name] = [{key: each.get(key) for key in _CONTAINER_STATUS} for each in status[name]]
-        if status.get("conditions"):
+                status[name] = [{key: each.get(key) for key in kept} for each in status[name]]
+        if status.get("conditions") and not is_pending:
             status["conditions"] = [
                 each for each in status["conditions"] if each.get("type") not in _STARTUP_CONDITIONS
             ]

@@ -16,6 +16,7 @@ from gangsched.manifests.server import wants_pods
 from gangsched.why.causes import kueue
 from gangsched.why.causes.admission import unlisted_kind
 from gangsched.why.causes.hypernodes import surprises
+from gangsched.why.causes.not_started import not_started, stuck_pods
 from gangsched.why.causes.podless import ended_text, named_without_pods, waiting_without_pods
 from gangsched.why.causes.preemption import why_no_preemption
 from gangsched.why.diagnosis import before_attempt, diagnose
@@ -30,10 +31,12 @@ from gangsched.why.evidence.observed import (
     never_created,
     notes,
     only_in_model,
-    reports,
     unread_usage,
 )
 from gangsched.why.evidence.obstacles import obstacles
+from gangsched.why.evidence.reports import reports
+from gangsched.why.evidence.schedulers import bypassed_gang
+from gangsched.why.evidence.victims import failure_lines, victim_lines, victims_of
 from gangsched.why.forecast import forecast
 from gangsched.why.model import Answer, Forecast, Simulator
 from gangsched.why.remedies.proof import Prover, settled
@@ -41,7 +44,7 @@ from gangsched.why.remedies.search import search_remedies
 from gangsched.why.state.cluster import Cluster, Finding
 from gangsched.why.state.jobs import Goal, Job
 from gangsched.why.state.queues import never_admits
-from gangsched.why.wording import counted, listed
+from gangsched.why.wording import listed
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.objects import COMPOSITE_POD_GROUP, POD, POD_GROUP, EntityKey, Pod
 from gangsched_framework.volcano.tiers import DEFAULT_VOLCANO, VOLCANO
@@ -91,10 +94,14 @@ class _Question:
         answers = {job.name: answer for job, answer in simulated.items()}
         found = []
         for name, job in sorted(given.jobs.by_name.items()):
-            if namespace in (None, name.split("/")[1]) and given.jobs.waits(job) and not self._has_ended(job):
+            if namespace not in (None, name.split("/")[1]):
+                continue
+            if given.jobs.waits(job) and not self._has_ended(job):
                 goal = given.jobs.goal(job)
                 if answer := self._undecided(name, goal, job.pods) or answers.get(name):
                     found.append(self._completed(answer, goal, job.pods))
+            elif given.facts.is_dump and stuck_pods(given, job.pods):
+                found.append(self._completed(self._bound(name, [job], job.pods), given.jobs.goal(job), job.pods))
         return sorted((*found, *waiting_without_pods(given, namespace)), key=lambda answer: answer.job)
 
     def one_job(self, name: Name, jobs: list[Job]) -> Answer:
@@ -107,7 +114,7 @@ class _Question:
             pods = given.jobs.below(part)
         goal = given.jobs.goal(next(filter(given.jobs.waits, jobs), jobs[0]), part)
         if pods and not given.jobs.pending(pods) and is_observed(given, goal.job):
-            answer = _running(given, str(name), jobs, pods)
+            answer = self._bound(str(name), jobs, pods)
         elif not pods and all(map(self._has_ended, jobs)):
             manifests = (given.manifest(workload_key(group)) or {} for group in goal.job.groups)
             summary = ended_text(next(filterfalse(wants_pods, manifests)))
@@ -119,6 +126,14 @@ class _Question:
             reason = "the model cannot tell when this cause ends" if answer.cause else "it does not wait"
             answer = evolve(answer, forecast=Forecast(reason=reason))
         return self._completed(answer, goal, pods)
+
+    def _bound(self, name: str, jobs: list[Job], pods: list[Pod]) -> Answer:
+        """For pods that all have a node in their cluster."""
+        goal = Goal(evolve(jobs[0], pods=pods), None, [])
+        if (finding := not_started(self.given, goal)) is not None:
+            return _answer(self.given, goal, finding, name, pods)
+        answer = _running(self.given, name, pods)
+        return evolve(answer, details=tuple(victim_lines(self.given, self.given, jobs, pods)))
 
     def _has_ended(self, job: Job) -> bool:
         """Whether only the group of a finished workload is left."""
@@ -146,55 +161,68 @@ class _Question:
                 if (then := diagnose(cluster, later)).cause:
                     finding.details.append(f"Once they exist, the next cause is {then.cause}: {then.summary}")
         elif is_observed(given, goal.job) and goal.is_met(cluster.jobs.index, cluster.jobs):
-            finding = disagreement(self.as_read, goal, _victims(cluster, [goal.job], pods))
+            finding = disagreement(self.as_read, goal, victims_of(cluster, [goal.job], pods))
         else:
             return None
         return _answer(given, goal, finding, name, pods)
 
     def _completed(self, answer: Answer, goal: Goal, pods: list[Pod]) -> Answer:
-        """With its caveats. For a job of a dump, the state and the counts are the cluster's, not the model's."""
-        given = self.given
-        answer = evolve(answer, details=(*answer.details, *surprises(self.cluster, goal, waits=bool(answer.cause))))
-        if split := too_few_bound(given, self.cluster, goal.job):
-            answer = evolve(answer, details=(split, *answer.details))
-        rules = given.caveats.of(pods, () if pods else goal.job.groups)
+        """With what the input shows beyond the model."""
+        given, job = self.given, goal.job
+        hindrances = obstacles(given, job)
+        if hindrances and answer.state == "running":
+            answer = evolve(answer, summary="The model starts it, but a cluster would keep it waiting.")
+        first = filter(None, (bypassed_gang(given, job), *hindrances, too_few_bound(given, self.cluster, job)))
+        details = (*first, *answer.details, *surprises(self.cluster, goal, waits=bool(answer.cause)))
+        answer = evolve(answer, details=details, not_modelled=self._not_modelled(goal, pods), titles=given.titles)
+        if is_observed(given, job):
+            answer = self._as_observed(answer, goal, pods)
+        else:
+            answer = evolve(answer, details=(*details, *only_in_model(given, self.cluster, answer.cause)))
+        return evolve(answer, beside_the_point=given.caveats.beside_the_point(answer))
+
+    def _not_modelled(self, goal: Goal, pods: list[Pod]) -> tuple[str, ...]:
+        rules = self.given.caveats.of(pods, () if pods else goal.job.groups)
         if goal.pending and (name := goal.pending[0].scheduler_name) in self.coschedulers:
-            like = given.engine.config.profiles[0].scheduler_name
+            like = self.given.engine.config.profiles[0].scheduler_name
             rules = (f"the profile of {name}: that of {like} is assumed; give yours with -c", *rules)
         if self.as_read.lacks_volumes:
             read = [self.as_read.pods[pod.key] for pod in pods if pod.key in self.as_read.pods]
             rules = tuple(dict.fromkeys((*rules, *self.as_read.caveats.of_volumes(read))))
-        lines = obstacles(given, goal.job)
-        if lines and answer.state == "running":
-            answer = evolve(answer, summary="The model starts it, but a cluster would keep it waiting.")
-        answer = evolve(answer, details=(*lines, *answer.details), not_modelled=rules)
-        if not is_observed(given, goal.job):
-            return evolve(answer, details=(*answer.details, *only_in_model(given, self.cluster, answer.cause)))
+        return rules
+
+    def _as_observed(self, answer: Answer, goal: Goal, pods: list[Pod]) -> Answer:
+        """For a job of a dump, the state and the counts are the cluster's, not the model's."""
+        given = self.given
         bound = sum(map(given.jobs.is_bound, pods))
+        stuck = stuck_pods(given, pods)
         return evolve(
             answer,
-            state=answer.state if answer.state == "finished" else state_of(bound, len(pods)),
+            state=answer.state if answer.state == "finished" else state_of(bound - len(stuck), len(pods)),
             bound=bound,
             pods=len(pods),
             details=(*answer.details, *notes(given, self.cluster, pods, answer.cause)),
             observed=True,
-            not_modelled=(*rules, *unread_usage(given, goal)),
-            reported=reports(given, goal) if answer.cause else (),
+            not_modelled=(*answer.not_modelled, *unread_usage(given, goal)),
+            reported=reports(given, goal, stuck) if answer.cause else (),
         )
 
     def _simulated(self, name: str, named: list[Job], part: EntityKey | None, before: list[Pod]) -> Answer:
         cluster, jobs = self.cluster, self.cluster.jobs
         pods = [cluster.pods[pod.key] for pod in before if pod.key in cluster.pods]
         if before and not pods:
-            by = cluster.engine.evicted.get(before[0].key)
-            return Answer(name, "evicted", 0, len(before), summary=f"The scheduler evicts it for {by}.")
+            failures = tuple(failure_lines(cluster, before))
+            by = next(filter(None, (cluster.engine.evicted.get(pod.key) for pod in before)), None)
+            summary = f"The scheduler evicts it for {by}." if by else "It ends with an evicted pod of its job."
+            return Answer(name, "evicted", 0, len(before), summary=summary, details=failures)
+        victims = victim_lines(self.given, cluster, named, pods)
         waiting = [job for each in named if (job := jobs.by_name.get(each.name)) and jobs.waits(job)]
         if not waiting or (pods and not jobs.pending(pods)):
-            answer = _running(cluster, name, named, pods)
-            return evolve(answer, details=(*answer.details, *kueue.lines_of_running(cluster, named[0])))
+            answer = _running(cluster, name, pods)
+            return evolve(answer, details=(*victims, *kueue.lines_of_running(cluster, named[0])))
         goal = jobs.goal(waiting[0], part)
         finding = diagnose(cluster, goal)
-        finding.details += _scope_lines(cluster, goal, named, waiting, part)
+        finding.details += [*victims, *_scope_lines(cluster, goal, named, waiting, part)]
         prover = Prover(self.given, cluster.engine, goal)
         remedies, next_cause = search_remedies(cluster, finding, prover, part)
         finding.details += next_cause
@@ -285,19 +313,12 @@ def _answer(cluster: Cluster, goal: Goal, finding: Finding, name: str, pods: lis
     )
 
 
-def _running(cluster: Cluster, name: str, jobs: list[Job], pods: list[Pod]) -> Answer:
+def _running(cluster: Cluster, name: str, pods: list[Pod]) -> Answer:
     bound = sum(map(cluster.jobs.is_bound, pods))
     if not bound:
         return Answer(name, "finished", 0, len(pods), summary="Its pods have ended or are being deleted.")
-    victims = _victims(cluster, jobs, pods)
-    details = (f"It evicts {counted(len(victims), 'pod')}: {listed(victims)}.",) if victims else ()
     nodes = sorted({cluster.view.node_of(pod) for pod in pods} - {""})
     if all(pod.deleting for pod in pods):
         return Answer(name, "running", bound, len(pods), summary="All its pods are being deleted, and none is new.")
     head = "Nothing waits for the scheduler" if any(map(is_starting, pods)) else "Nothing waits"
-    return Answer(name, "running", bound, len(pods), summary=f"{head}: it is on {listed(nodes)}.", details=details)
-
-
-def _victims(cluster: Cluster, jobs: Sequence[Job], pods: Sequence[Pod]) -> list[str]:
-    own = {job.root for job in jobs} | {pod.entity_key for pod in pods}
-    return sorted(victim for victim, by in cluster.engine.evicted.items() if by in own)
+    return Answer(name, "running", bound, len(pods), summary=f"{head}: it is on {listed(nodes)}.")

@@ -7,9 +7,12 @@ from typing import Any
 from attrs import asdict
 
 from gangsched.why.wording import BINARY_UNITS, in_bytes
+from gangsched_framework.claims.volumes import PersistentVolumeClaim
 from gangsched_framework.objects import ClusterObject, Node, Pod, PriorityClass, Queue, Taint
 from gangsched_framework.pod_spec import Toleration
 from gangsched_framework.resources import CPU, PODS, REQUESTED, Resources
+
+NEW_CLAIM_SIZE = "1Gi"
 
 
 def amounts_of(resources: Resources) -> dict[str, int]:
@@ -44,6 +47,8 @@ def manifest_of(obj: ClusterObject) -> dict[str, Any]:
     if isinstance(obj, PriorityClass):
         head = {"apiVersion": "scheduling.k8s.io/v1", "kind": "PriorityClass"}
         return {**head, "metadata": {"name": obj.name}, "value": obj.value}
+    if isinstance(obj, PersistentVolumeClaim):
+        return claim_manifest(obj.namespace, obj.name, obj.request.storage_class or "")
     if isinstance(obj, Pod):
         return {**reference(obj), "podGroup": obj.group_name}
     assert isinstance(obj, Node)
@@ -54,3 +59,10 @@ def manifest_of(obj: ClusterObject) -> dict[str, Any]:
         "spec": {"taints": [fields_of(taint) for taint in obj.taints]} if obj.taints else {},
         "status": {"allocatable": {name: quantity(name, value) for name, value in amounts_of(obj.allocatable).items()}},
     }
+
+
+def claim_manifest(namespace: str, name: str, storage_class: str) -> dict[str, Any]:
+    """A claim that a pod names and nobody has created. Nothing in the input tells its size."""
+    spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": NEW_CLAIM_SIZE}}}
+    head = {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"namespace": namespace, "name": name}}
+    return {**head, "spec": {**spec, "storageClassName": storage_class}}

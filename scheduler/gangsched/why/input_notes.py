@@ -9,6 +9,7 @@ from gangsched.config.user_plugins import unused_by_sessions
 from gangsched.engine.inspection import Inspector
 from gangsched.manifests import Loaded
 from gangsched.manifests.facts import has_server_uid
+from gangsched.manifests.observations import OBSERVED_KINDS
 from gangsched.why.model import Simulator
 from gangsched_framework.framework import Framework
 from gangsched_framework.objects import DEFAULT_QUEUE, QUEUE_NAME, ClusterObject, Node, Pod, PodGroup, Queue
@@ -29,7 +30,8 @@ def dump_summary(loaded: Loaded) -> str:
     nodes = sum(isinstance(obj, Node) for obj in loaded.objects)
     finished = sum(pod.terminal for pod in pods)
     pending = sum(not pod.node_name and not pod.terminal for pod in pods)
-    skipped = ", ".join(f"{kind} ({count:,})" for kind, count in sorted(loaded.skipped.items()))
+    unread = sorted(item for item in loaded.skipped.items() if item[0] not in OBSERVED_KINDS)
+    skipped = ", ".join(f"{kind} ({count:,})" for kind, count in unread)
     text = f"read nodes: {nodes:,}, pods: {len(pods):,} ({pending:,} pending, {finished:,} finished)"
     if made := sum(pod.workload is not None and not has_server_uid(pod) for pod in pods):
         text += f", {made:,} of them expanded from templates"

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+import shlex
 from collections.abc import Callable, Container, Mapping, Sequence
 from typing import Any, Literal, Protocol, Self
 
@@ -14,10 +16,13 @@ from gangsched.engine.scheduler import Scheduler
 from gangsched.host.api_server import ApiServer
 from gangsched.host.lifecycle import Lifecycle
 from gangsched.manifests import Decoder
+from gangsched.manifests.facts import SUSPENDED, Facts, key_of_manifest
+from gangsched.manifests.uncreated import is_suspended
 from gangsched.why.documents import manifest_of, reference
 from gangsched.why.wording import fitted, listed, not_modelled_text
 from gangsched_framework.accounting.shares import SharesView
 from gangsched_framework.durations import SECOND
+from gangsched_framework.errors import on_one_line
 from gangsched_framework.objects import ClusterObject, EntityKey, Pod, PriorityClass
 from gangsched_framework.registry import Registry
 
@@ -34,10 +39,15 @@ Cause = Literal[
     "invalid",
     "quota",
     "eviction-loop",
+    "not-started",
     "unknown",
 ]
 MAX_LINES = 22
 """With the command and the next prompt, one screen of 24 lines."""
+Command = tuple[str, ...]
+"""A program and its arguments. One that ends with ``FROM_PIPE`` reads the output of the command before it."""
+FROM_PIPE = ("-f", "-")
+_GROUP_NAME = re.compile(r"\b(composite)?podgroup/[\w.-]+/[\w.-]*\w")
 
 
 class Simulator(Protocol):
@@ -119,6 +129,9 @@ class Change:
             engine.reconfigure(edit.config)
         for workload in self.workloads:
             engine.api_server.record_edit(workload.manifest, self.put)
+            facts, key = Facts(engine.decoder.context.facts), key_of_manifest(workload.manifest)
+            if facts.holds.get(key) == SUSPENDED and not is_suspended(workload.manifest):
+                facts.note_hold(key, "")
         for obj in self.add:
             if isinstance(obj, PriorityClass):
                 engine.decoder.context.learn_priority_class(obj)
@@ -151,6 +164,8 @@ class Remedy:
 
     ``evicts`` names every pod that is evicted because of it, and ``displaces`` the jobs that start only without it.
     A remedy of the kind ``pair`` has two ``steps``. Its proof ``assumes`` what a dump left open.
+    ``fails`` names the workloads that its evictions end for good. ``who`` is the one who can make the change, and
+    ``commands`` make it in a cluster; new nodes and a scheduler's configuration have none.
     """
 
     kind: str
@@ -161,6 +176,19 @@ class Remedy:
     steps: tuple[Remedy, ...] = ()
     displaces: tuple[str, ...] = ()
     assumes: tuple[Assumption, ...] = ()
+    fails: tuple[str, ...] = ()
+    who: Literal["owner", "administrator"] = "owner"
+    commands: tuple[Command, ...] = ()
+
+    def shell_lines(self) -> list[str]:
+        """The commands for a POSIX shell."""
+        lines: list[str] = []
+        for command in self.commands:
+            if command[-2:] == FROM_PIPE:
+                lines[-1] += f" | {shlex.join(command)}"
+            else:
+                lines.append(shlex.join(command))
+        return lines
 
     def apply(self, engine: Simulator) -> None:
         """Make the assumptions true, and make the change. The job starts in the engine's next ``run``."""
@@ -171,7 +199,13 @@ class Remedy:
     def document(self) -> dict[str, Any]:
         """For JSON and YAML."""
         steps = {"steps": [step._head() for step in self.steps]} if self.steps else {}
-        more = {"displaces": list(self.displaces), "assumes": [each.text for each in self.assumes]}
+        more = {
+            "fails": list(self.fails),
+            "displaces": list(self.displaces),
+            "assumes": [each.text for each in self.assumes],
+            "who": self.who,
+            "commands": [list(command) for command in self.commands],
+        }
         return {**self._head(), **steps, "evicts": list(self.evicts), **more, "change": self.change.document()}
 
     def _head(self) -> dict[str, Any]:
@@ -194,11 +228,12 @@ class Forecast:
     waiting: int = 0
 
     def text(self) -> str:
-        """One line for people."""
+        """One line for people; '' if there is neither a start time nor another job in the queue."""
         queue = f"queue {self.queue}" if self.queue else "the queue"
-        place = f"It is number {self.position:,} of {self.waiting:,} in {queue}. " if self.position else ""
+        has_rivals = self.position and self.waiting > 1
+        place = f"It is number {self.position:,} of {self.waiting:,} in {queue}. " if has_rivals else ""
         if self.starts_in_seconds is None:
-            return f"{place}No start time: {self.reason}."
+            return place.rstrip()
         after = f", after the end of {listed(self.after)}" if self.after else ""
         return f"{place}If no new job arrives, it starts in {duration(round(self.starts_in_seconds * SECOND))}{after}."
 
@@ -222,7 +257,8 @@ class Answer:
     ``state`` is ``running``, ``partly running``, ``waiting``, ``evicted``, ``finished`` or ``unknown``. ``cause`` is
     None if nothing waits. ``reported`` quotes the cluster's conditions and events. ``not_modelled`` lists the rules
     that bear on the job and were not judged. ``trials`` counts the forks that the search for remedies ran; it is None
-    if there was no search.
+    if there was no search. The text leaves out the rules that are ``beside_the_point``, and calls each generated
+    group by its workload's name in ``titles``.
     """
 
     job: str
@@ -241,6 +277,12 @@ class Answer:
     reported: tuple[str, ...] = ()
     not_modelled: tuple[str, ...] = ()
     forecast: Forecast | None = None
+    beside_the_point: tuple[str, ...] = ()
+    titles: Mapping[str, str] = field(factory=dict, eq=False, repr=False)
+
+    def titled(self, text: str) -> str:
+        """The text with the names that the user gave, in place of those of generated groups."""
+        return _GROUP_NAME.sub(lambda name: self.titles.get(name[0], name[0]), text)
 
     @property
     def brief(self) -> str:
@@ -252,17 +294,25 @@ class Answer:
         lines = [f"{head}: {self.cause}" if self.cause else head]
         lines += [f"  {line}" for line in (self.summary, *self.details, self.preemption) if line]
         lines += [f"  The cluster says of {text}" for text in self.reported[:3]]
-        if self.forecast is not None and (self.forecast.position or self.forecast.starts_in_seconds is not None):
-            lines.append(f"  {self.forecast.text()}")
+        if self.forecast is not None and (outlook := self.forecast.text()):
+            lines.append(f"  {outlook}")
         shortened = len(lines)
-        if self.not_modelled:
-            lines.append(not_modelled_text(self.not_modelled))
-        if self.remedies:
-            lines.append("What would start it (each was tried on a copy of the cluster):")
-            lines += [f"  {number}. {remedy.text}" for number, remedy in enumerate(self.remedies, 1)]
-        elif self.trials:
+        if rules := [rule for rule in self.not_modelled if rule not in self.beside_the_point]:
+            lines.append(not_modelled_text(rules))
+        if self.trials and not self.remedies:
             lines.append(f"The search found no change, and no pair of changes, that starts it ({self.trials} tried).")
-        return "\n".join(fitted(lines, width, MAX_LINES, shortened))
+        remedies = self._remedy_lines(width)
+        diagnosis = fitted([*map(self.titled, lines)], width, max(MAX_LINES - len(remedies), 12), shortened)
+        return "\n".join((*diagnosis, *remedies))
+
+    def _remedy_lines(self, width: int) -> list[str]:
+        """A command is never wrapped or cut, so that it can be copied."""
+        lines = ["What would start it (each was tried on a copy of the cluster):"] if self.remedies else []
+        lines = fitted(lines, width)
+        for number, remedy in enumerate(self.remedies, 1):
+            lines += fitted([f"  {number}. [{remedy.who}] {self.titled(remedy.text)}"], width)
+            lines += [f"       {on_one_line(line)}" for line in remedy.shell_lines()]
+        return lines
 
     def __str__(self) -> str:
         return self.text()

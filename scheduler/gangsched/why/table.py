@@ -15,6 +15,7 @@ from gangsched.why.causes.kueue import held_by_kueue
 from gangsched.why.causes.shortage import Shortage
 from gangsched.why.causes.suspension import suspended
 from gangsched.why.model import Remedy
+from gangsched.why.remedies.create_pods import create_claims, resume, set_resources
 from gangsched.why.remedies.edit_config import change_config
 from gangsched.why.remedies.edit_hypernodes import widen_topology
 from gangsched.why.remedies.edit_job import (
@@ -71,10 +72,10 @@ _FOR_QUEUES = (open_queue, lower_min_resources, delete_stuck, raise_limit, raise
 
 TABLE: Mapping[str, Row] = {
     "kueue": Row(held_by_kueue),
-    "suspended": Row(suspended),
+    "suspended": Row(suspended, remedies=(resume,)),
     "quota": Row(not_created, remedies=(raise_quota, delete_quota_holders, wait_for, lower_minimum)),
     "no-scheduler": Row(no_scheduler, _WHERE, (set_scheduler, change_config)),
-    "invalid": Row(broken_group, remedies=(align_priority,)),
+    "invalid": Row(broken_group, remedies=(align_priority, set_resources)),
     "quorum": Row(below_quorum, remedies=(create_in_parallel, add_members, lower_minimum)),
     "gated": Row(gated, remedies=(remove_gates,)),
     "topology": Row(
@@ -85,7 +86,7 @@ TABLE: Mapping[str, Row] = {
     "eviction-loop": Row(in_eviction_loop, remedies=_FOR_RESOURCES),
     "pod-too-large": Row(
         details=(details.tree, details.session, details.requests, details.queue_limit),
-        remedies=(add_nodes, lower_minimum),
+        remedies=(add_nodes, relax_node_rules, lower_minimum),
     ),
     "queue": Row(
         details=(*_WHERE, details.shares, details.session),
@@ -95,7 +96,7 @@ TABLE: Mapping[str, Row] = {
     "fragmentation": Row(details=(*_WHERE, *_OF_ROOM), remedies=_FOR_RESOURCES),
     "constraint": Row(
         details=(*_WHERE, details.session, details.behind_rules, details.queue_limit),
-        remedies=(uncordon, relax_node_rules, relax_pod_rules, allow_node_group, *_FOR_RESOURCES),
+        remedies=(create_claims, uncordon, relax_node_rules, relax_pod_rules, allow_node_group, *_FOR_RESOURCES),
     ),
 }
 """``find`` is called in this order. A key is a cause, or the ``row`` of a finding that has remedies of its own."""

@@ -44,6 +44,14 @@ def amount(resource: str, stored: float) -> str:
     return f"{text} {resource}"
 
 
+def at_least(resource: str, stored: int) -> str:
+    """As ``amount``, but rounded up: a size in a remedy must be enough as it is printed."""
+    units = BINARY_UNITS if in_bytes(resource) else ()
+    size = next((size for _, size in units if stored >= size), per_unit(resource))
+    thousandths = -(-stored * 1000 // size)
+    return amount(resource, thousandths * size / 1000)
+
+
 def quota_amount(name: str, nano_units: int) -> tuple[str, int]:
     """The resource behind a ResourceQuota's ``name``, and the amount as ``Resources`` stores it."""
     resource = name.removeprefix("requests.").removeprefix("limits.")

@@ -39,8 +39,10 @@ def test_the_python_example_runs():
 
 @pytest.mark.parametrize("cause", get_args(Cause))
 def test_each_cause_has_an_example(cause):
-    (job,) = gangsched_json("why", "-f", "cluster.yaml", f"{cause}.yaml")["jobs"]
-    assert (job["job"], job["cause"]) == (TRAIN, cause)
+    config = ["-c", f"{cause}.conf"] if Path(f"{cause}.conf").exists() else []
+    jobs = gangsched_json("why", *config, "-f", "cluster.yaml", f"{cause}.yaml")["jobs"]
+    waiting = ["podgroup/default/sweep", TRAIN] if cause == "eviction-loop" else [TRAIN]  # a loop takes two
+    assert [(job["job"], job["cause"]) for job in jobs] == [(name, cause) for name in waiting]
     assert f"| `{cause}` |" in PAGE
 
 

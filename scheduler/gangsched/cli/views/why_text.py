@@ -13,7 +13,7 @@ def waiting_text(answers: Sequence[Answer], width: int, namespace: str | None = 
     """One line for each job."""
     if not answers:
         return f"No job waits in namespace {namespace}." if namespace else "No job waits."
-    rows = [(answer.job, f"{answer.bound}/{answer.pods}", answer.brief) for answer in answers]
+    rows = [(answer.titled(answer.job), f"{answer.bound}/{answer.pods}", answer.brief) for answer in answers]
     return fitted_columns([("JOB", "BOUND", "CAUSE"), *rows], width, wrap=False)
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from gangsched.why.evidence.schedulers import sign_of_scheduler
 from gangsched.why.state.cluster import Cluster, Finding, was_refused
 from gangsched.why.state.jobs import Goal, is_ungated
 from gangsched.why.state.nodes import requests_of
@@ -37,6 +38,8 @@ def _no_profile(cluster: Cluster, goal: Goal) -> Finding | None:
     summary = f"no scheduler is named {pods[0].scheduler_name}, the schedulerName of {counted(len(pods), 'pod')}."
     if cluster.facts.is_observed(pods[0]):
         summary = f"its scheduler, {pods[0].scheduler_name}, does not exist in the cluster or is not modelled."
+    if sign := sign_of_scheduler(cluster, pods[0]):
+        summary = f"its scheduler, {pods[0].scheduler_name}, is not modelled; {sign}."
     if pods[0].scheduler_name in cluster.real_schedulers:
         summary = f"its scheduler, {pods[0].scheduler_name}, serves other pods of the cluster, and is not modelled."
     if was_refused(pods[0]):

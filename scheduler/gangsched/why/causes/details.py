@@ -10,7 +10,7 @@ from gangsched.why.causes.requests import request_hints
 from gangsched.why.causes.shortage import Shortage
 from gangsched.why.state.nodes import requests_of, total_of
 from gangsched.why.state.queues import borrowers, budget_holders, own_limit, unread_deserved
-from gangsched.why.wording import amount, counted, listed, number
+from gangsched.why.wording import amount, counted, listed
 
 
 def tree(shortage: Shortage) -> Iterator[str]:
@@ -55,27 +55,13 @@ def requests(shortage: Shortage) -> Iterator[str]:
 def behind_rules(shortage: Shortage) -> Iterator[str]:
     attempt = shortage.attempt
     yield from rule_hints(shortage.cluster, attempt.pod or shortage.pod, (*attempt.reasons, attempt.refusal))
-    yield _allowed_room(shortage)
+    yield shortage.allowed_room()
 
 
 def queue_limit(shortage: Shortage) -> Iterator[str]:
     """For a job whose main cause is not its queue."""
     if limit := own_limit(shortage.cluster, shortage.needed, shortage.attempt):
         yield f"Also, {limit}."
-
-
-def _allowed_room(shortage: Shortage) -> str:
-    """A rule may be meant as it is. Then the job waits for room on the nodes that it allows."""
-    nodes, allowed = shortage.nodes, shortage.nodes.allowed(shortage.pod)
-    if not shortage.exclusions() or shortage.filtered or not nodes.slots(shortage.pod, empty=True)[allowed].any():
-        return ""
-    requests = requests_of(shortage.pod.spec)
-    name = min(requests, key=lambda name: (nodes.free(name)[allowed] // requests[name]).sum())
-    free, whole = (
-        number(name, nodes.free(name)[allowed].sum()),
-        amount(name, nodes.allocatable(name)[allowed].sum()),
-    )
-    return f"It may use {counted(int(allowed.sum()), 'node')}, with {free} of {whole} free."
 
 
 def _terminating(shortage: Shortage) -> str:

@@ -13,6 +13,7 @@ from gangsched.manifests.kinds import WORKLOAD_KINDS
 from gangsched.manifests.server import final_status, wants_pods
 from gangsched.manifests.uncreated import is_suspended
 from gangsched.why.causes import kueue
+from gangsched.why.causes.not_started import is_unhandled
 from gangsched.why.causes.suspension import SUSPENDED_TEXT
 from gangsched.why.model import Answer, Forecast
 from gangsched.why.state.cluster import Cluster
@@ -78,7 +79,11 @@ def _answer(given: Cluster, key: str, *, alone: bool) -> Answer | None:
         return of_kueue
     if skipped is not None:
         summary = "its pods are not in the input, so the model cannot judge it."
-        said = tuple(f"{name.kind}/{name.name}: {each}" for each in given.facts.reports(key))
+        texts = dict.fromkeys((*given.facts.reports(key), *given.facts.warnings(key), *given.facts.signs(key)))
+        said = tuple(f"{name.kind}/{name.name}: {each}" for each in texts)
+        if is_unhandled(given, manifest):
+            summary = "no controller has handled it: it has no status and no pods. Check that its controller runs."
+            return evolve(answer, cause="not-started", summary=summary, observed=True, reported=said)
         return evolve(
             answer, state="unknown", cause="unknown", summary=summary, not_modelled=(skipped.reason,), reported=said
         )

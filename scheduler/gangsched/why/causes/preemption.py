@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Collection, Iterator
 
 from gangsched.engine.volcano.actions.eviction import NO_VICTIMS
+from gangsched.why.evidence.victims import victims_of
 from gangsched.why.state.cluster import Cluster, Finding
 from gangsched.why.state.jobs import Goal
 from gangsched.why.wording import counted, listed
@@ -18,6 +19,8 @@ def why_no_preemption(cluster: Cluster, goal: Goal, finding: Finding) -> str:
     """Empty for a job that is not tried at all."""
     if not finding.needed or finding.cause in ("quota", "no-scheduler"):
         return ""
+    if cluster.engine.evicted and victims_of(cluster, [goal.job], goal.job.pods):
+        return ""  # it has preempted, and the answer names its victims
     if finding.cause == "pod-too-large":
         return "Preemption cannot help: the pod fits no empty node."
     if cluster.jobs.in_sessions(goal.pending[0]):
@@ -65,8 +68,10 @@ def _in_session(cluster: Cluster, diagnosis: Diagnosis, pod: Pod) -> str:
             reason = str(refusal)
         elif vetoes:
             reason = listed(f"plugin {plugin} protects {counted(count, 'pod')}" for plugin, count in vetoes.items())
+        elif refusal is not None:
+            reason = str(refusal)
         else:
-            reason = str(refusal or "it serves only jobs below their minimum")
+            continue  # the session has recorded no reason
         if refusal and refusal.reason == NO_VICTIMS.reason:
             reason = "; ".join((reason, *_out_of_reach(cluster, pod, action, vetoes)))
         sentences.append(f"No {action}: {reason}.")

@@ -20,6 +20,7 @@ from gangsched.why.state.queues import (
     own_limit,
 )
 from gangsched.why.state.reasons import RULES, is_counted
+from gangsched.why.state.taints import is_reserved
 from gangsched.why.wording import amount, counted, listed, number, per_unit
 from gangsched_framework.claims.of_pod import named_resource_claims, volume_claims
 from gangsched_framework.objects import Group, Pod
@@ -165,7 +166,19 @@ class Shortage:
         return "fragmentation", f"{self._fit()} {amount(name, free)} are free, but {but}."
 
     def _excluded(self) -> Verdict | None:
-        return ("constraint", f"{self._fit()} {self.exclusions_text()}".strip()) if self.left else None
+        if not self.left:
+            return None
+        if self.filtered and self._fitting() < len(self.needed) - len(self.left):  # such a rule refuses the free room
+            return "constraint", f"{self._fit()} {self.filtered_text()}"
+        if (room := self.allowed_room()) and self._only_reserved_nodes_have_room():
+            return "capacity", f"{self._fit()} {room}"
+        return "constraint", f"{self._fit()} {self.exclusions_text()}".strip()
+
+    def _only_reserved_nodes_have_room(self) -> bool:
+        """Whether the free nodes that refuse the pod are those that no job should use, such as the control plane."""
+        slots = self.nodes.slots(self.pod)
+        rules = [rule for rule, mask in self.nodes.exclusions(self.pod).items() if slots[mask].any()]
+        return bool(rules) and all(any(is_reserved(taint, self.pod) for taint in rule.taints) for rule in rules)
 
     def _topology(self) -> Verdict | None:
         """The outermost group around the failure whose pods no single domain holds."""
@@ -226,13 +239,33 @@ class Shortage:
             return f"{needs} of {amount(name, sizes[0])}"
         return f"{needs} with {amount(name, sum(sizes))} in all"
 
+    def _fitting(self) -> int:
+        """Packing knows no rules on other pods, ports or volumes. If those refuse, the scheduler's count holds."""
+        packed = len(self.needed) - len(self.left)
+        return min(packed, self.attempt.placed + sum(self.attempt.rolled_back.values())) if self.filtered else packed
+
+    def allowed_room(self) -> str:
+        """A rule may be meant as it is. Then the job waits for room on the nodes that it allows."""
+        nodes, allowed = self.nodes, self.nodes.allowed(self.pod)
+        if not self.exclusions() or self.filtered or not nodes.slots(self.pod, empty=True)[allowed].any():
+            return ""
+        requests = requests_of(self.pod.spec)
+        name = min(requests, key=lambda name: (nodes.free(name)[allowed] // requests[name]).sum())
+        free, whole = (
+            number(name, nodes.free(name)[allowed].sum()),
+            amount(name, nodes.allocatable(name)[allowed].sum()),
+        )
+        return f"It may use {counted(int(allowed.sum()), 'node')}, with {free} of {whole} free."
+
     def _fit(self) -> str:
-        count = len(self.needed) - len(self.left)
+        count = self._fitting()
         return f"{self._needs()}; {count:,} {'fits' if count == 1 else 'fit'}."
 
     def exclusions(self) -> dict[Exclusion, int]:
         """The rules that keep the pod off nodes that are large enough; the one that costs most free slots first."""
         large, slots = self.nodes.slots(self.pod, empty=True) > 0, self.nodes.slots(self.pod)
+        if not large.any():  # the rules would also keep it off larger nodes of these kinds
+            large = self.nodes.everywhere
         rules = sorted(self.nodes.exclusions(self.pod).items(), key=lambda item: -slots[item[1]].sum())
         return {rule: count for rule, mask in rules if (count := int((mask & large).sum()))}
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Iterator, Sequence
 
 from gangsched.config.scheduler_plugins import COSCHEDULING, left_out_text
@@ -15,13 +16,18 @@ from gangsched.manifests.uncreated import reports_pods
 from gangsched.manifests.unsupported import consequence
 from gangsched.why.evidence.start_order import late_roles
 from gangsched.why.input_notes import unheeded_groups, unheeded_queues
-from gangsched.why.model import Simulator
+from gangsched.why.model import Answer, Simulator
 from gangsched.why.wording import listed
 from gangsched_framework.hypernodes import TOPOLOGY_MODE, TOPOLOGY_TIER
 from gangsched_framework.objects import DEFAULT_QUEUE, DEFAULT_SCHEDULER, QUEUE_NAME, Group, Pod
 
 _DEVICES = ("DeviceClass", "DeviceTaintRule", "ResourceClaim", "ResourceClaimTemplate", "ResourceSlice")
 _VOLUMES = ("CSIDriver", "CSINode", "CSIStorageCapacity", "PersistentVolume", "PersistentVolumeClaim", "StorageClass")
+_VOLUME_RESOURCES = "pvc,pv,storageclasses"
+_DEFAULT_CONF = "the cluster's own volcano-scheduler.conf: the default is assumed; give yours with -c"
+_BEFORE_NODES = ("gated", "quota", "no-scheduler", "not-started")
+"""The causes that hold whatever the nodes have free."""
+_OF_SCHEDULER = re.compile(r"^the scheduler \S+ is not modelled$|has no fair sharing")
 _FOR_ALL = ("Kustomization", "Table")
 _OF_HAMI = ("nvidia.com/gpumem", "nvidia.com/gpucores")
 GPU_SHARES = (*_OF_HAMI, "volcano.sh/vgpu-memory", "volcano.sh/vgpu-cores")
@@ -85,6 +91,19 @@ class Caveats:
             found = [text.removesuffix(", so its jobs are read as admitted") for text in found]
         return tuple(dict.fromkeys(found))
 
+    def beside_the_point(self, answer: Answer) -> tuple[str, ...]:
+        """The rules of the answer that cannot change it, or that it states already."""
+        needs_no_room = answer.cause in _BEFORE_NODES and not answer.remedies
+        about_room = (*self.missing_pods, _DEFAULT_CONF, _not_dumped(_VOLUME_RESOURCES)) if needs_no_room else ()
+        # Skipped pods could only take more room from a job that lacks it already.
+        only_worse = self.missing_pods if answer.cause == "pod-too-large" else ()
+        names_scheduler = "schedulerName" in " ".join(answer.details) or answer.cause == "no-scheduler"
+        return tuple(
+            rule
+            for rule in answer.not_modelled
+            if rule in (*about_room, *only_worse) or (names_scheduler and _OF_SCHEDULER.search(rule))
+        )
+
     def of_volumes(self, pods: Sequence[Pod]) -> list[str]:
         """The caveat for pending pods of a dump that holds no claim. A live snapshot would hold them."""
         kinds = self._engine.decoder.context.claim_kinds
@@ -93,7 +112,7 @@ class Caveats:
         if self._facts.is_snapshot or were_listed:
             return []
         mounting = (pod for pod in pods if not pod.node_name and (pod.spec.claims or pod.spec.claim_templates))
-        return [_not_dumped("pvc,pv,storageclasses")] if any(map(self._facts.is_observed, mounting)) else []
+        return [_not_dumped(_VOLUME_RESOURCES)] if any(map(self._facts.is_observed, mounting)) else []
 
     def _of_objects(self, objects: Sequence[Pod | Group], samples: Sequence[Pod]) -> Iterator[str]:
         """What the reader has warned about: in these objects, their workloads and queues, and the kinds they use."""
@@ -184,7 +203,7 @@ class Caveats:
         if config is None or not pods:
             return
         if config.source == "default" and any(map(self._facts.is_observed, pods)):
-            yield "the cluster's own volcano-scheduler.conf: the default is assumed; give yours with -c"
+            yield _DEFAULT_CONF
         marks = [*marks, *(name for pod in pods for name in pod.incoming.requested.scalars)]
         for part in config.not_modelled:
             if part not in _ASKED_FOR_BY or any(mark.startswith(_ASKED_FOR_BY[part]) for mark in marks):

@@ -6,9 +6,9 @@ from collections.abc import Sequence
 
 from attrs import evolve
 
-from gangsched.engine.kube.placement_algorithm import GROUP_UNSCHEDULABLE
-from gangsched.manifests.facts import ORDERED, dig, has_server_uid, key_of, keys_of, text_at, workload_key
-from gangsched.why.evidence.kueue import Queued
+from gangsched.manifests.facts import ORDERED, dig, has_server_uid, key_of, text_at, workload_key
+from gangsched.why.evidence.reports import reports
+from gangsched.why.evidence.victims import failure_lines
 from gangsched.why.model import Cause
 from gangsched.why.remedies.proof import S
 from gangsched.why.state.cluster import Cluster, Finding, was_refused
@@ -19,7 +19,6 @@ from gangsched_framework.objects import DEFAULT_QUEUE, Group, Pod
 from gangsched_framework.quantity import UNIT, parse_quantity
 from gangsched_framework.resources import CPU
 
-MAX_REPORTS = 3
 _LOST = ("node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable")
 
 
@@ -59,50 +58,6 @@ def left_out(given: Cluster, goal: Goal) -> Finding | None:
     if admitted and not view.queues and (queue := given.queue_of(pod)) != DEFAULT_QUEUE:
         return Finding("unknown", f"its queue {queue} is not in the input, so the model cannot judge it.")
     return None
-
-
-def reports(given: Cluster, goal: Goal) -> tuple[str, ...]:
-    """The cluster's own conditions and events about the job. Each message is given once."""
-    found: dict[str, str] = {}
-    # Volcano gives the pods that did fit the reason Schedulable; the others say what went wrong.
-    pods = sorted(
-        goal.pending, key=lambda pod: (c := pod.condition("PodScheduled")) is None or c.reason == "Schedulable"
-    )
-    objects: list[Pod | Group] = [*pods[:1], *goal.job.groups, *goal.job.pods[:1], *pods[1:]]
-    seen: set[str] = set()
-    for obj in objects:
-        keys = keys_of(obj)
-        for key in [key for key in keys if key not in seen]:
-            seen.add(key)
-            if key != keys[0]:
-                texts = given.facts.reports(key, text_at(given.facts.manifest(key), "metadata", "uid"))
-            else:
-                texts = [] if isinstance(obj, Pod) and obj.node_name else _own_reports(given, obj)
-            for text in texts:
-                name = f"{key.partition('/')[0].lower()}/{key.rpartition('/')[2]}"
-                found.setdefault(text.partition(": ")[2].replace(obj.key, ""), f"{name}: {text}")
-        if len(found) >= MAX_REPORTS:
-            break
-    # A group's message often repeats that of its pod.
-    whole = [text for message, text in found.items() if not any(message in other for other in found.keys() - {message})]
-    return (*Queued.of(given, goal.job).conditions(), *whole[:MAX_REPORTS])
-
-
-def _own_reports(given: Cluster, obj: Pod | Group) -> list[str]:
-    conditions = obj.status.conditions if isinstance(obj, Pod) else obj.conditions
-    if given.core.has_run:  # the model may have overwritten them
-        conditions = ()
-    refusals = (each for each in conditions if each.type.endswith("Scheduled") and each.status == "False")
-    texts = [
-        f"{each.reason or each.type}: {each.message}"
-        for each in refusals
-        if each.message and each.reason != "Schedulable"
-    ]
-    key = keys_of(obj)[0]
-    # kube-scheduler puts these words before the message of a pod's group, which may begin with them too.
-    twice = f"{GROUP_UNSCHEDULABLE}, {GROUP_UNSCHEDULABLE}"
-    texts = [text.replace(twice, GROUP_UNSCHEDULABLE) for text in texts or given.facts.reports(key, obj.uid)]
-    return [*texts, *filter(None, [given.facts.scaling(key, obj.uid)])]
 
 
 def never_created(given: Cluster, job: Job, pending: Sequence[Pod]) -> bool:
@@ -179,13 +134,14 @@ def notes(given: Cluster, after_run: Cluster, pods: Sequence[Pod], cause: Cause 
         lines.append(f"{text}; the model expands the job's template.")
     bound = [pod for pod in pods if pod.node_name and pod.key not in given.engine.bindings]
     if starting := [pod.name for pod in bound if is_starting(pod)]:
-        lines.append(f"Bound, but not started by the kubelet: {listed(starting)}. See kubectl describe pod.")
+        lines.append(f"Bound, but not started by the kubelet: {listed(starting)}.")
     nodes = filter(None, map(given.view.nodes.get, dict.fromkeys(pod.node_name for pod in bound)))
     if lost := [node.name for node in nodes if any(taint.key in _LOST for taint in node.taints)]:
         lines.append(f"Its pods on {listed(lost)} may not run: the node is not ready or unreachable.")
     if victims := [pod for pod in bound if pod.key in after_run.engine.evicted]:
         by = after_run.engine.evicted[victims[0].key]
         lines.append(f"The model would evict {counted(len(victims), 'pod')} of it for {by}.")
+        lines += failure_lines(after_run, victims)
     if leaving := [pod for pod in bound if pod.deleting]:
         stuck = any(map(given.is_stuck_terminating, leaving))
         late = " The grace period has passed; check the finalizers and the node." if stuck else ""

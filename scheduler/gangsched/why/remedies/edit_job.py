@@ -15,6 +15,7 @@ from gangsched.manifests.facts import ORDERED, has_server_uid, workload_key
 from gangsched.manifests.groups import COSCHEDULING_API, VOLCANO_API
 from gangsched.manifests.marks import missing_for
 from gangsched.why.documents import fields_of, quantity
+from gangsched.why.evidence.schedulers import sign_of_scheduler
 from gangsched.why.model import Change, Remedy, WorkloadEdit
 from gangsched.why.remedies.edits import json_patch, written_min_resources
 from gangsched.why.remedies.proof import Prover
@@ -167,6 +168,8 @@ def remove_gates(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator
 def set_scheduler(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
     """Not away from a scheduler that is known to run, and only to one that reads the job's kind of PodGroup."""
     if not finding.left or finding.needed or finding.left[0].scheduler_name in prover.given.real_schedulers:
+        return
+    if sign_of_scheduler(prover.given, finding.left[0]):
         return
     group, profiles = cluster.root_of(finding.left[0]), cluster.view.profiles
     readers = {

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterator
+from collections.abc import Callable, Container, Iterator, Mapping
 from functools import partial
 from itertools import count, islice
 from math import ceil
@@ -18,7 +18,7 @@ from gangsched.why.state.cluster import Cluster, Finding
 from gangsched.why.state.daemons import daemons_for, on_nodes
 from gangsched.why.state.nodes import CORDON, Exclusion, requests_of, shapes_of, total_of
 from gangsched.why.state.taints import CONTROL_ROLES, as_worker, is_passing, runs_control_plane
-from gangsched.why.wording import amount, counted, listed, per_unit
+from gangsched.why.wording import at_least, counted, listed, per_unit
 from gangsched_framework.objects import Node, Pod
 from gangsched_framework.pod_requests import resources_from_amounts
 from gangsched_framework.quantity import UNIT
@@ -26,6 +26,8 @@ from gangsched_framework.resources import PODS
 
 HOSTNAME = "kubernetes.io/hostname"
 MAX_NEW_NODES = 10_000
+_Labels = Callable[[int], Mapping[str, str]]
+"""The labels in which the new node of a number differs from its model."""
 
 
 def uncordoned(node: Node) -> Node:
@@ -58,7 +60,7 @@ def add_nodes(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Re
             needs = {name: n + taken[name] for name, n in requests_of(pod.spec).items()}
             larger |= {name: n for name, n in needs.items() if n > (have | larger).get(name, 0)}
         have |= larger
-        shown = listed(amount(name, value) for name, value in (larger or have).items() if name != PODS)
+        shown = listed(at_least(name, value) for name, value in (larger or have).items() if name != PODS)
         like = f"like {model.name} but with {shown}" if larger else f"like {model.name} ({shown})"
         if (model.labels, model.taints) != (node.labels, node.taints):
             like += " as a worker"
@@ -71,26 +73,51 @@ def add_nodes(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Re
             len(pods) / min((have[r] - taken[r]) // n for r, n in requests_of(pods[0].spec).items()) for pods in shapes
         )
         kind = "add-larger-nodes" if larger else "add-nodes"
-        yield prover.smallest(partial(_added, cluster, kind, model, like, daemons), ceil(guess), most)
-        if labels := _new_domain(cluster, finding, model):
-            like += f" in a new {listed(labels)} domain"
-            model = evolve(model, labels={**model.labels, **labels})
-            yield prover.smallest(partial(_added, cluster, kind, model, like, daemons), ceil(guess), most)
+        for where, labels_of in _placements(cluster, finding, model):
+            make = partial(_added, cluster, kind, model, like, daemons, where, labels_of)
+            yield prover.smallest(make, ceil(guess), most)
 
 
-def _new_domain(cluster: Cluster, finding: Finding, model: Node) -> dict[str, str]:
-    """Unused values for the labels of the pod's anti-affinity: more nodes in a rack that is taken do not help it."""
-    pod = finding.attempt.pod
-    terms = pod.spec.pod_anti_affinity.required if pod else ()
-    return {
-        label: next(value for n in count(1) if (value := f"new-{n}") not in cluster.nodes.domains(label))
-        for label in (term.topology_key for term in terms)
-        if label != HOSTNAME and label in model.labels
-    }
+def _placements(cluster: Cluster, finding: Finding, model: Node) -> Iterator[tuple[Callable[[int], str], _Labels]]:
+    """Where a number of new nodes may go, in words and in labels.
+
+    More nodes in one zone do not help pods that must be in different zones.
+    """
+    yield lambda _: "", lambda _: {}
+    if (pod := finding.attempt.pod) is None:
+        return
+    apart = [term.topology_key for term in pod.spec.pod_anti_affinity.required]
+    if apart := [label for label in dict.fromkeys(apart) if label != HOSTNAME and label in model.labels]:
+
+        def unused(at: int) -> dict[str, str]:
+            return {label: _unused_value(cluster.nodes.domains(label), at) for label in apart}
+
+        yield lambda number: f" in a new {listed(apart)} domain{' each' if number > 1 else ''}", unused
+    spread = (each for each in pod.spec.topology_spread_constraints if each.when_unsatisfiable == "DoNotSchedule")
+    label = next((each.topology_key for each in spread if each.topology_key != HOSTNAME), "")
+    if len(domains := cluster.nodes.domains(label)) > 1:
+        room = cluster.nodes.slots(pod) * cluster.nodes.allowed(pod)
+        fullest = sorted(domains, key=lambda name: room[domains[name]].sum())
+        yield lambda number: f" spread over {listed(fullest[:number])}", lambda at: {label: fullest[at % len(fullest)]}
 
 
-def _added(cluster: Cluster, kind: str, model: Node, like: str, daemons: list[Pod], number: int) -> Remedy:
-    nodes = copies_of(model, number, cluster.view.nodes)
+def _unused_value(taken: Container[str], at: int) -> str:
+    return next(islice((value for n in count(1) if (value := f"new-{n}") not in taken), at, None))
+
+
+def _added(
+    cluster: Cluster,
+    kind: str,
+    model: Node,
+    like: str,
+    daemons: list[Pod],
+    where: Callable[[int], str],
+    labels_of: _Labels,
+    number: int,
+) -> Remedy:
+    copies = copies_of(model, number, cluster.view.nodes)
+    nodes = tuple(evolve(node, labels={**node.labels, **labels_of(at)}) for at, node in enumerate(copies))
+    like += where(number)
     patch = joining(cluster.view.hypernodes, model, nodes)
     like += f" to HyperNode {listed(each.name for each, _ in patch)}" if patch else ""
     return Remedy(

@@ -16,7 +16,7 @@ from gangsched.why.remedies.proof import Prover
 from gangsched.why.state.cluster import Cluster, Finding
 from gangsched.why.state.nodes import total_of
 from gangsched.why.state.queues import borrowers, capability_of, exceeded, lineage, own_limit
-from gangsched.why.wording import amount, in_bytes, per_unit
+from gangsched.why.wording import amount, at_least, in_bytes, per_unit
 from gangsched_framework.objects import DEFAULT_QUEUE, Queue
 from gangsched_framework.policies import NODE_GROUP, NodeGroupAffinity
 from gangsched_framework.quantity import UNIT
@@ -80,7 +80,7 @@ def raise_limit(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[
             capability = {**(queue.capability or {}), **{r: n * UNIT // per_unit(r) for r, n in values.items()}}
             written = {name: quantity(name, value) for name, value in values.items()}
             patch.append((evolve(queue, capability=capability), {"spec": {"capability": written}}))
-            texts.append(f"of queue {queue.name} to {' and '.join(amount(r, n) for r, n in values.items())}")
+            texts.append(f"of queue {queue.name} to {' and '.join(at_least(r, n) for r, n in values.items())}")
         text = f"raise the capability {', and '.join(texts)}"
         return Remedy("raise-queue-limit", text, Change(patch=tuple(patch)), present + more)
 
@@ -126,7 +126,7 @@ def _stored(amounts: Mapping[str, int] | None) -> Counter[str]:
 
 
 def _amounts_text(values: dict[str, int]) -> str:
-    return " and ".join(amount(name, value) for name, value in values.items())
+    return " and ".join(at_least(name, value) for name, value in values.items())
 
 
 def raise_deserved(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:

@@ -14,6 +14,8 @@ from gangsched_framework.task_minimums import task_of
 Manifest = dict[str, Any]
 _VOLCANO, _KUBEFLOW, _SPARK = "batch.volcano.sh/", "kubeflow.org/", "sparkoperator.k8s.io/"
 _REPLICATED_JOB, _MANAGER = "jobset.sigs.k8s.io/replicatedjob-name", "gangsched.dev/tolerations"
+CONTAINER_RESOURCES = "containerResources"
+"""In a patch of a pod: container name -> a merge patch of its resources. A list of containers would replace all."""
 _KUBEFLOW_POLICY = ("spec", "runPolicy", "schedulingPolicy")
 
 
@@ -22,6 +24,7 @@ def edit_templates(manifest: Manifest, patch: Mapping[str, Any], pod: Pod) -> No
     # Admission sets the priority from the class, and a template keeps its own tolerations.
     patch = {**patch, "priority": None} if patch.get("priorityClassName") else dict(patch)
     added = patch.pop("tolerations", [])[len(set(pod.spec.tolerations)) :]
+    resources = patch.pop(CONTAINER_RESOURCES, {})
     places = [(template, "spec") for template in templates_in(manifest["spec"])]
     if manifest["apiVersion"].startswith(_SPARK):  # its roles hold the fields of a pod's spec themselves
         places += [(manifest["spec"], role) for role in ("driver", "executor") if manifest["spec"].get(role)]
@@ -31,6 +34,9 @@ def edit_templates(manifest: Manifest, patch: Mapping[str, Any], pod: Pod) -> No
             )
     for holder, field in places:
         spec = holder[field] = apply_merge_patch(holder[field], _effective(patch, holder[field]))
+        for container in (*(spec.get("containers") or ()), *(spec.get("initContainers") or ())):
+            if more := resources.get(container.get("name")):
+                container["resources"] = apply_merge_patch(container.get("resources") or {}, more)
         if new := [each for each in added if each not in (spec.get("tolerations") or ())]:
             spec["tolerations"] = [*(spec.get("tolerations") or ()), *new]
     if manifest["apiVersion"].startswith(_VOLCANO) and "schedulerName" in patch:

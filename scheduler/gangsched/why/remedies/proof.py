@@ -49,6 +49,7 @@ class Prover:
         self.small = len(given.view.nodes) + len(given.pods) <= SMALL_CLUSTER
         self._start = after_run if self.alone and not self.small else self.engine
         self._evicted_anyway = after_run.evicted
+        self._failed_anyway = after_run.lifecycle.victims.failed
         self._loop_anyway = after_run.lifecycle.loops.current
         self._bound_anyway = [given.pods[key] for key in after_run.bindings if key not in self.engine.bindings]
         self.failed: dict[str, Remedy] = {}
@@ -86,7 +87,8 @@ class Prover:
         victims = self._victims(fork)
         evicted = filter(None, map(self.given.pods.get, victims))
         harms_cluster = any(belongs_to_node(pod) or pod.namespace == "kube-system" for pod in evicted)
-        remedy = evolve(remedy, evicts=victims, displaces=self._displaced(fork))
+        fails = tuple(sorted(fork.lifecycle.victims.failed.keys() - self._failed_anyway.keys()))
+        remedy = evolve(remedy, evicts=victims, fails=fails, displaces=self._displaced(fork))
         return remedy, not harms_cluster and (not shrinks or self._every_role_runs(fork))
 
     def _starts_loop(self, fork: Simulator) -> bool:

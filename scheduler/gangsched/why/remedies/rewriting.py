@@ -18,6 +18,7 @@ from gangsched.manifests.server import is_from_server
 from gangsched.manifests.uncreated import expand_apart
 from gangsched.why.model import Change, WorkloadEdit
 from gangsched.why.remedies.edits import (
+    CONTAINER_RESOURCES,
     Manifest,
     add_replicas,
     edit_group,
@@ -69,7 +70,8 @@ def _rewritten(given: Cluster, change: Change, key: str, manifest: Manifest) -> 
         before = [obj for obj in before if not isinstance(obj, Pod)]
         after = [obj for obj in after if not isinstance(obj, Pod)]
 
-    patch_of_kind = {type(obj): patch for obj, patch in patches}
+    # Only the workload's edit can express a change of some containers.
+    patch_of_kind = {type(obj): patch for obj, patch in patches if CONTAINER_RESOURCES not in patch["spec"]}
     made = [(obj, patch_of_kind.get(type(obj), {})) for obj in _changed(_replaceable(given, key), before, after)]
     others = [(obj, patch) for obj, patch in change.patch if not _belongs_to(key, obj)]
     return evolve(change, patch=(*others, *made), workloads=(*change.workloads, workload_edit(manifest, edited)))

@@ -9,6 +9,7 @@ from attrs import evolve
 
 from gangsched.why.diagnosis import diagnose
 from gangsched.why.model import Remedy
+from gangsched.why.remedies.commands import commands_of, disruption, needs_administrator
 from gangsched.why.remedies.proof import Prover, settled
 from gangsched.why.state.cluster import Cluster, Finding
 from gangsched.why.table import row_of
@@ -16,13 +17,8 @@ from gangsched.why.wording import counted, listed
 from gangsched_framework.objects import EntityKey
 
 MAX_REMEDIES = 4
-_EDIT_PODS = (
-    *("add-toleration", "remove-selector", "remove-affinity", "remove-spread"),
-    *("raise-priority", "set-priority", "set-scheduler"),
-)
-_ROLLING = ("Deployment", "StatefulSet", "DaemonSet", "LeaderWorkerSet")
-_SECOND_ONLY = ("lower-minimum", "wait-for-jobs")
-"""Their size follows from the other change, so a pair does not begin with them."""
+_LAST_RESORTS = ("lower-minimum", "wait-for-jobs")
+"""In a pair, their size follows from the other change, so no pair begins with them."""
 
 
 def search_remedies(
@@ -34,7 +30,14 @@ def search_remedies(
     if all(remedy.kind == "lower-minimum" for remedy in remedies):  # few jobs can run at a smaller size
         pair, lines = _find_pair(finding, prover, part, [remedy.kind for remedy in remedies])
         remedies = [*pair, *remedies]
-    return [_with_costs(prover, remedy) for remedy in remedies], lines
+    remedies = [_for_user(prover, remedy) for remedy in remedies]
+    return sorted(remedies, key=_rank), lines
+
+
+def _rank(remedy: Remedy) -> tuple[bool, bool]:
+    """The owner's edits come before an administrator's. Last are those that do not start this job now, as it is."""
+    is_last_resort = remedy.kind in _LAST_RESORTS
+    return is_last_resort, remedy.who != "owner"
 
 
 def _search(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy]:
@@ -59,7 +62,7 @@ def _find_pair(
     work alone, so they end no pair.
     """
     next_causes = []
-    for first in [remedy for kind, remedy in prover.failed.items() if kind not in _SECOND_ONLY]:
+    for first in [remedy for kind, remedy in prover.failed.items() if kind not in _LAST_RESORTS]:
         changed = prover.engine.fork()
         first.apply(changed)
         cluster = Cluster(settled(changed))
@@ -81,24 +84,19 @@ def _find_pair(
     return (), next_causes[:1]
 
 
-def _with_costs(prover: Prover, remedy: Remedy) -> Remedy:
+def _for_user(prover: Prover, remedy: Remedy) -> Remedy:
+    """With its costs, its commands, and who can run them."""
     text = remedy.text
-    if _needs_new_job(prover, remedy):
-        text += " (delete the job and submit it again)"
+    in_cluster = any(map(prover.given.facts.is_observed, prover.goal.job.pods[:1]))
+    if in_cluster and (deletion := disruption(prover.given, remedy.change)):
+        text += f" ({deletion})"
     if remedy.evicts:
         text += f"; this evicts {counted(len(remedy.evicts), 'pod')}: {listed(remedy.evicts, 4)}"
         if any(map(prover.given.view.has_disruption_budget, filter(None, map(prover.given.pods.get, remedy.evicts)))):
             text += " (covered by a PodDisruptionBudget, which preemption may break)"
+    if remedy.fails:
+        text += f"; {listed(remedy.fails)} then fails for good, as it has no retry left"
     if remedy.displaces:
         text += f"; it takes the room of {listed(remedy.displaces)}"
-    return evolve(remedy, text=text)
-
-
-def _needs_new_job(prover: Prover, remedy: Remedy) -> bool:
-    """A cluster refuses these edits of a pod or a job. Only a service replaces its pods when its template changes."""
-    kinds = {step.kind for step in remedy.steps or (remedy,)}
-    pods = prover.goal.job.pods
-    if not pods or not prover.given.facts.is_observed(pods[0]):
-        return False
-    rolls = pods[0].workload is not None and pods[0].workload[0] in _ROLLING
-    return "create-in-parallel" in kinds or not (rolls or kinds.isdisjoint(_EDIT_PODS))
+    remedy = evolve(remedy, text=text, commands=commands_of(prover.given, remedy))
+    return evolve(remedy, who="administrator") if needs_administrator(remedy) else remedy

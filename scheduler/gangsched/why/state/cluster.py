@@ -103,6 +103,14 @@ class Cluster:
         manifest = self.engine.lifecycle.workloads.manifest(workload)
         return None if manifest is None else dict(manifest)
 
+    @cached_property
+    def titles(self) -> dict[str, str]:
+        """The name of each group that a workload has generated for all its pods -> the name of that workload."""
+        made = [job for job in self.jobs.by_name.values() if job.pods and job.groups and job.groups[0].workload]
+        names = {job.name: self.jobs.index.workload_name_of(job.pods[0]) for job in made}
+        counts = Counter(names.values())
+        return {group: workload for group, workload in names.items() if counts[workload] == 1}
+
     def pods_by_mark(self, key: str) -> dict[tuple[str, str], list[Pod]]:
         """The pods with this label or annotation, by their namespace and its value."""
         if key not in self._by_mark:

@@ -31,12 +31,15 @@ def is_passing(taint: Taint) -> bool:
     )
 
 
-def may_be_tolerated(taint: Taint, pod: Pod) -> bool:
-    """A taint of another platform keeps off the images that cannot run there, unless the pod selects that platform."""
+def is_reserved(taint: Taint, pod: Pod) -> bool:
+    """Whether the node is kept for the system, or has a platform that the pod does not select and may not run on."""
     if taint.value in _PLATFORMS and taint.value not in (pod.spec.node_selector or {}).values():
-        return False
-    reserved = taint.key.startswith(_RESERVED) or taint.value in ("master", "control-plane", "fargate")
-    return not (reserved or is_passing(taint))
+        return True
+    return taint.key.startswith(_RESERVED) or taint.value in ("master", "control-plane", "fargate")
+
+
+def may_be_tolerated(taint: Taint, pod: Pod) -> bool:
+    return not (is_reserved(taint, pod) or is_passing(taint))
 
 
 def as_worker(node: Node) -> Node:

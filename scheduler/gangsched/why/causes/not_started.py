@@ -1,0 +1,58 @@
+"""Jobs that no scheduler holds up: the kubelet does not start their pods, or no controller has handled them."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+
+from gangsched.manifests.facts import text_at
+from gangsched.manifests.fields import Raw
+from gangsched.manifests.server import is_from_server
+from gangsched.why.evidence.observed import is_starting
+from gangsched.why.evidence.reports import shows_fault
+from gangsched.why.state.cluster import Cluster, Finding
+from gangsched.why.state.jobs import Goal
+from gangsched.why.wording import counted, listed
+from gangsched_framework.durations import SECOND
+from gangsched_framework.errors import InputError
+from gangsched_framework.objects import Pod
+
+_PATIENCE = 300 * SECOND
+"""A large image takes minutes to pull, so a start counts as stuck only after this long, or with a fault."""
+
+
+def stuck_pods(given: Cluster, pods: Sequence[Pod]) -> list[Pod]:
+    """Those that a cluster has bound and that do not start."""
+    starting = (pod for pod in pods if pod.node_name and not pod.deleting and is_starting(pod))
+    return [pod for pod in starting if shows_fault(given, pod) or _is_long_ago(given, _bound_at(pod))]
+
+
+def _bound_at(pod: Pod) -> int:
+    scheduled = pod.condition("PodScheduled")
+    return (scheduled.last_transition_time if scheduled else 0) or pod.status.start_time or 0
+
+
+def _is_long_ago(given: Cluster, time: int) -> bool:
+    return bool(time) and given.dump_time is not None and time + _PATIENCE <= given.dump_time
+
+
+def not_started(cluster: Cluster, goal: Goal) -> Finding | None:
+    """Only for a job whose pods all have nodes. Otherwise the pods without one come first."""
+    stuck = [] if goal.pending else stuck_pods(cluster, goal.job.pods)
+    if not stuck:
+        return None
+    nodes = listed(sorted({pod.node_name for pod in stuck}))
+    summary = (
+        f"the scheduler has done its part, but the kubelet has not started {counted(len(stuck), 'pod')} on {nodes}."
+    )
+    return Finding("not-started", summary)
+
+
+def is_unhandled(given: Cluster, manifest: Raw) -> bool:
+    """Whether a workload without pods is old, and no controller has ever written its status."""
+    if not is_from_server(manifest) or manifest.get("status") or not given.engine.decoder.context.has_cluster_pods:
+        return False
+    with suppress(InputError):
+        created = given.engine.decoder.context.engine_time(text_at(manifest, "metadata", "creationTimestamp"))
+        return _is_long_ago(given, created)
+    return False

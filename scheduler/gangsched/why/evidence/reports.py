@@ -1,0 +1,89 @@
+"""What the cluster itself has written about a job, with the report that explains its wait first."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from gangsched.engine.kube.placement_algorithm import GROUP_UNSCHEDULABLE
+from gangsched.manifests.facts import key_of, keys_of, text_at
+from gangsched.why.evidence.kueue import Queued
+from gangsched.why.state.cluster import Cluster
+from gangsched.why.state.jobs import Goal
+from gangsched_framework.claims.of_pod import volume_claims
+from gangsched_framework.objects import Group, Pod
+
+MAX_REPORTS = 3
+_ROUTINE = ("ContainerCreating", "PodInitializing")
+"""The waiting reasons of every pod that is about to start."""
+_FOLLOW_FROM_WAITING = (*_ROUTINE, "ContainersNotInitialized", "ProgressDeadlineExceeded", "BackOff")
+
+
+def reports(given: Cluster, goal: Goal, starting: Sequence[Pod] = ()) -> tuple[str, ...]:
+    """About the pods that wait for a node, and the ``starting`` ones that have one. Each message is given once."""
+    # Volcano gives the pods that did fit the reason Schedulable; the others say what went wrong.
+    pods = sorted(
+        goal.pending, key=lambda pod: (c := pod.condition("PodScheduled")) is None or c.reason == "Schedulable"
+    )
+    objects: list[Pod | Group] = [*pods[:1], *starting, *goal.job.groups, *goal.job.pods[:1], *pods[1:]]
+    found: dict[str, tuple[str, str]] = {}
+    for key, text, obj in _gathered(given, objects, starting):
+        found.setdefault(text.partition(": ")[2].replace(obj.key, ""), (key, text))
+        if len(found) > 4 * MAX_REPORTS:  # the other pods of a large job say the same
+            break
+    # A group's message often repeats that of its pod.
+    whole = [each for message, each in found.items() if not any(message in other for other in found.keys() - {message})]
+    whole.sort(key=lambda each: _rank(each[1]))
+    quoted = [f"{key.partition('/')[0].lower()}/{key.rpartition('/')[2]}: {text}" for key, text in whole]
+    return (*Queued.of(given, goal.job).conditions(), *quoted[:MAX_REPORTS])
+
+
+def _rank(text: str) -> tuple[bool, bool]:
+    """A fault comes before what merely follows from waiting. Within a rank, the order of gathering holds."""
+    reason = text.partition(":")[0]
+    return reason in _FOLLOW_FROM_WAITING, reason in _ROUTINE
+
+
+def shows_fault(given: Cluster, pod: Pod) -> bool:
+    """Whether an event or a waiting reason of the pod is more than that of a normal start."""
+    key = keys_of(pod)[0]
+    return any(not _rank(text)[0] for text in (*given.facts.signs(key), *given.facts.warnings(key, pod.uid)))
+
+
+def _gathered(
+    given: Cluster, objects: Sequence[Pod | Group], starting: Sequence[Pod]
+) -> Iterator[tuple[str, str, Pod | Group]]:
+    """The reports on the objects, their owners and their claims, each with the key of what it is about."""
+    facts = given.facts
+    seen: set[str] = set()
+    for obj in objects:
+        own, *related = keys_of(obj)
+        is_bound = isinstance(obj, Pod) and bool(obj.node_name)
+        if own not in seen and (not is_bound or obj in starting):
+            seen.add(own)
+            texts = [] if is_bound else _of_scheduler(given, obj)
+            yield from ((own, text, obj) for text in (*texts, *facts.warnings(own, obj.uid), *facts.signs(own)))
+            if isinstance(obj, Pod):
+                related += [key_of("PersistentVolumeClaim", *claim.split("/", 1)) for claim in volume_claims(obj)]
+        for key in related:
+            if key not in seen:
+                seen.add(key)
+                uid = text_at(facts.manifest(key), "metadata", "uid")
+                texts = [*facts.reports(key, uid), *facts.warnings(key, uid), *facts.signs(key)]
+                yield from ((key, text, obj) for text in texts)
+
+
+def _of_scheduler(given: Cluster, obj: Pod | Group) -> list[str]:
+    conditions = obj.status.conditions if isinstance(obj, Pod) else obj.conditions
+    if given.core.has_run:  # the model may have overwritten them
+        conditions = ()
+    refusals = (each for each in conditions if each.type.endswith("Scheduled") and each.status == "False")
+    texts = [
+        f"{each.reason or each.type}: {each.message}"
+        for each in refusals
+        if each.message and each.reason != "Schedulable"
+    ]
+    key = keys_of(obj)[0]
+    # kube-scheduler puts these words before the message of a pod's group, which may begin with them too.
+    twice = f"{GROUP_UNSCHEDULABLE}, {GROUP_UNSCHEDULABLE}"
+    texts = [text.replace(twice, GROUP_UNSCHEDULABLE) for text in texts or given.facts.reports(key, obj.uid)]
+    return [*texts, *filter(None, [given.facts.scaling(key, obj.uid)])]

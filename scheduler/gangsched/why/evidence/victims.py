@@ -1,0 +1,34 @@
+"""Whom a job evicts, and the workloads that fail by an eviction."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from gangsched.host.owners import expansion_key
+from gangsched.why.state.cluster import Cluster
+from gangsched.why.state.jobs import Job
+from gangsched.why.wording import counted, listed
+from gangsched_framework.objects import Pod
+
+
+def victims_of(cluster: Cluster, jobs: Sequence[Job], pods: Sequence[Pod]) -> list[str]:
+    """The pods that the model has evicted for these jobs."""
+    own = {job.root for job in jobs} | {pod.entity_key for pod in pods}
+    return sorted(victim for victim, by in cluster.engine.evicted.items() if by in own)
+
+
+def victim_lines(given: Cluster, after_run: Cluster, jobs: Sequence[Job], pods: Sequence[Pod]) -> list[str]:
+    """On the job's victims in its cluster and in the model, and on the jobs that fail by that."""
+    lines = []
+    if real := sorted({victim for pod in pods for victim in given.facts.victims_of(pod.uid)}):
+        lines.append(f"The cluster has evicted {counted(len(real), 'pod')} for it: {listed(real)}.")
+    if victims := victims_of(after_run, jobs, pods):
+        lines.append(f"It evicts {counted(len(victims), 'pod')}: {listed(victims)}.")
+    return [*lines, *failure_lines(after_run, [*filter(None, map(given.pods.get, victims)), *pods])]
+
+
+def failure_lines(after_run: Cluster, pods: Sequence[Pod]) -> list[str]:
+    """On the workloads of these pods that an eviction ends, by their backoffLimit or maxRetry."""
+    failed = after_run.engine.lifecycle.victims.failed
+    keys = dict.fromkeys(map(expansion_key, pods)) if failed else ()
+    return [f"{failed[key]}." for key in keys if key in failed]

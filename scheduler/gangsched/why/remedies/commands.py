@@ -1,0 +1,180 @@
+"""The commands that make a change in a cluster, and who may run them. ``why`` only prints them."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
+
+from gangsched.manifests.facts import dig, key_of_manifest, text_at, workload_key
+from gangsched.why.documents import manifest_of
+from gangsched.why.model import FROM_PIPE, Change, Command, Remedy, WorkloadEdit
+from gangsched.why.state.cluster import Cluster
+from gangsched_framework.claims.volumes import PersistentVolumeClaim
+from gangsched_framework.objects import ClusterObject, Group, Node, Pod, Queue
+
+_ROLLING = ("Deployment", "StatefulSet", "DaemonSet", "LeaderWorkerSet")
+"""They replace their pods when the template changes. Other workloads refuse the edit, or keep their pods."""
+_MUTABLE = ("suspend", "replicas", "parallelism", "minAvailable", "minCount", "minMember", "minResources")
+"""The fields that the other workloads accept a change of."""
+_MUTABLE_IN_PLACE = {"tolerations", "schedulingGates", "schedulingPolicy", "minMember", "minResources"}
+"""The same for a pod or a group without a workload."""
+_OF_JOB_CONTROLLER = ("controller-uid", "batch.kubernetes.io/controller-uid")
+_API_GROUPS = {"Queue": "scheduling.volcano.sh", "HyperNode": "topology.volcano.sh"}
+
+
+def needs_administrator(remedy: Remedy) -> bool:
+    """A job's owner can change the job and its claims, or wait. Everything else is shared with other users."""
+    change = remedy.change
+    if change.configs or any(step.kind == "delete-jobs" for step in (remedy, *remedy.steps)):
+        return True
+    return not all(isinstance(obj, Pod | Group | PersistentVolumeClaim) for obj in change.put)
+
+
+def commands_of(given: Cluster, remedy: Remedy) -> tuple[Command, ...]:
+    """Shared objects come first, so that the job finds them when it is submitted again."""
+    change = remedy.change
+    commands = [command for obj in change.add for command in _create(obj)]
+    for step in remedy.steps or (remedy,):
+        if step.kind == "delete-jobs":
+            commands += _delete(given, step.change.delete)
+    for obj, patch in change.patch:
+        if not (isinstance(obj, Pod | Group) and obj.workload):  # its controller would undo the edit
+            commands += _patch(obj, patch)
+    for edit in _merged(change.workloads):
+        commands += _edit_workload(given, edit)
+    return tuple(commands)
+
+
+def disruption(given: Cluster, change: Change) -> str:
+    """What the commands delete beside making the edit; '' if nothing."""
+    for edit in _merged(change.workloads):
+        if _is_replaced(edit):
+            running = any(pod.node_name for pod in _pods_of(given, edit)) and edit.manifest["kind"] != "StatefulSet"
+            return "delete the job and submit it again" + ("; its running pods start anew" if running else "")
+        if _stale_pods(given, edit):
+            return "and delete its Pending pods, which the StatefulSet does not replace"
+    alone = (patch for obj, patch in change.patch if isinstance(obj, Pod | Group) and not _has_manifest(given, obj))
+    return "delete the job and submit it again" if any(map(_is_immutable, alone)) else ""
+
+
+def _has_manifest(given: Cluster, obj: Pod | Group) -> bool:
+    return obj.workload is not None and (obj.workload[0] in _ROLLING or given.manifest(workload_key(obj)) is not None)
+
+
+def _merged(edits: Sequence[WorkloadEdit]) -> list[WorkloadEdit]:
+    """A pair may edit a workload twice, and it should be submitted again only once."""
+    found: dict[str, WorkloadEdit] = {}
+    for edit in edits:
+        key = key_of_manifest(edit.manifest)
+        earlier = found[key].operations if key in found else ()
+        found[key] = WorkloadEdit(edit.manifest, (*earlier, *edit.operations))
+    return list(found.values())
+
+
+def _json(value: object) -> str:
+    return json.dumps(value, separators=(",", ":"))
+
+
+def _target(kind: str, api_group: str, namespace: str, name: str) -> Command:
+    """The API group tells Volcano's Job from batch's. The slash keeps a name from being read as an option."""
+    resource = kind.lower() if api_group in ("", "apps", "batch") else f"{kind.lower()}.{api_group}"
+    return (f"{resource}/{name}", *([f"--namespace={namespace}"] if namespace else []))
+
+
+def _target_of(obj: ClusterObject) -> Command:
+    kind = type(obj).__name__
+    api_group = obj.api_group if isinstance(obj, Group) else _API_GROUPS.get(kind, "")
+    return _target(kind, api_group, getattr(obj, "namespace", ""), obj.name)
+
+
+def _target_of_manifest(manifest: Mapping[str, Any]) -> Command:
+    kind, namespace, name = key_of_manifest(manifest).split("/", 2)
+    return _target(kind, manifest["apiVersion"].rpartition("/")[0], namespace, name)
+
+
+def _create(obj: ClusterObject) -> Iterator[Command]:
+    if not isinstance(obj, Node | Pod):  # kubectl creates no machine, and a workload's edit creates its pods
+        yield "printf", "%s", _json(manifest_of(obj))
+        yield "kubectl", "create", *FROM_PIPE
+
+
+def _delete(given: Cluster, objects: Sequence[ClusterObject]) -> list[Command]:
+    """A controller would create a deleted pod or group again, so its workload goes, if nothing else of it is left."""
+    going = {obj.key for obj in objects if isinstance(obj, Pod)}
+    staying = {workload_key(pod) for pod in given.pods.values() if pod.key not in going}
+    targets = []
+    for obj in objects:
+        key = workload_key(obj) if isinstance(obj, Pod | Group) else ""
+        manifest = given.manifest(key) if key and key not in staying else None
+        targets.append(_target_of(obj) if manifest is None else _target_of_manifest(manifest))
+    return [("kubectl", "delete", *target) for target in dict.fromkeys(targets)]
+
+
+def _is_immutable(patch: Mapping[str, Any]) -> bool:
+    return not _MUTABLE_IN_PLACE.issuperset(patch.get("spec", ()))
+
+
+def _patch(obj: ClusterObject, patch: Mapping[str, Any]) -> Iterator[Command]:
+    if isinstance(obj, Node):
+        yield "kubectl", "uncordon", f"node/{obj.name}"
+    elif isinstance(obj, Queue) and "status" in patch:  # Volcano's controller owns a queue's state
+        yield "vcctl", "queue", "operate", "--action=open", f"--name={obj.name}"
+    else:
+        command = ("kubectl", "patch", *_target_of(obj), "--type=merge", "-p", _json(patch))
+        yield from _replace(command) if isinstance(obj, Pod | Group) and _is_immutable(patch) else [command]
+
+
+def _replace(patch: Command, cascade: str = "foreground") -> list[Command]:
+    """Edits the cluster's own copy, since the input may be old or redacted, and creates the object anew."""
+    return [
+        (*patch, "--dry-run=client", "-o", "json"),
+        ("kubectl", "replace", "--force", f"--cascade={cascade}", *FROM_PIPE),
+    ]
+
+
+def _is_replaced(edit: WorkloadEdit) -> bool:
+    fields = {operation["path"].rpartition("/")[2] for operation in edit.operations}
+    if edit.manifest["kind"] in _ROLLING:
+        return "podManagementPolicy" in fields
+    return not fields.issubset(_MUTABLE)
+
+
+def _pods_of(given: Cluster, edit: WorkloadEdit) -> list[Pod]:
+    key = key_of_manifest(edit.manifest)
+    return [pod for pod in given.view.pods.values() if workload_key(pod) == key]
+
+
+def _stale_pods(given: Cluster, edit: WorkloadEdit) -> list[Pod]:
+    """A StatefulSet waits for a Pending pod to become ready, and does not give it the new template."""
+    edits_template = any(operation["path"].startswith("/spec/template/") for operation in edit.operations)
+    if edit.manifest["kind"] != "StatefulSet" or not edits_template:
+        return []
+    return given.jobs.pending(_pods_of(given, edit))
+
+
+def _edit_workload(given: Cluster, edit: WorkloadEdit) -> Iterator[Command]:
+    manifest, operations = edit.manifest, list(edit.operations)
+    if _is_replaced(edit):
+        operations += _without_generated_selector(manifest)
+    command = ("kubectl", "patch", *_target_of_manifest(manifest), "--type=json", "-p", _json(operations))
+    if _is_replaced(edit):
+        yield from _replace(command, "orphan" if manifest["kind"] == "StatefulSet" else "foreground")
+    else:
+        yield command
+    for pod in _stale_pods(given, edit):
+        yield "kubectl", "delete", *_target_of(pod), "--ignore-not-found"
+
+
+def _without_generated_selector(manifest: Mapping[str, Any]) -> list[Mapping[str, Any]]:
+    """The API server has tied a Job's selector and labels to its uid, and refuses them in a new Job."""
+    if text_at(manifest, "apiVersion") != "batch/v1" or dig(manifest, "spec", "manualSelector"):
+        return []
+    labels = dig(manifest, "spec", "template", "metadata", "labels") or {}
+    own = {
+        key: value for key, value in labels.items() if key not in _OF_JOB_CONTROLLER and not key.endswith("job-name")
+    }
+    return [
+        {"op": "add", "path": "/spec/selector", "value": None},
+        {"op": "add", "path": "/spec/template/metadata/labels", "value": own},
+    ]
