@@ -65,20 +65,25 @@ class DaemonSets:
         rules = self._admission.rules()
         for name, template in sorted(self._templates.items(), key=lambda item: (-item[1].priority, item[0])):
             nodes = sorted({*self._core.world.nodes, *changed_nodes} if name in changed else changed_nodes)
-            if not nodes:
-                continue
-            by_node = {_node_of(pod): pod for pod in self._jobs.by_workload().pods(name) if not pod.deleting}
             for node_name in nodes:
-                node, current = self._core.node(node_name), by_node.get(node_name)
+                node = self._core.node(node_name)
                 if node is not None and has_server_uid(template) and self._is_dumped(node):
                     continue
-                stays = current is not None and node is not None and _may_stay(template, node)
-                if stays and current is not None and not (name in changed and _is_outdated(current, template)):
-                    continue
+                current = self._pod_for(name, node_name)
                 if current is not None:
+                    if current.deleting:  # the controller waits until it has left
+                        continue
+                    is_outdated = name in changed and _is_outdated(current, template)
+                    if node is not None and _may_stay(template, node) and not is_outdated:
+                        continue
                     yield current, None
                 if node is not None and runs_on(template, node):
                     yield None, self._new_pod(template, node, rules)
+
+    def _pod_for(self, name: str, node_name: str) -> Pod | None:
+        """The DaemonSet's newest pod for the node."""
+        daemons = self._jobs.daemons_by_node().pods(node_name)
+        return next((pod for pod in reversed(daemons) if self._jobs.workload_name_of(pod) == name), None)
 
     def _is_dumped(self, node: Node) -> bool:
         """On a node of its own cluster, a DaemonSet's real controller has acted, and the dump shows the result."""
@@ -90,13 +95,24 @@ class DaemonSets:
     def _new_pod(self, template: Pod, node: Node, rules: Rules) -> Pod:
         """A DaemonSet is there before other work, so a pod that plainly fits is bound at once."""
         now = self._core.now
-        name = f"{template.name[: max(1, _LONGEST_NAME - len(node.name) - 1)]}-{node.name}"
+        name = self._free_name(template, node)
         pod = evolve(template, name=name, uid=f"Pod|{template.namespace}/{name}#{now}", creation_timestamp=now)
-        needs_scheduler = pod.spec.has_claims or pod.spec.has_affinity or pod.scheduling_gates
+        needs_other_pods = pod.spec.pod_affinity.required or pod.spec.pod_anti_affinity.required
+        needs_scheduler = needs_other_pods or pod.spec.has_claims or pod.scheduling_gates
         if needs_scheduler or rules.obstacle(pod) or not _fits(pod, node, self._pods_on(node)):
             return pinned(pod, node.name)
         rules.charge(pod)
         return pod.bound_to(node.name, PodStatus("Running", start_time=now))
+
+    def _free_name(self, template: Pod, node: Node) -> str:
+        """``NAME-NODE``, with a number if that is taken, as when ``a`` runs on ``b-c`` and ``a-b`` on ``c``."""
+        suffix, number = f"-{node.name}", 1
+        while True:
+            name = template.name[: max(1, _LONGEST_NAME - len(suffix))] + suffix
+            if self._jobs.pod(f"{template.namespace}/{name}") is None:
+                return name
+            number += 1
+            suffix = f"-{node.name}-{number}"
 
 
 def runs_on(template: Pod, node: Node) -> bool:
@@ -112,14 +128,6 @@ def pinned(pod: Pod, node_name: str) -> Pod:
 
 def _name_of(owner: SelectorOwner) -> str:
     return f"daemonset/{owner.namespace}/{owner.name}"
-
-
-def _node_of(pod: Pod) -> str:
-    """The node that the pod is bound or tied to."""
-    if pod.node_name or pod.spec.node_affinity is None:
-        return pod.node_name
-    fields = (each for term in pod.spec.node_affinity.required or () for each in term.match_fields)
-    return next((each.values[0] for each in fields if each.operator == "In" and each.values), "")
 
 
 def _may_stay(template: Pod, node: Node) -> bool:
@@ -143,6 +151,8 @@ def _tolerates(template: Pod, taints: Iterable[Taint]) -> bool:
 def _is_outdated(pod: Pod, template: Pod) -> bool:
     if has_server_uid(pod):  # admission has added to it, so only its requests show a new template
         return pod.incoming != template.incoming
+    if pod.labels != template.labels or pod.annotations != template.annotations:
+        return True
     unpinned = evolve(
         pod, node_name=template.node_name, spec=evolve(pod.spec, node_affinity=template.spec.node_affinity)
     )

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator, Mapping
 from itertools import chain, count
 
 from gangsched.engine.scheduler import Scheduler
-from gangsched.host.owners import expansion_key
+from gangsched.host.owners import expansion_key, node_of_daemon
 from gangsched_framework.job_rules import queue_of, session_priority
 from gangsched_framework.objects import EntityKey, Pod
 from gangsched_framework.volcano.tiers import VOLCANO
@@ -89,6 +89,10 @@ class JobIndex:
     def by_node(self) -> Grouping:
         """By the node that a pod is bound to or assumed on."""
         return self._grouping("node", lambda pod: pod.node_name or self._world.assumed_node(pod))
+
+    def daemons_by_node(self) -> Grouping:
+        """The pods of DaemonSets, by the node that each is bound or tied to."""
+        return self._grouping("daemon", node_of_daemon)
 
     def keys(self) -> Iterator[str]:
         """The created pods in the order of their arrival, then the held ones."""

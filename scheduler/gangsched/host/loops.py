@@ -66,9 +66,13 @@ class Loops:
         self._replacements[key] = None
 
     def evicted(self, key: str, job: str, by: str) -> None:
-        count = self._evictions.get(key, (0,))[0] + 1
+        earlier, earlier_by, _ = self._evictions.get(key, (0, by, job))
+        count = earlier + 1
         self._evictions[key] = count, by, job
-        if count >= EVICTIONS_IN_A_LOOP:
+        # Describing a loop reads all its pods, so a known one is described again only if this eviction changes it.
+        starts_loop = self.current is None and count >= EVICTIONS_IN_A_LOOP
+        changes_loop = self.current is not None and (count == 2 or by != earlier_by)
+        if starts_loop or changes_loop:
             repeated = ((by, job, pod) for pod, (times, by, job) in self._evictions.items() if times > 1)
             self.current = EvictionLoop(tuple(sorted(repeated)))
             self.seen.setdefault(tuple(sorted(self.current.jobs)), self.current)

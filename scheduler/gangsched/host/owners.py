@@ -51,3 +51,13 @@ def owner_keys(obj: ClusterObject) -> list[str]:
 def belongs_to_node(pod: Pod) -> bool:
     """A DaemonSet's pod, or the mirror of a static pod: it neither ends nor moves."""
     return pod.owner is not None and pod.owner[0] in ("DaemonSet", "Node")
+
+
+def node_of_daemon(pod: Pod) -> str:
+    """The node that a DaemonSet's pod is bound or tied to. Any other pod gives ''."""
+    if pod.workload is None or pod.workload[0] != "DaemonSet":
+        return ""
+    if pod.node_name or pod.spec.node_affinity is None:
+        return pod.node_name
+    fields = (each for term in pod.spec.node_affinity.required or () for each in term.match_fields)
+    return next((each.values[0] for each in fields if each.operator == "In" and each.values), "")

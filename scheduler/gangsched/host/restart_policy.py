@@ -70,8 +70,9 @@ def _of_batch_job(job: object) -> Reaction:
 
 def _of_volcano_job(victim: Pod, job: object) -> Reaction:
     """The first policy for the event PodEvicted decides, the task's before the job's (applyPolicies)."""
-    tasks = (task for task in items_at(job, "spec", "tasks") if task.get("name") == task_of(victim))
-    policies = (*items_at(next(tasks, None), "policies"), *items_at(job, "spec", "policies"))
+    # Volcano's webhook names a task that has no name.
+    tasks = {text_at(task, "name") or f"default{n}": task for n, task in enumerate(items_at(job, "spec", "tasks"))}
+    policies = (*items_at(tasks.get(task_of(victim)), "policies"), *items_at(job, "spec", "policies"))
     policy = next(filter(_is_for_evictions, policies), {})
     action = text_at(policy, "action")
     # An action with a timeout is dropped if the replacement runs in time, which is assumed here.

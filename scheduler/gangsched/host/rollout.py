@@ -90,10 +90,12 @@ class Rollout:
         """An OrderedReady StatefulSet replaces no pod while the scheduler refuses one of them."""
         if self._new.kind != "StatefulSet" or dig(self._new.manifest, "spec", "podManagementPolicy") == "Parallel":
             return None
-        for identity, obj in self._existing.items():
-            if isinstance(obj, Pod) and not obj.node_name and identity in self._wanted:
-                if obj.condition("PodScheduled") is not None:
-                    return obj
+        for wanted in self._new.pods:
+            pod = self._existing.get(identity_of(wanted))
+            if not isinstance(pod, Pod):  # a real controller would not have created the pods after a deleted one
+                return None
+            if not pod.node_name and pod.condition("PodScheduled") is not None:
+                return pod
         return None
 
     def _keep_joined_groups(self) -> None:

@@ -156,6 +156,12 @@ def test_a_volcano_jobs_policy_says_which_pods_go_with_a_victim(policy, bound, p
     assert engine.cluster.jobs["vcjob/default/urgent"].state == "running"
 
 
+def test_the_policy_of_a_task_without_a_name_holds():
+    task = {"replicas": 2, "template": template(), "policies": [{"event": "PodEvicted", "action": "AbortJob"}]}
+    engine = then(ran(node("a"), node("b"), HIGH, vcjob("low", tasks=[task]), config=PREEMPT), urgent_vcjob())
+    assert list(places(engine)) == ["urgent-worker-0"]
+
+
 def test_a_volcano_job_fails_at_its_max_retry():
     low = vcjob("low", policies=[{"event": "PodEvicted", "action": "RestartJob"}], maxRetry=2)
     engine = ran(node("a"), node("b"), HIGH, low, config=PREEMPT)
@@ -219,6 +225,14 @@ def test_a_new_template_does_not_replace_a_pending_pod_of_an_ordered_stateful_se
     assert places(then(engine, smaller)) == {"db-0": "a", "db-1": "a"}
 
 
+def test_deleting_the_pending_pod_frees_the_rollout_even_if_cycles_run_before_the_next_apply():
+    engine = ran(node("a"), app("StatefulSet", "db", template(9), replicas=3))
+    engine.delete("pod/db-0")
+    engine.run()
+    then(engine, app("StatefulSet", "db", template(1), replicas=3))
+    assert places(engine) == {"db-0": "a", "db-1": "a", "db-2": "a"}
+
+
 # --- DaemonSets -------------------------------------------------------------------------------------------------------
 
 LOGS = app("DaemonSet", "logs", template(0, cpu=2))
@@ -256,6 +270,36 @@ def test_an_evicted_daemon_pod_waits_for_its_own_node():
     engine = ran(node("a"), node("b"), HIGH, LOGS)
     then(engine, pod("urgent", 0, cpu=31, priorityClassName="high"))
     assert places(engine) == {"logs-b": "b", "urgent": "a", "logs-a": ""}
+
+
+def test_daemon_sets_whose_pods_would_share_a_name_both_run_on_every_node():
+    both = app("DaemonSet", "agent", template(0)), app("DaemonSet", "agent-gpu", template(0))
+    engine = ran(node("1"), node("gpu-1"), *both)
+    expected = {"agent-1": "1", "agent-gpu-1": "gpu-1", "agent-gpu-1-2": "1", "agent-gpu-gpu-1": "gpu-1"}
+    assert places(engine) == places(then(engine, node("1"), *both)) == expected
+
+
+def test_new_labels_in_the_template_of_a_daemon_set_reach_its_pods():
+    relabelled = app("DaemonSet", "logs", template(0, cpu=2))
+    relabelled["spec"]["template"]["metadata"]["labels"]["version"] = "2"
+    engine = then(ran(node("a"), LOGS), relabelled)
+    assert engine.cluster.pods["default/logs-a"].labels["version"] == "2"
+
+
+def test_a_preferred_affinity_does_not_put_a_daemon_pod_behind_other_work():
+    term = {"weight": 1, "podAffinityTerm": {"topologyKey": "zone", "labelSelector": {}}}
+    affinity = {"podAntiAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": [term]}}
+    engine = ran(node("a"), pod("all", 0, cpu=32), app("DaemonSet", "logs", template(0, affinity=affinity)))
+    assert places(engine) == {"all": "", "logs-a": "a"}
+
+
+def test_a_new_node_does_not_read_the_daemon_pods_of_other_nodes(monkeypatch):
+    engine = ran(LOGS, *(node(f"n{number}") for number in range(50)))
+    read, pod_of = set(), engine.lifecycle.jobs.pod
+    monkeypatch.setattr(engine.lifecycle.jobs, "pod", lambda key: read.add(key) or pod_of(key))
+    engine.apply(node("new"))
+    assert "default/logs-n0" not in read
+    assert places(engine)["logs-new"] == "new"
 
 
 def test_a_dumped_daemon_set_adds_pods_only_to_new_nodes():
