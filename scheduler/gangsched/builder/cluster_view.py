@@ -8,6 +8,7 @@ from gangsched.builder.board import Board, Item
 from gangsched.engine.inspection import Inspector
 from gangsched.engine.model.settings import SECOND
 from gangsched.engine.scheduler import Scheduler
+from gangsched.host.lifecycle import Observer
 from gangsched.why.documents import amounts_of
 from gangsched.why.wording import per_unit
 from gangsched_framework.objects import ClusterObject, CompositePodGroup, Node, Pod, PodGroup
@@ -33,6 +34,25 @@ def show_objects(board: Board, objects: Iterable[ClusterObject]) -> None:
             board.update(key, type="group", name=obj.name, parent=obj.parent_key, state="", note="", placement="")
             board.update(key, composite=isinstance(obj, CompositePodGroup), minimum=obj.minimum)
             board.update(key, topology=obj.topology_key, priority=obj.effective_priority)
+
+
+class ControllerChanges(Observer):
+    """Shows the pods that controllers create and delete. No row of the scenario says when they do."""
+
+    def __init__(self, board: Board) -> None:
+        self._board = board
+
+    def created(self, pod: Pod) -> None:
+        show_objects(self._board, [pod])
+
+    def deleted(self, pod: Pod) -> None:
+        self._board.update(pod.entity_key, state="finished", node="")
+
+    def replaced(self, old: Pod, new: Pod) -> None:
+        self._board.update(old.entity_key, state="pending", node="")
+
+    def lost(self, pod: Pod) -> None:
+        self._board.update(pod.entity_key, state="evicted", node="")
 
 
 def show_between_cycles(board: Board, core: Scheduler) -> None:

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from gangsched.builder.board import Board, names
-from gangsched.builder.cluster_view import key_of, show_between_cycles, show_objects, show_queue
+from gangsched.builder.cluster_view import ControllerChanges, key_of, show_between_cycles, show_objects, show_queue
 from gangsched.builder.pre_enqueue import show_pre_enqueue
 from gangsched.builder.scenario import Entry
 from gangsched.builder.simulation import Observer, Simulation
@@ -47,6 +47,8 @@ def record(entries: Sequence[Entry]) -> dict[str, Any]:
 class Recorder(Observer):
     def __init__(self, engine: Simulation) -> None:
         self.board, self._core = Board(), engine.core
+        self._held = engine.lifecycle.admission.held
+        engine.lifecycle.observers.append(ControllerChanges(self.board))
         self._cycles = 0
         self._arrivals: tuple[Sequence[ClusterObject], QueueState] | None = None
 
@@ -107,12 +109,15 @@ class Recorder(Observer):
         """Add the last step. Returns the keys of the groups and single pods that still wait."""
         board, world = self.board, Inspector(self._core)
         show_between_cycles(board, self._core)
+        for pod in self._held.values():  # not created yet, but its job wants it
+            board.update(pod.entity_key, state="pending", node="")
         for group in world.forest.groups():
             bound, left = len(board.pods(group.key, "bound")), len(board.pods(group.key, "pending", "nominated"))
             state = ("partly running" if left else "running") if bound else "waiting" if left else "no pods"
             board.update(group.key, state=state, note=f"{bound} of {bound + left} bound" if bound + left else "")
-        pending = [pod for pod in world.pods.values() if not pod.node_name]
-        title = f"Result: {len(world.pods) - len(pending)} of {counted(len(world.pods), 'pod')} bound"
+        pods = [*world.pods.values(), *self._held.values()]
+        pending = [pod for pod in pods if not pod.node_name]
+        title = f"Result: {len(pods) - len(pending)} of {counted(len(pods), 'pod')} bound"
         if evicted := sum(item.get("state") == "evicted" for item in board.items.values()):
             title += f", {evicted} evicted"
         board.step("later", title, "More cycles would change nothing. Add pods or nodes to go on from here.")

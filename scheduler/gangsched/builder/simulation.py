@@ -11,6 +11,8 @@ from gangsched.builder import limits
 from gangsched.builder.reading import LimitedDecoder, warnings_of
 from gangsched.builder.scenario import Entry, decode, last_stage
 from gangsched.engine.model.report import SESSION, CycleReport
+from gangsched.manifests.facts import Facts
+from gangsched.manifests.kinds import WORKLOAD_KINDS
 from gangsched_framework.infos import PoppedEntity
 from gangsched_framework.objects import ClusterObject
 from gangsched_framework.saved_state import State
@@ -51,9 +53,7 @@ class Simulation(Engine):
         for stage in range(1, 1 + (last_stage(self.entries) if stages is None else stages)):
             if stage > 1:
                 self.advance(SECONDS_BETWEEN_STAGES)
-            ended = self._decode([entry for entry in self.entries if entry.until == stage])
-            for obj in ended:
-                self.delete(obj)
+            ended = self._end([entry for entry in self.entries if entry.until == stage])
             arriving = [entry for entry in self.entries if entry.stage == stage]
             added = self._add([entry for entry in arriving if not entry.row.get("during")])
             self.observer.stage_began(stage, added, ended)
@@ -95,8 +95,30 @@ class Simulation(Engine):
 
     def _add(self, entries: Sequence[Entry]) -> Sequence[ClusterObject]:
         objects = self._decode(entries)
+        self._keep_workloads(entries)
         self.apply(*objects)
         return objects
 
+    def _keep_workloads(self, entries: Sequence[Entry]) -> None:
+        """The engine gets only pods and groups, but a workload's manifest says what follows from an eviction."""
+        facts = Facts(self.decoder.context.facts)
+        for entry in filter(_is_workload, entries):
+            facts.keep(entry.manifest)
+
+    def _end(self, entries: Sequence[Entry]) -> Sequence[ClusterObject]:
+        """Delete the entries' objects, and return them. Decoding a workload again would give its pods new names."""
+        ended = list(self._decode([entry for entry in entries if not _is_workload(entry)]))
+        for obj in ended:
+            self.delete(obj)
+        if workloads := [entry.manifest for entry in entries if _is_workload(entry)]:
+            before: list[ClusterObject] = [*self.cluster.groups.values(), *self.cluster.pods.values()]
+            self.delete(workloads)
+            ended += [obj for obj in before if self.lifecycle.admission.known(obj) is None]
+        return ended
+
     def _decode(self, entries: Sequence[Entry]) -> Sequence[ClusterObject]:
         return decode(entries, self.decoder, self.now)
+
+
+def _is_workload(entry: Entry) -> bool:
+    return (entry.manifest.get("apiVersion"), entry.manifest.get("kind")) in WORKLOAD_KINDS
