@@ -352,7 +352,11 @@ class Lifecycle:
         """``state`` is None in a checkpoint of 0.2.0 or earlier."""
         self.daemon_sets.restore()
         self.has_work = True
-        if state is not None:
+        if state is None:
+            for pod in list(self._core.world.pods.values()):
+                if pod.group_key is not None:  # those releases let a group rank below its pods
+                    self._raise_group_priority(pod.group_key, pod)
+        else:
             self.admission.judges_quotas = state["quotas"]
             self.victims.restore_state(state["victims"])
             self.clock.restore_state(state["clock"])

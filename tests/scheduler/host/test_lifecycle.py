@@ -6,6 +6,7 @@ import pytest
 from attrs import evolve
 
 from gangsched import Engine, GangschedError, replay_trace
+from gangsched.checkpoint.file import write_checkpoint
 from gangsched.host.loops import EVICTIONS_IN_A_LOOP
 from gangsched_framework.durations import DURATION, SECOND
 from gangsched_framework.objects import QUEUE_NAME
@@ -337,6 +338,18 @@ def test_a_volcano_group_does_not_hide_the_priority_of_its_pods(group_first):
         then(engine, manifest)
     then(engine, group, pod("small", priorityClassName="low"))
     assert (places(engine), engine.evicted) == ({"p": "a", "small": ""}, {})
+
+
+def test_a_group_in_an_older_checkpoint_does_not_hide_the_priority_of_its_pods(tmp_path):
+    group = obj(VOLCANO, "PodGroup", "g", spec={"minMember": 1})
+    member = pod("p", meta={"annotations": {"scheduling.k8s.io/group-name": "g"}}, priorityClassName="high")
+    engine = ran(node("a"), HIGH, priority_class("low", 1), group, member)
+    engine.core.update(evolve(engine.cluster.groups["podgroup/default/g"], priority=0))
+    state = engine._export("save")
+    del state["lifecycle"]
+    write_checkpoint(tmp_path / "old.json.gz", state)
+    loaded_again = then(Engine.load(tmp_path / "old.json.gz"), pod("small", priorityClassName="low"))
+    assert places(loaded_again) == {"p": "a", "small": ""}
 
 
 @pytest.mark.parametrize("name", ["train", "job/train", "vcjob/default/train", "VolcanoJob/default/train", "pg/train"])
