@@ -38,8 +38,8 @@ CASES = {
 9|c|bio|{DAY}T10:02:00|{DAY}T10:02:00|02:30|Partition_Limit|cpu=1,gres/gpumem=9,mem=1.50G,node=1|COMPLETED
 10|d|bio|{DAY}T10:03:00|{DAY}T10:03:00|00:00:09|01:00:00|cpu=1,node=1|RUNNING
 """,
-        [("7_1", "ml", 0, 86_401, 2, 4), ("9", "bio", 120, 150, 1, 0)],
-        {"job steps": 1, "never started": 1, "still running": 1},
+        [("7_1", "ml", 0, 86_401, 2, 4), ("9", "bio", 120, 150, 1, 0), ("10", "bio", 180, 9, 1, 0)],
+        {"job steps": 1, "never started": 1},
     ),
     "swf": (
         """; Version: 2.2

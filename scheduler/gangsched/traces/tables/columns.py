@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import re
 import unicodedata
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 
 from attrs import evolve, frozen
 
@@ -39,6 +40,14 @@ ALIASES = {
 
 RESOURCES = ("gpus", "cpu", "memory")
 
+_SOUNDS_LIKE = {
+    "submit": "submi|arriv|creat",
+    "duration": "durat|runtime|elapse|wallclockused",
+    "gpus": "gpu|gres(?!s)|accelerator",
+    "cpu": "cpu|(?<!s)core|processor|procs|slots",
+    "memory": "mem(?!ber)",
+}
+_NO_REQUEST = re.compile("util|percent|type|model|time|hour|second|power|energy|gpumem")
 _SETTINGS = {"dates": ("dmy", "mdy", "ymd"), "decimal": ("point", "comma")}
 _UNITS = {
     **dict.fromkeys(("submit", "duration", "start", "end", "eligible", "wait", "time_limit"), TIME_UNITS),
@@ -113,7 +122,19 @@ def find_columns(header: Sequence[str], preset: Mapping[str, str], given: Mappin
 
     Raises InputError when a job could not be read from these columns.
     """
+    chosen = _chosen_by_user(header, given)
+    chosen |= _chosen_by_name(header, preset, given, chosen)
+    unused = _superseded(chosen, given)
+    columns = {field: chosen[field] for field in ALIASES if field in chosen and field not in unused}
     names = [normal(name) for name in header]
+    for field, column in columns.items():
+        if names.count(names[column.index]) > 1:
+            raise found(f'two columns "{column.name}"', f"one column for {field}")
+    _require_fields(columns, header)
+    return _with_shared_units(columns)
+
+
+def _chosen_by_user(header: Sequence[str], given: Mapping[str, str]) -> dict[str, Column]:
     chosen = {}
     for field, text in given.items():
         if text and field not in _SETTINGS:
@@ -123,30 +144,60 @@ def find_columns(header: Sequence[str], preset: Mapping[str, str], given: Mappin
                 problem = f'the table has no column "{printable(text)}"; its columns are {", ".join(header)}{hint}'
                 raise invalid(problem, f"--columns {field}")
             chosen[field] = column
-    taken = {column.index for field, column in chosen.items() if field != "partition"}
-    decided = {field.removesuffix("_per_pod") for field in given} | ({"duration"} if "end" in chosen else set())
+    return chosen
+
+
+def _chosen_by_name(
+    header: Sequence[str], preset: Mapping[str, str], given: Mapping[str, str], by_user: Mapping[str, Column]
+) -> dict[str, Column]:
+    """Columns for the fields that the user neither named nor switched off."""
+    taken = {column.index for field, column in by_user.items() if field != "partition"}
+    decided = {field.removesuffix("_per_pod") for field in given}
+    if "end" in by_user:
+        decided.add("duration")
+    chosen: dict[str, Column] = {}
     for field, column in _candidates(header, preset):
         if column is not None and column.index not in taken and field.removesuffix("_per_pod") not in decided:
             chosen.setdefault(field, column)
     if "partition" not in given and (partition := _named(header, "partition", "partition")):
         chosen["partition"] = partition
-    unused = {"end"} if "duration" in chosen else set()
+    has_gpus = "gpus" in decided or "gpus" in chosen or "gpus_per_pod" in chosen
+    if not preset and not has_gpus and (gres := _named(header, "gpus", "gres")) and gres.index not in taken:
+        has_pods = "pods" in chosen or "pods" in by_user
+        chosen["gpus_per_pod" if has_pods else "gpus"] = gres  # Slurm's --gres counts per node
+    return chosen
+
+
+def _superseded(chosen: Mapping[str, Column], given: Mapping[str, str]) -> set[str]:
+    """The fields that would only repeat what another one says."""
+    unused = {f"{name}_per_pod" for name in RESOURCES if name in chosen}
+    if "duration" in chosen:
+        unused.add("end")
     if "duration" in chosen and "wait" in given and "start" not in given:
         unused.add("start")
     elif "start" in chosen and "wait" not in given:
         unused.add("wait")
-    unused |= {f"{name}_per_pod" for name in RESOURCES if name in chosen}
-    columns = {field: chosen[field] for field in ALIASES if field in chosen and field not in unused}
-    for field, column in columns.items():
-        if names.count(names[column.index]) > 1:
-            raise found(f'two columns "{column.name}"', f"one column for {field}")
-    _require_fields(columns, header)
-    for field in ("start", "end", "eligible"):  # the times of a job are on one clock
-        if field in columns and columns[field].unit is None:
-            columns[field] = evolve(columns[field], unit=columns["submit"].unit)
-    if "wait" in columns and columns["wait"].unit is None and "duration" in columns:
-        columns["wait"] = evolve(columns["wait"], unit=columns["duration"].unit)
-    return columns
+    return unused
+
+
+def _with_shared_units(columns: Mapping[str, Column]) -> dict[str, Column]:
+    """The times of a job are on one clock, and its wait is measured like its duration."""
+    shared = dict(columns)
+    for field, model in (("start", "submit"), ("end", "submit"), ("eligible", "submit"), ("wait", "duration")):
+        if field in columns and model in columns and columns[field].unit is None:
+            shared[field] = evolve(columns[field], unit=columns[model].unit)
+    return shared
+
+
+def likely_columns(names: Sequence[str], fields: Iterable[str]) -> dict[str, str]:
+    """Field -> the first of ``names`` that sounds like it. This is a guess for a hint, and nothing is read by it."""
+    likely: dict[str, str] = {}
+    for field in fields:
+        for name in names:
+            is_no_request = field in RESOURCES and _NO_REQUEST.search(normal(name))
+            if re.search(_SOUNDS_LIKE[field], normal(name)) and not is_no_request:
+                likely.setdefault(field, name)
+    return likely
 
 
 def date_columns(header: Sequence[str], columns: Mapping[str, Column]) -> dict[str, Column]:
@@ -191,8 +242,15 @@ def _require_fields(columns: Mapping[str, Column], header: Sequence[str]) -> Non
     if not lacking and not any(field.removesuffix("_per_pod") in RESOURCES for field in columns):
         lacking["gpus"] = "GPU, CPU or memory requests"
     if lacking:
+        read = {column.name for column in columns.values()}
+        unread = [name for name in header if name not in read]
+        if "gpus" in lacking:
+            hints = likely_columns(unread, RESOURCES) or {"gpus": "NAME"}
+        else:
+            hints = dict.fromkeys(lacking, "NAME") | likely_columns(unread, lacking)
+        option = ",".join(f"{field}={name}" for field, name in hints.items())
         raise invalid(
             f"the table has no {' and no '.join(lacking.values())}, which a replay needs; "
             f"its columns are {', '.join(filter(None, header))}; "
-            f"if they are there under another name, add --columns {','.join(f'{field}=NAME' for field in lacking)}"
+            f"if they are there under another name, add --columns {option}"
         )

@@ -12,6 +12,8 @@ UNLIMITED = 365 * DAY
 """The time limit of a job that declares that it has none. Slurm's backfill plans with a year too."""
 PARTITION_LIMIT = -1
 """Stands for the time limit of a job's partition until the nodes are known."""
+STILL_RUNNING = "still_running"
+"""The cell by which a format's ``adapt`` says that a job was running at the export."""
 
 
 @frozen(cache_hash=True)
@@ -19,7 +21,7 @@ class Size:
     """What a whole job asks for. ``pods`` and ``minimum`` are 0 where the table does not say.
 
     ``gpu_milli`` is the part of its one GPU that each pod uses, 0 for all of it. With ``distinct_nodes``, ``pods``
-    counts nodes.
+    counts nodes. ``queue`` is set only where each queue keeps to its own nodes.
     """
 
     gpus: int
@@ -31,6 +33,7 @@ class Size:
     gpu_models: tuple[str, ...]
     partitions: tuple[str, ...] = ()
     distinct_nodes: bool = False
+    queue: str = ""
 
 
 @define(weakref_slot=False)

@@ -20,7 +20,7 @@ from gangsched.traces.tables import parquet, sinfo
 from gangsched.traces.tables.cells import Ambiguous, Notation, is_missing, without_float_ending
 from gangsched.traces.tables.columns import meaning_of, normal, rank_of
 from gangsched.traces.tables.jobs import UNLIMITED
-from gangsched.traces.tables.pools import GPU_MODEL, MODEL_SEPARATOR, PARTITION, partition_names
+from gangsched.traces.tables.pools import GPU_MODEL, MODEL_SEPARATOR, PARTITION, partition_names, queue_label
 from gangsched.traces.tables.rows import Table, from_lines, is_totals
 from gangsched_framework.errors import InputError
 from gangsched_framework.resources import CPU, MEMORY, PODS
@@ -93,15 +93,16 @@ def read_node_list(table: Table | None, complaints: Complaints, most: int) -> It
         table = sinfo.node_table(table, complaints, most)
         may_repeat = True
     else:
-        may_repeat = table is not None and "partition" in _fields(table.header)
+        may_repeat = table is not None and not _fields(table.header).isdisjoint(("partition", "queue"))
     if table is None or not is_node_list(table.header):
         allowed = f"a table with the columns name, gpus, cpu, memory and model, or {sinfo.COMMAND} with its header"
         raise complaints.at(1 if table is None else table.line, found("no node list", allowed))
     columns = _columns(table, complaints)
     others = [column for column in table.header if column and column not in columns.values()]
     label_columns = [column for column in others if _may_name_a_label(column)]
+    queue_columns = [column for column in others if _meaning(column)[0] == "queue"]
     notation = Notation(prefer_point=table.separator == ",")
-    positions = {column: table.header.index(column) for column in (*columns.values(), *label_columns)}
+    positions = {column: table.header.index(column) for column in (*columns.values(), *others)}
     nodes: dict[str, ListedNode] = {}
     for line, cells in table.rows:
         if is_totals(cells):
@@ -109,7 +110,7 @@ def read_node_list(table: Table | None, complaints: Complaints, most: int) -> It
         row = {column: cells[at] for column, at in positions.items()}
         try:
             described = _described(row, columns.values(), notation)
-            described.labels = _labels(row, label_columns)
+            described.labels = _labels(row, label_columns) | _queue_labels(row, queue_columns)
             _add(nodes, described, most, may_repeat)
         except InputError as problem:
             raise complaints.at(line, problem) from None
@@ -152,8 +153,14 @@ def _labels(row: Mapping[str, str], columns: Iterable[str]) -> dict[str, str]:
     return {column: value for column, value in values.items() if LABEL_VALUE.accepts(value)}
 
 
+def _queue_labels(row: Mapping[str, str], columns: Iterable[str]) -> dict[str, str]:
+    """A cell may list several queues, and their names need not be valid as label values."""
+    cells = {column: row[column] for column in columns if not is_missing(row[column])}
+    return {queue_label(column, queue): "true" for column, cell in cells.items() for queue in partition_names(cell)}
+
+
 def _add(nodes: dict[str, ListedNode], described: ListedNode, most: int, may_repeat: bool) -> None:
-    """Add the nodes of a row. With ``may_repeat``, a node may have a row for each partition. Raises InputError."""
+    """Add the nodes of a row. With ``may_repeat``, a node may have a row for each partition or queue."""
     names_its_nodes = described.count is None or "[" in described.name
     for name in _names(described, most):
         node = evolve(described, name=name, count=None)
@@ -176,7 +183,7 @@ def _notes(nodes: Collection[ListedNode], columns: Mapping[str, str], others: Se
     for label in labels:
         if lacking := len(nodes) - labelled[label]:
             yield f"nodes without the label {label}, because the cell is empty or no valid label value: {lacking:,}"
-    if unread := [column for column in others if not labelled[column]]:
+    if unread := [column for column in others if not labelled[column] and _meaning(column)[0] != "queue"]:
         yield f"not read: {', '.join(unread)}"
     if missing := [name for name in ("cpu", "memory") if name not in columns]:
         yield f"not given: {', '.join(f'{name} (a node gets {AMPLE[name]})' for name in missing)}"

@@ -8,6 +8,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
+from gangsched.traces.tables.columns import meaning_of, normal
 from gangsched.traces.tables.jobs import Size
 from gangsched.traces.times import SECOND
 from gangsched_framework.gpus import GPU
@@ -23,6 +24,8 @@ PARTITION = "partition.gangsched.dev/"
 
 Its value is the partition's time limit, such as ``3600s``, or else ``true``.
 """
+QUEUE = ".queue.gangsched.dev/"
+"""A node of a table has a label such as ``vc.queue.gangsched.dev/NAME`` for each queue in its column ``vc``."""
 
 _MIG = re.compile(r"\b\d+g\.\d+gb\b")
 """The profile of a slice of a GPU, which does not serve a job that asks for the whole model."""
@@ -56,10 +59,16 @@ class Pools:
             for label, value in node.labels.items()
             if label in self._partitions and re.fullmatch(r"[1-9][0-9]{0,8}s", value)
         }
-        self._pools: dict[tuple[tuple[str, ...], tuple[str, ...]], Pool] = {}
+        self._pools: dict[tuple[tuple[str, ...], tuple[str, ...], str], Pool] = {}
+        self._queue_column = ""
+
+    def keep_queues_apart(self, column: str, queues: Iterable[str]) -> bool:
+        """If the nodes have the jobs' queue column, and some of these queues in it, let ``Size.queue`` select nodes."""
+        self._queue_column = column
+        return any(self._pool((), (), queue).names for queue in queues if queue)
 
     def of(self, size: Size) -> Pool:
-        key = size.gpu_models if self._models else (), size.partitions if self._partitions else ()
+        key = size.gpu_models if self._models else (), size.partitions if self._partitions else (), size.queue
         if key not in self._pools:
             self._pools[key] = self._pool(*key)
         return self._pools[key]
@@ -72,9 +81,9 @@ class Pools:
         )
 
     def has_separate_partitions(self, sizes: Iterable[Size]) -> bool:
-        """Whether the partitions of these jobs allow them different nodes."""
-        asked = {size.partitions for size in sizes if size.partitions and self._partitions}
-        return len({self._pool((), partitions).names for partitions in asked} - {frozenset()}) > 1
+        """Whether the partitions or queues of these jobs allow them different nodes."""
+        asked = {(size.partitions if self._partitions else (), size.queue) for size in sizes} - {((), "")}
+        return len({self._pool((), partitions, queue).names for partitions, queue in asked} - {frozenset()}) > 1
 
     def notes(self, sizes: Mapping[Size, int]) -> Iterator[str]:
         """Where the jobs, counted by size, and the nodes do not match."""
@@ -92,28 +101,40 @@ class Pools:
         stranded: Counter[str] = Counter()
         for size, count in sizes.items():
             if self.of(size).names == frozenset():
-                asked = (("partition", self._partitions and size.partitions), ("GPU model", size.gpu_models))
+                asked = (
+                    (self._queue_column, (size.queue,) if size.queue else ()),
+                    ("partition", size.partitions if self._partitions else ()),
+                    ("GPU model", size.gpu_models),
+                )
                 stranded[" and ".join(f"{what} {'|'.join(names)}" for what, names in asked if names)] += count
         for what, count in stranded.most_common(10):
             yield f"warning: jobs that never start, because no node has {what}: {count:,}"
 
-    def _pool(self, models: tuple[str, ...], partitions: tuple[str, ...]) -> Pool:
+    def _pool(self, models: tuple[str, ...], partitions: tuple[str, ...], queue: str) -> Pool:
         values = tuple(sorted({label for model in models for label in self._labels_of(model)}))
         keys = [partition_label(name) for name in partitions]
+        of_queue = (self._queue_rule(queue),) if queue else ()
         nodes = [
             node
             for node in self._nodes
             if (not values or node.labels.get(GPU_MODEL) in values)
             and (not keys or any(key in node.labels for key in keys))
+            and all(_has_label(node, rule) for rule in of_queue)
         ]
         usable = (node.allocatable for node in nodes if _is_usable(node))
         capacities = Counter(Capacity(has.get(GPU), has.milli_cpu, has.memory, has.pods) for has in usable)
-        if not values and not keys:
+        if not values and not keys and not queue:
             return Pool(None, None, capacities)
         of_model = (Requirement(GPU_MODEL, "In", values),) if values else ()
-        terms = [(*of_model, Requirement(key, "Exists", ())) for key in keys] or [of_model]
+        terms = [(*of_model, *of_queue, Requirement(key, "Exists", ())) for key in keys] or [(*of_model, *of_queue)]
         rule = NodeAffinity(tuple(map(NodeSelectorTerm, terms)))
         return Pool(rule, frozenset(node.name for node in nodes), capacities)
+
+    def _queue_rule(self, queue: str) -> Requirement:
+        """A column that is not known to hold queues has become a plain label of the nodes."""
+        if meaning_of(self._queue_column)[0] == "queue":
+            return Requirement(queue_label(self._queue_column, queue), "Exists", ())
+        return Requirement(self._queue_column, "In", (queue,))
 
     def _labels_of(self, model: str) -> list[str]:
         """The nodes' names for a model: ``a100`` is ``A100`` or, if no node has that, ``NVIDIA-A100-SXM4``."""
@@ -131,9 +152,21 @@ def partition_names(text: str) -> tuple[str, ...]:
 
 
 def partition_label(name: str) -> str:
+    return PARTITION + _label_name(name)
+
+
+def queue_label(column: str, queue: str) -> str:
+    return normal(column) + QUEUE + _label_name(queue)
+
+
+def _label_name(name: str) -> str:
     """Characters that a label's name cannot have are written as their code."""
     name = unicodedata.normalize("NFKC", name)
-    return PARTITION + re.sub(r"[^-a-z0-9_.]|^[-_.]|[-_.]$", lambda match: f"x{ord(match[0]):x}", name.lower())
+    return re.sub(r"[^-a-z0-9_.]|^[-_.]|[-_.]$", lambda match: f"x{ord(match[0]):x}", name.lower())
+
+
+def _has_label(node: Node, rule: Requirement) -> bool:
+    return rule.key in node.labels and (not rule.values or node.labels[rule.key] in rule.values)
 
 
 def _words(model: str) -> str:

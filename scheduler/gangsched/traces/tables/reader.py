@@ -2,14 +2,19 @@
 
 from __future__ import annotations
 
+import re
 import unicodedata
 from collections import Counter
 from collections.abc import Iterator, Mapping
-from itertools import pairwise
+from functools import cache
+from itertools import chain, pairwise
 from operator import attrgetter
+
+from attrs import evolve
 
 from gangsched.documents.errors import found
 from gangsched.traces.complaints import Complaints
+from gangsched.traces.tables import requeues
 from gangsched.traces.tables.cells import (
     UNIX_FROM,
     Ambiguous,
@@ -19,13 +24,16 @@ from gangsched.traces.tables.cells import (
     may_be_packed_date,
 )
 from gangsched.traces.tables.columns import RESOURCES, date_columns, find_columns, meaning_of, normal
+from gangsched.traces.tables.doubts import UnitDoubts, about_empty_requests
 from gangsched.traces.tables.extras import NOT_MODELLED, Extras
 from gangsched.traces.tables.fields import FieldParser
-from gangsched.traces.tables.jobs import PARTITION_LIMIT, UNLIMITED, Job
+from gangsched.traces.tables.jobs import PARTITION_LIMIT, STILL_RUNNING, UNLIMITED, Job, Size
 from gangsched.traces.tables.layouts import Layout
+from gangsched.traces.tables.pools import Pools
 from gangsched.traces.tables.rows import Row, Table, is_statistic, is_totals
 from gangsched.traces.tables.sizes import SizeReader
-from gangsched.traces.times import DAY, SECOND
+from gangsched.traces.tables.slurm import fitted_memory
+from gangsched.traces.times import SECOND
 from gangsched_framework.errors import InputError
 
 MOST_ROWS = 5_000_000
@@ -36,7 +44,7 @@ _LIMIT_WORDS = {
     "partition_limit": PARTITION_LIMIT,
     **dict.fromkeys(("invalid", "-1")),
 }
-_YEAR = 365 * DAY
+_SHOWS_UNIT = re.compile(r":|[0-9] ?[A-Za-z]+$")
 _SERIAL_DATES = range(36_526 * SECOND, 51_136 * SECOND)
 """The day numbers that spreadsheets give the years 2000 to 2039, when they are read as seconds."""
 
@@ -49,7 +57,8 @@ class JobReader:
     """Finds the columns at once and reads the rows in ``read``. Both raise InputError."""
 
     def __init__(self, table: Table, layout: Layout, given: Mapping[str, str], complaints: Complaints) -> None:
-        self._table, self._layout, self._complaints = table, layout, complaints
+        self._table = requeues.watched(table, complaints) if layout.name == "sacct" else table
+        self._layout, self._complaints = layout, complaints
         counts_nodes = "nodes" in given
         given = {"pods" if field == "nodes" else field: text for field, text in given.items()}
         try:
@@ -67,6 +76,9 @@ class JobReader:
         read = [column.name for field, column in self._columns.items() if field != "partition"]
         self.extras = Extras(table.header, {*read, *layout.dropped})
         self._held: list[tuple[Job, int]] = []  # jobs that became eligible after their submission, and how long after
+        self._running = 0  # jobs that still ran at the export
+        self._open_ended: list[tuple[Job, int]] = []  # those of them that have no duration, and their start
+        self._latest = 0  # the last start or end so far
         self._unusable: Counter[str] = Counter()
         self._not_modelled: set[str] = set()
         self._dates_read: dict[str, str] = {}
@@ -76,8 +88,8 @@ class JobReader:
         self._first_cells: tuple[int, dict[str, str]] = 0, {}
         self.left_out: Counter[str] = Counter()
 
-    def read(self) -> list[Job]:
-        """The jobs by arrival, then row, and numbered in that order."""
+    def read(self, pools: Pools | None = None) -> list[Job]:
+        """The jobs by arrival, then row, and numbered in that order. ``pools`` are those of the cluster."""
         jobs: list[Job] = []
         postponed = []
         bad_before: dict[int, int] = {}
@@ -96,16 +108,20 @@ class JobReader:
         # A bad row keeps its number, so that correcting it renames no other job.
         numbers = [number + bad_before.get(job.row, 0) for number, job in enumerate(jobs, start=1)]
         jobs.sort(key=attrgetter("submit"))
-        origin = self._origin(jobs) if jobs else 0
+        for job, start in self._open_ended:
+            job.duration = max(self._latest, jobs[-1].submit) - start
+        is_absolute = bool(jobs) and self._has_absolute_times(jobs)
         if self._held:
             for job, held in self._held:
                 job.submit += held
             jobs.sort(key=attrgetter("submit", "row"))
+        origin = jobs[0].submit if is_absolute else 0
         for number, job in zip(numbers, jobs, strict=True):
             job.number, job.submit = number, job.submit - origin
         self.extras.drop_empty(jobs)
         self._report(jobs, origin)
-        self._report_times(jobs)
+        if pools is not None:
+            self._fit(jobs, pools)
         self._held.clear()
         self._check_duration_units()
         return jobs
@@ -141,6 +157,7 @@ class JobReader:
             if adapt is not None and (why := adapt(dict(zip(self._names, texts, strict=True)), cells)):
                 raise _CannotRun(why)
             jobs.append(self._job(line, row, cells))
+            self._running += STILL_RUNNING in cells
             if ignored := cells.get(NOT_MODELLED):
                 self._not_modelled.update(filter(None, ignored.split(",")))
             if self.extras.names:
@@ -166,6 +183,8 @@ class JobReader:
         name, queue = self._fields.text(cells, "name") if "name" in cells else "", self._queue(cells)
         self._fields.dated.setdefault(is_date(cells["submit"]), line)
         job = Job(line, row, submit or 0, duration, limit, size, name, queue, priority)
+        if STILL_RUNNING in cells and duration is None:
+            self._open_ended.append((job, self._fields.moment(cells, "start") or 0))
         if self._has_history and submit is not None:
             self._add_history(job, cells)
         return job
@@ -204,6 +223,9 @@ class JobReader:
         start, end = self._fields.moment(cells, "start"), self._fields.moment(cells, "end")
         if start == 0 and (self._fields.moment(cells, "submit") or 0) >= UNIX_FROM * SECOND:
             start = None  # among Unix times, 0 stands for none
+        self._latest = max(self._latest, start or 0, end or 0)
+        if start is not None and STILL_RUNNING in cells:
+            return None  # it runs until the last time in the table, which is not known yet
         if (start is None or end is None) and not self._layout.window:
             raise _CannotRun("never started" if start is None else "still running")
         if end is not None and end < (start or 0):
@@ -221,8 +243,8 @@ class JobReader:
 
     # --- the whole table ----------------------------------------------------------------------------------------------
 
-    def _origin(self, jobs: list[Job]) -> int:
-        """Time 0 of the replay: the first arrival if the times are dates or Unix times."""
+    def _has_absolute_times(self, jobs: list[Job]) -> bool:
+        """Whether the times are dates or Unix times, so that the replay counts from the first arrival."""
         first, last, column = jobs[0], jobs[-1], self._columns["submit"]
         absolute = first.submit >= UNIX_FROM * SECOND
         if len(self._fields.dated) > 1 and not absolute:
@@ -231,7 +253,7 @@ class JobReader:
                 found("a number among dates", "only dates or only numbers in this column", column.name),
             )
         if True in self._fields.dated or absolute:
-            return first.submit
+            return True
         if column.unit is None and first.submit in _SERIAL_DATES and last.submit in _SERIAL_DATES:
             fix = f"--columns submit={column.name}:days or submit={column.name}:s to say which"
             problem = found("numbers that may be a spreadsheet's serial dates or seconds", fix, column.name)
@@ -243,7 +265,28 @@ class JobReader:
             fix = f"one of the two; --columns submit={column.name}:s reads all as seconds since the start"
             fix += f"; {self._fields.if_milliseconds()}"
             raise self._complaints.at(first.line, found("a small number among Unix times", fix, column.name))
-        return 0
+        return False
+
+    def _fit(self, jobs: list[Job], pools: Pools) -> None:
+        """Settle what only the nodes can tell: whether each queue has its own, and what a rounded memory was."""
+        column = self._columns.get("queue")
+        by_queue = column is not None and pools.keep_queues_apart(column.name, self._queues.values())
+        if column is not None and by_queue:
+            self._complaints.tell(
+                f"  each queue keeps to its nodes, by their {column.name} (--columns queue= lifts this)"
+            )
+        may_be_rounded = self._layout.name == "sacct"
+
+        @cache
+        def fitted(size: Size, queue: str) -> Size:
+            size = evolve(size, queue=queue)
+            if not may_be_rounded:
+                return size
+            return evolve(size, memory=fitted_memory(size, [node.memory for node in pools.of(size).capacities]))
+
+        if by_queue or may_be_rounded:
+            for job in jobs:
+                job.size = fitted(job.size, job.queue if by_queue else "")
 
     def _check_duration_units(self) -> None:
         """Beside Unix times in ms or finer, a duration may have their unit too. pandas writes JSON that way."""
@@ -263,62 +306,98 @@ class JobReader:
                     )
                 self._complaints.tell(f"  warning: {column.name} is read as seconds, but times are in {unit} ({fix})")
 
-    def _report_times(self, jobs: list[Job]) -> None:
-        tell = self._complaints.tell
-        if self._held:
-            tell(f"  jobs that arrive at their eligible time, and wait from then: {len(self._held):,}")
-        for name, count in self._unusable.items():
-            tell(f"  warning: cells of {name} that give no time from the job's submission on are ignored: {count:,}")
-        if "time_limit" in self._columns:
-            if count := sum(job.time_limit == UNLIMITED for job in jobs):
-                tell(f"  jobs without a limit of their own, for which backfill plans with 365 days: {count:,}")
-            if count := sum(job.time_limit is None for job in jobs):
-                tell(f"  jobs whose time limit is unknown, for which backfill plans with the true duration: {count:,}")
-        if not jobs:
-            return
-        ran = "duration" if "duration" in self._columns else "end"
-        for field, what, span, plausible in (
-            ("submit", "jobs arrive over", jobs[-1].submit, 5 * _YEAR),
-            (ran, "a job runs for", max(job.duration or 0 for job in jobs), _YEAR),
-        ):
-            text = self._first_cells[1][field]
-            if span > plausible and self._columns[field].unit is None and not (is_date(text) or ":" in text):
-                tell(f"  warning: {what} {span / _YEAR:.1f} years; {self._fields.if_milliseconds()}")
-                break
+    # --- what was read, for the user ----------------------------------------------------------------------------------
 
     def _report(self, jobs: list[Job], origin: int) -> None:
-        tell, columns, count = self._complaints.tell, self._columns, len(jobs)
+        tell, count = self._complaints.tell, len(jobs)
         tell(f"{self._complaints.name}: {count:,} job{'s' * (count != 1)}, format {self._layout.name}")
-        tell(f"  columns: {', '.join(f'{field}={column.name}' for field, column in columns.items())}")
-        if self._dates_read:
-            tell(f"  dates: {', '.join(f'{field}={name}' for field, name in self._dates_read.items())}")
-        read = {*self._dates_read.values(), *(column.name for column in columns.values())}
-        for note in self.extras.notes(jobs, read, self._switched_off):
+        for note in chain(
+            self._notes_on_columns(jobs),
+            self._notes_on_requests(jobs),
+            self._notes_on_rows(origin),
+            self._notes_on_queues(),
+            self._notes_on_times(jobs),
+            self._doubts_about_units(jobs),
+        ):
             tell(f"  {note}")
+
+    def _read_columns(self) -> set[str]:
+        return {*self._dates_read.values(), *(column.name for column in self._columns.values())}
+
+    def _unread_columns(self) -> list[str]:
+        read = self._read_columns()
+        return [name for name in self._table.header if name not in read]
+
+    def _notes_on_columns(self, jobs: list[Job]) -> Iterator[str]:
+        yield f"columns: {', '.join(f'{field}={column.name}' for field, column in self._columns.items())}"
+        if self._dates_read:
+            yield f"dates: {', '.join(f'{field}={name}' for field, name in self._dates_read.items())}"
+        yield from self.extras.notes(jobs, self._read_columns(), self._switched_off)
+        if self._layout.columns:
+            covered = {"", "duration", "start", "end", "wait"}
+            covered.update(field.removesuffix("_per_pod") for field in self._columns)
+            meanings = {name: meaning_of(name)[0].removesuffix("_per_pod") for name in self._unread_columns()}
+            if unread := [name for name, field in meanings.items() if field not in covered]:
+                yield f"not read in this format: {', '.join(unread)} (--columns adds a field)"
+
+    def _notes_on_requests(self, jobs: list[Job]) -> Iterator[str]:
+        columns = self._columns
         if self._not_modelled:
-            tell(f"  warning: these requests are not modelled: {', '.join(sorted(self._not_modelled)[:10])}")
-        if not self._layout.columns:
-            if self._counts_nodes and "pods" in columns:
-                tell(f"  a job's pods take different nodes (--columns pods={columns['pods'].name} lets them share)")
-            if "pods" in columns and (totals := [name for name in RESOURCES if name in columns]):
-                tell(f"  {', '.join(totals)}: of the whole job, divided among its pods")
-        else:
-            covered = {"", "duration", "start", "end", "wait", *(field.removesuffix("_per_pod") for field in columns)}
-            others = [name for name in self._table.header if name not in read]
-            if unread := [name for name in others if meaning_of(name)[0].removesuffix("_per_pod") not in covered]:
-                tell(f"  not read in this format: {', '.join(unread)} (--columns adds a field)")
+            yield f"warning: these requests are not modelled: {', '.join(sorted(self._not_modelled)[:10])}"
+        if "pods" in columns and not self._layout.columns:
+            if self._counts_nodes:
+                yield f"a job's pods take different nodes (--columns pods={columns['pods'].name} lets them share)"
+            if totals := [name for name in RESOURCES if name in columns]:
+                yield f"{', '.join(totals)}: of the whole job, divided among its pods"
         if gaps := sorted(field for field in self._sizes.with_gaps if field.removesuffix("_per_pod") in RESOURCES):
-            tell(f"  cells without a value count as 0: {', '.join(gaps)}")
+            yield f"cells without a value count as 0: {', '.join(gaps)}"
+        for doubt in about_empty_requests(jobs, self._unread_columns(), columns):
+            yield f"warning: {doubt}"
+
+    def _notes_on_rows(self, origin: int) -> Iterator[str]:
         if origin:
-            tell("  times count from the first job")
+            yield "times count from the first job"
         if self.left_out:
-            tell(f"  rows left out: {', '.join(f'{rows:,} {why}' for why, rows in self.left_out.items())}")
+            yield f"rows left out: {', '.join(f'{rows:,} {why}' for why, rows in self.left_out.items())}"
+        if endless := self.left_out["still running"]:
+            yield f"warning: jobs without an end, which may be still running, are missing from the load: {endless:,}"
+        if self._running:
+            yield f"warning: jobs still running at the export, which run only as long as they had: {self._running:,}"
+
+    def _notes_on_queues(self) -> Iterator[str]:
         # In Helios and Acme, the column queue is a waiting time. With some columns dropped they are plain tables.
-        if "gpunum" in self._names and "queue" in columns and columns["queue"].name == "queue":
+        if "gpunum" in self._names and "queue" in self._columns and self._columns["queue"].name == "queue":
             if all(name.replace(".", "", 1).isdigit() for name in self._queues.values() if name):
-                tell("  warning: the queue names are numbers; if they are waiting times, add --columns queue=")
+                yield "warning: the queue names are numbers; if they are waiting times, add --columns queue="
         spellings: dict[str, str] = {}
         for name in self._queues.values():
             if (other := spellings.setdefault(normal(name), name)) != name:
-                tell(f'  "{other}" and "{name}" are read as two queues')
+                yield f'"{other}" and "{name}" are read as two queues'
                 break
+
+    def _notes_on_times(self, jobs: list[Job]) -> Iterator[str]:
+        if self._held:
+            yield f"jobs that arrive at their eligible time, and wait from then: {len(self._held):,}"
+        for name, count in self._unusable.items():
+            yield f"warning: cells of {name} that give no time from the job's submission on are ignored: {count:,}"
+        if "time_limit" in self._columns:
+            if count := sum(job.time_limit == UNLIMITED for job in jobs):
+                yield f"jobs without a limit of their own, for which backfill plans with 365 days: {count:,}"
+            if count := sum(job.time_limit is None for job in jobs):
+                yield f"jobs whose time limit is unknown, for which backfill plans with the true duration: {count:,}"
+
+    def _doubts_about_units(self, jobs: list[Job]) -> Iterator[str]:
+        if not jobs:
+            return
+        doubts = UnitDoubts(jobs, self._columns, self._bare_fields())
+        if sign := doubts.too_long():
+            yield f"warning: {sign}; {self._fields.if_milliseconds()}"
+        if not self._layout.columns:  # a named format defines its units
+            yield from (f"warning: {doubt}" for doubt in doubts.too_short())
+        yield from (f"warning: {doubt}" for doubt in doubts.of_limits())
+
+    def _bare_fields(self) -> set[str]:
+        """The fields for which neither the column nor the first job's cell names a unit."""
+        cells = self._first_cells[1]
+        without_unit = (field for field, column in self._columns.items() if column.unit is None)
+        return {field for field in without_unit if not _SHOWS_UNIT.search(cells[field]) and not is_date(cells[field])}

@@ -13,6 +13,7 @@ from attrs import frozen
 
 from gangsched.documents.errors import describe, found, invalid
 from gangsched.traces.complaints import Complaints
+from gangsched.traces.tables.bars import FREE_TEXT, is_valid, rejoined
 
 HEADER_WITHIN = 100
 """Lines among which the header is looked for; those above it are titles."""
@@ -25,7 +26,6 @@ _TOTALS = re.compile(r"(grand )?(totals?|sum)\W*", re.IGNORECASE)
 _STATISTIC = re.compile(r"(average|avg|mean|median|min(imum)?|max(imum)?|count)\W*", re.IGNORECASE)
 _REMARK = re.compile(r"#|```|\(\d+ rows?\)")
 _ROW_NAME = re.compile(r'"\d+"')
-_SACCT_TEXTS = ("JobName", "Comment", "AdminComment", "SystemComment", "Constraints", "SubmitLine", "WorkDir", "Extra")
 _LONGEST_HEADER = 2**16
 _MOST_LINES_PER_ROW = 100
 
@@ -175,21 +175,23 @@ def _has_row_names(head: list[Line], separator: str, width: int) -> bool:
 
 
 def _with_bars_in_text(records: Iterator[Row], header: Sequence[str], complaints: Complaints) -> Iterator[Row]:
-    """Slurm does not escape a bar in users' text. If only one column holds such text, surplus cells are part of it."""
-    texts = [at for at, name in enumerate(header) if name in _SACCT_TEXTS]
+    """Slurm does not escape a bar in users' text, so surplus cells may be part of such text."""
+    texts = [name for name in header if name in FREE_TEXT]
     first = list(islice(records, HEADER_WITHIN if texts else 0))
-    padded = all(len(cells) > len(header) for _, cells in first)  # then empty surplus cells mean nothing
+    padded = all(len(cells) > len(header) for _, cells in first)  # then empty surplus cells may mean nothing
     for number, cells in chain(first, records):
-        surplus = len(cells) - len(header)
-        if texts and surplus > 0 and (not padded or any(cells[len(header) - (not header[-1]) :])):
-            if len(texts) > 1:
-                names = ", ".join(header[at] for at in texts)
-                fix = "run sacct without these fields, or skip such rows with --lenient"
-                complaints.add(number, invalid(f"found too many columns, as after a | in one of {names}; {fix}"))
-                continue
-            span = slice(texts[0], texts[0] + surplus + 1)
-            cells[span] = ["|".join(cells[span])]
-        yield number, cells
+        if not texts or len(cells) <= len(header):
+            yield number, cells
+            continue
+        row = rejoined(cells, header)
+        may_be_padding = padded and not any(cells[len(header) - (not header[-1]) :])
+        if may_be_padding and (row is None or is_valid(cells, header) or not is_valid(row, header)):
+            yield number, cells
+        elif row is not None:
+            yield number, row
+        else:
+            fix = "run sacct without these fields or with --json, or skip such rows with --lenient"
+            complaints.add(number, invalid(f"found too many columns, as after a | in one of {', '.join(texts)}; {fix}"))
 
 
 def _checked(records: Iterator[Row], header: list[str], complaints: Complaints) -> Iterator[Row]:

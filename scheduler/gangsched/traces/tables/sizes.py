@@ -9,11 +9,12 @@ from operator import itemgetter
 from gangsched.traces.tables.cells import (
     is_missing,
 )
-from gangsched.traces.tables.columns import RESOURCES, Column
+from gangsched.traces.tables.columns import RESOURCES, Column, normal
 from gangsched.traces.tables.fields import FieldParser
 from gangsched.traces.tables.jobs import MOST_GPUS, MOST_PODS, Size
 from gangsched.traces.tables.layouts import Layout
 from gangsched.traces.tables.pools import partition_names
+from gangsched.traces.tables.slurm import gpus_in
 
 _SIZE_FIELDS = (
     *RESOURCES,
@@ -43,6 +44,7 @@ class SizeReader:
 
     def _size(self, cells: dict[str, str]) -> Size:
         notation = self._fields.notation
+        gres_types = self._count_gres(cells)
         pods = self._fields.whole(cells, "pods", 0 if self._layout.columns else 1, MOST_PODS) or 0
         milli = self._fields.whole(cells, "gpu_milli", 0, 1000) or 0
         milli = self._round_up_gpus(cells, pods or 1) or milli
@@ -61,13 +63,27 @@ class SizeReader:
             fix = f"if it counts per pod, add --columns gpus_per_pod={self._columns['gpus'].name}"
             raise self._fields.bad(cells, "gpus", f"the GPUs of all {pods} pods together; {fix}")
         minimum = self._fields.whole(cells, "minimum", 1, pods or MOST_PODS) or 0
-        model = cells.get("gpu_model", "")
+        model = gres_types if is_missing(cells.get("gpu_model", "")) else cells["gpu_model"]
         models = () if is_missing(model) or not gpus else tuple(sorted(set(map(str.strip, model.split("|")))))
         partitions = (
             () if is_missing(cells.get("partition", "")) else partition_names(self._fields.text(cells, "partition"))
         )
         part = milli if gpus and milli < 1000 else 0
         return Size(gpus, cpu, memory, pods, minimum, part, models, partitions, self._counts_nodes)
+
+    def _count_gres(self, cells: dict[str, str]) -> str:
+        """If the GPUs are written as in Slurm, ``gpu:a100:2``, write their number into ``cells``. Returns the types."""
+        field = "gpus" if "gpus" in cells else "gpus_per_pod"
+        if field not in cells:
+            return ""
+        if listed := gpus_in(cells[field]):
+            cells[field] = str(listed[0])
+            return listed[1]
+        is_gres_column = normal(self._columns[field].name) == "gres"
+        lists_others = not cells[field][:1].isdigit() and "gpu:" not in cells[field].lower()
+        if cells[field] == "(null)" or (is_gres_column and lists_others):
+            cells[field] = "0"
+        return ""
 
     def _round_up_gpus(self, cells: dict[str, str], pods: int) -> int:
         """If the GPUs are a fraction, write whole ones into ``cells`` and return each pod's thousandths."""

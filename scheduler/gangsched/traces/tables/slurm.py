@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping, Set
+from collections.abc import Iterable, Mapping, Set
+from fractions import Fraction
 from functools import lru_cache
+from math import ceil
 
 from gangsched.traces.tables.cells import is_missing
 from gangsched.traces.tables.columns import ALIASES, meaning_of, normal, parse_columns
 from gangsched.traces.tables.extras import NOT_MODELLED
+from gangsched.traces.tables.jobs import STILL_RUNNING, Size
 
 COLUMNS = (
     "submit=Submit,duration=ElapsedRaw Elapsed,start=Start,end=End,eligible=Eligible,wait=Planned Reserved,"
@@ -40,6 +43,8 @@ _OTHER_TRES = re.compile(r"\b((?:gres/(?!gpu(?:mem|util)?\b)|license/|bb/)[\w.@-
 _EMPTY_FOR_STEPS = ("user", "uid", "group", "partition", "qos")
 _GPU_LISTS = ("reqtres", "reqgres", "alloctres", "allocgres")
 _THOUSANDS = re.compile(r"([0-9]{1,4}(?:\.[0-9]+)?)K")
+_MIB = 2**20
+_ROUNDING = Fraction(1, 200)
 _MEMORY = re.compile(r"([0-9]{1,18}(?:\.[0-9]+)?)([KMGTP]?)([cn?]?)")
 
 
@@ -62,11 +67,11 @@ def adapt(row: Mapping[str, str], cells: dict[str, str]) -> str | None:
     if _is_step(row):
         return "job steps"
     state = row.get("state", "")
-    unallocated = row.get("alloctres") == "" and not cells.get("duration", "").strip("0:")
-    if state == "PENDING" or is_missing(row.get("start", "0")) or unallocated or row.get("nodelist") == "None assigned":
+    is_running = state in ("RUNNING", "SUSPENDED")
+    if _never_started(row, cells, is_running):
         return "never started"
-    if state in ("RUNNING", "SUSPENDED") or is_missing(row.get("end", "0")):
-        return "still running"
+    if is_running or is_missing(row.get("end", "0")):
+        cells[STILL_RUNNING] = "yes"
     cells.update(_requests(tuple(map(row.get, _SIZE_COLUMNS)), tuple(map(cells.get, _SIZE_FIELDS))))
     if "+" in row.get("jobid", ""):
         cells[NOT_MODELLED] += ",the common start of a heterogeneous job's parts"
@@ -74,6 +79,28 @@ def adapt(row: Mapping[str, str], cells: dict[str, str]) -> str | None:
         if field in cells:
             cells[field] = with_hours(cells[field])
     return None
+
+
+def _never_started(row: Mapping[str, str], cells: Mapping[str, str], is_running: bool) -> bool:
+    state = row.get("state", "")
+    if state == "PENDING" or row.get("nodelist") == "None assigned":
+        return True
+    has_elapsed = bool(cells.get("duration", "").strip("0:.,"))
+    if is_missing(row.get("start", "0")):
+        return not (is_running and has_elapsed)
+    if row.get("alloctres") == "" and not has_elapsed:
+        return True
+    # Older versions give a job that is removed while it waits that moment as its start, and its request as AllocTRES.
+    took_no_time = not has_elapsed if "duration" in cells else cells.get("start") == cells.get("end")
+    return took_no_time and state.startswith(("CANCELLED", "DEADLINE", "REVOKED"))
+
+
+def gpus_in(text: str) -> tuple[int, str] | None:
+    """The number and the types of the GPUs in a list such as ``gpu:a100:2,nvme:1``; None if it names no GPU."""
+    resources = re.sub(r"\([^)]*\)|\s", "", text.lower())
+    if "gpu" not in resources or not any(map(_GRES.fullmatch, resources.split(","))):
+        return None
+    return _gpus(resources), _gpu_types(resources)
 
 
 def with_hours(span: str) -> str:
@@ -100,10 +127,31 @@ def _requests(columns: tuple[str | None, ...], fields: tuple[str | None, ...]) -
     if memory := _MEMORY.fullmatch(cells.get("memory", "")):
         # Older versions mark ReqMem as per CPU (c) or per node (n). Slurm's units are binary.
         count = {"c": cells.get("cpu", ""), "n": nodes}.get(memory[3], "")
-        size = round(float(memory[1]) * 1024 ** " KMGTP".index(memory[2] or "M"))
+        size = _bytes(memory[1], memory[2] or "M")
         cells["memory"] = f"{_times(str(size), count)}B"
     cells[NOT_MODELLED] = ",".join(_OTHER_TRES.findall(row.get("alloctres") or row.get("reqtres", "")))
     return cells
+
+
+def _bytes(number: str, letter: str) -> int:
+    """The least memory that sacct prints like this, so that a job fits wherever it did.
+
+    With ``--units``, sacct rounds whole MiB to two decimals. It prints exact halves that way too, so they stay.
+    """
+    unit = 1024 ** " KMGTP".index(letter)
+    decimals = number.partition(".")[2]
+    if unit <= _MIB or len(decimals) != 2 or decimals == "50":
+        return round(Fraction(number) * unit)
+    return max(0, ceil((Fraction(number) - _ROUNDING) * unit / _MIB)) * _MIB
+
+
+def fitted_memory(size: Size, node_memories: Iterable[int]) -> int:
+    """A job's memory, or that of its nodes if sacct has rounded that up to a half such as ``187.50G``."""
+    for unit in (2**30, 2**40):
+        if size.memory % unit == unit // 2:
+            offers = (memory * (size.pods or 1) for memory in node_memories)
+            return min((each for each in offers if 0 < size.memory - each <= _ROUNDING * unit), default=size.memory)
+    return size.memory
 
 
 def _is_step(row: Mapping[str, str]) -> bool:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping
+from decimal import Decimal
 from itertools import chain
 
 from gangsched.documents.errors import found
@@ -23,10 +24,11 @@ COLUMNS = (
 MOST_COMMENTS = 10_000
 
 _JOB = re.compile(r"\s*-?[0-9.]+(\s+-?[0-9.]+){17}(?=\s|$)\s*")
-_PREEMPTION = re.compile(r"\s*;\s*Preemption:\s*(Yes|Double)", re.IGNORECASE)
+_AMOUNT = re.compile(r"[0-9]{1,18}(\.[0-9]{0,9})?")
 _PARTIAL = ("2", "3", "4")
 """The status of a line for one part of a job that was interrupted."""
-_SIZE = re.compile(r"\s*;\s*(MaxProcs|MaxNodes):\s*([1-9][0-9]{0,8})\b")
+_SIZE = re.compile(r"\s*;\s*(MaxProcs|MaxNodes):\s*([1-9][0-9]{0,8})\b(?:\s*\(([0-9\s,+]*)\))?")
+_RUN_TIME, _PROCESSORS, _STATUS = map(_FIELDS.index, ("run_time", "processors", "status"))
 
 
 def read_head(lines: Iterator[Line]) -> list[Line]:
@@ -46,10 +48,19 @@ def is_swf(head: list[Line]) -> bool:
 
 
 def machine(head: list[Line]) -> str | None:
-    """``--nodes`` for the machine that the comments describe: SWF knows one pool of processors, so it is one node."""
-    sizes = {match[1]: match[2] for _, text in head if (match := _SIZE.match(text))}
+    """``--nodes`` for the machine that the comments describe: a node for each partition, joined by `` + ``.
+
+    SWF knows only pools of processors. ``MaxProcs: 96 (64 32)`` gives those of the partitions 1 and 2.
+    """
+    sizes = {match[1]: match for _, text in head if (match := _SIZE.match(text))}
     size = sizes.get("MaxProcs") or sizes.get("MaxNodes")
-    return f"1xcpu={size},pods={size}" if size else None
+    if size is None:
+        return None
+    parts = [int(part) for part in re.findall("[0-9]{1,9}", size[3] or "")]
+    if len(parts) < 2 or sum(parts) != int(size[2]):  # partitions that overlap cannot be told apart
+        return f"1xcpu={size[2]},pods={size[2]}"
+    shapes = (f"1xcpu={cpus},pods={cpus},partition={number}" for number, cpus in enumerate(parts, start=1) if cpus)
+    return " + ".join(shapes)
 
 
 def table(head: list[Line], lines: Iterator[Line], complaints: Complaints) -> Table:
@@ -60,13 +71,10 @@ def table(head: list[Line], lines: Iterator[Line], complaints: Complaints) -> Ta
     expected = f"the {len(header)} of {'the first job' if extra else 'SWF'}"
 
     def rows() -> Iterator[Row]:
-        comments, parts, whole = 0, set[str](), set[str]()
-        may_have_parts = any(_PREEMPTION.match(text) for _, text in head)
+        comments = 0
         for number, text in chain(head, lines):
             cells = text.partition(";")[0].split()
             if len(cells) == len(header):
-                if may_have_parts:
-                    (parts if cells[_FIELDS.index("status")] in _PARTIAL else whole).add(cells[0])
                 if "-1." in text:
                     cells = ["" if cell.rstrip("0") == "-1." else cell for cell in cells]
                 yield number, ["" if cell == "-1" else cell for cell in cells]
@@ -74,10 +82,45 @@ def table(head: list[Line], lines: Iterator[Line], complaints: Complaints) -> Ta
                 complaints.add(number, found(f"{len(cells)} fields", expected))
             elif (comments := comments + 1) > MOST_COMMENTS:
                 raise complaints.at(number, found("too many comment lines", f"at most {MOST_COMMENTS:,}"))
-        if lost := len(parts - whole):
-            complaints.tell(f"warning: jobs that are left out, because the log has only their parts: {lost:,}")
 
-    return Table(1, header, rows())
+    return Table(1, header, _with_parts_joined(rows(), complaints))
+
+
+def _with_parts_joined(rows: Iterator[Row], complaints: Complaints) -> Iterator[Row]:
+    """An interrupted job has a line for each part, and may have one for the whole. Without that, its parts add up."""
+    whole: set[str] = set()
+    parts: dict[str, list[list[str]]] = {}
+    held: list[Row] = []  # from the first part on, because only the end shows which jobs have a line for the whole
+    for line, cells in rows:
+        if cells[_STATUS] in _PARTIAL:
+            parts.setdefault(cells[0], []).append(cells)
+        else:
+            whole.add(cells[0])
+        if parts:
+            held.append((line, cells))
+        else:
+            yield line, cells
+    for line, cells in held:
+        job = cells[0]
+        if job in whole:
+            yield line, cells
+        elif cells is parts[job][0]:
+            yield line, _joined(parts[job])
+    if joined := len(parts.keys() - whole):
+        complaints.tell(f"{complaints.name}: interrupted jobs that run once, for the sum of their parts: {joined:,}")
+
+
+def _joined(parts: list[list[str]]) -> list[str]:
+    """Only the first part has the submit time."""
+    cells = list(parts[0])
+    cells[_STATUS] = {"3": "1", "4": "0"}.get(parts[-1][_STATUS], "")
+    for at, combine in ((_RUN_TIME, sum), (_PROCESSORS, max)):
+        texts = [part[at] for part in parts if part[at]]
+        if bad := [text for text in texts if not _AMOUNT.fullmatch(text)]:
+            cells[at] = bad[0]  # the reader of jobs names the fault
+        elif texts:
+            cells[at] = str(combine(map(Decimal, texts)))
+    return cells
 
 
 def adapt(row: Mapping[str, str], cells: dict[str, str]) -> str | None:

@@ -1,0 +1,76 @@
+"""Notice that an export of sacct lacks the earlier runs of requeued jobs.
+
+Without ``-D``, sacct lists only a job's last run, and a requeue resets its submit time.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+
+from attrs import evolve
+
+from gangsched.traces.complaints import Complaints
+from gangsched.traces.tables.cells import Notation
+from gangsched.traces.tables.columns import normal
+from gangsched.traces.tables.rows import Row, Table
+from gangsched.traces.times import SECOND
+
+_SLACK = 60 * SECOND
+_NEIGHBOURS = 10_000
+"""Ids further apart than this say nothing about each other, because Slurm's ids wrap around."""
+
+JobId = tuple[str, str]
+"""The cluster, and the id as sacct prints it."""
+
+
+def watched(table: Table, complaints: Complaints) -> Table:
+    """The same table, which warns after its last row if runs are missing."""
+    at = {normal(name): index for index, name in enumerate(table.header)}
+    if "jobid" not in at or "submit" not in at:
+        return table
+
+    def rows() -> Iterator[Row]:
+        notation = Notation()
+        runs: Counter[JobId] = Counter()
+        restarts: dict[JobId, int] = {}
+        first_submit: dict[JobId, int] = {}
+        for line, cells in table.rows:
+            yield line, cells
+            job = cells[at["cluster"]] if "cluster" in at else "", cells[at["jobid"]]
+            if "." in job[1]:  # a step
+                continue
+            runs[job] += 1
+            with suppress(ValueError):  # the reader of jobs names a bad cell
+                if "restarts" not in at:
+                    submit = notation.moment(cells[at["submit"]], None)
+                    first_submit[job] = min(submit, first_submit.get(job, submit))
+                elif count := int(cells[at["restarts"]]):
+                    restarts[job] = max(count, restarts.get(job, 0))
+        fix = "export with sacct -D and an early -S"
+        if certain := sum(runs[job] <= count for job, count in restarts.items()):
+            complaints.tell(f"warning: requeued jobs whose earlier runs are missing from the load: {certain:,} ({fix})")
+        if likely := _submitted_out_of_turn(first_submit):
+            what = "jobs that seem requeued, as higher ids were submitted before them, but have no earlier run"
+            complaints.tell(f"warning: {what}: {likely:,} ({fix})")
+
+    return evolve(table, rows=rows())
+
+
+def _submitted_out_of_turn(first_submit: Mapping[JobId, int]) -> int:
+    """Slurm hands out ids in the order of submission. An array's tasks share the id before their underscore."""
+    numbered = []
+    for (cluster, job), submit in first_submit.items():
+        number = job.partition("_")[0].partition("+")[0]
+        if number.isdecimal() and len(number) <= 10:
+            numbered.append((cluster, int(number), -submit))
+    count = 0
+    above_cluster, above_number, earliest = None, 0, 0
+    for cluster, number, negated in sorted(numbered, reverse=True):
+        submit = -negated
+        if cluster != above_cluster or above_number - number > _NEIGHBOURS:
+            earliest = submit
+        count += submit > earliest + _SLACK
+        above_cluster, above_number, earliest = cluster, number, min(earliest, submit)
+    return count
