@@ -17,7 +17,7 @@ from gangsched.manifests.own_annotations import DELETE_WHEN_FINISHED, DURATION, 
 from gangsched.traces.annotations import JOB_NAME, RECORDED_WAIT, ROW
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.events import Identity, TraceEvent, TraceHeader
-from gangsched.traces.nodes import nodes_of
+from gangsched.traces.nodes import named_nodes
 from gangsched.traces.tables.gangs import Gang, gang_of
 from gangsched.traces.tables.jobs import MOST_PODS, PARTITION_LIMIT, UNLIMITED, Job, Size
 from gangsched.traces.tables.layouts import LAYOUTS, Layout
@@ -116,7 +116,7 @@ class TableTrace:
     def default_nodes(self) -> list[Node]:
         """The nodes for a replay that was given none."""
         self._on_default_nodes = True
-        return nodes_of(self._layout.nodes, limit_pods=self.limits_pods) or []
+        return named_nodes(self._layout.nodes.split(" + "), self.decoder, limit_pods=self.limits_pods)
 
     def run_on(self, nodes: Sequence[Node], profiles: Collection[str]) -> None:
         """Take from the cluster what a table leaves open: the scheduler's name, and how jobs are split into pods."""
@@ -135,7 +135,7 @@ class TableTrace:
         if self._jobs is None:
             if not self.decoder.groups:
                 self.decoder.tell(f"{self._complaints.name}: jobs are no gangs while the feature gate {GROUPS} is off")
-            rows = self.reader.read()
+            rows = self.reader.read(self.pools)
             self._set_partition_limits(rows)
             joined = join_roles(rows, self.extra_columns, self._complaints.tell)
             self.has_roles = len(joined) < len(rows)
