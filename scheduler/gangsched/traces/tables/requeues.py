@@ -62,13 +62,13 @@ def _submitted_out_of_turn(first_submit: Mapping[JobId, int]) -> int:
     """Slurm hands out ids in the order of submission. An array's tasks share the id before their underscore."""
     numbered = []
     for (cluster, job), submit in first_submit.items():
-        number = job.partition("_")[0].partition("+")[0]
-        if number.isdecimal() and len(number) <= 10:
-            numbered.append((cluster, int(number), -submit))
+        digits = job.partition("_")[0].partition("+")[0]
+        if digits.isdecimal() and len(digits) <= 10:
+            numbered.append((cluster, int(digits), submit))
+    numbered.sort(key=lambda each: (each[0], -each[1], each[2]))  # from the highest id down
     count = 0
     above_cluster, above_number, earliest = None, 0, 0
-    for cluster, number, negated in sorted(numbered, reverse=True):
-        submit = -negated
+    for cluster, number, submit in numbered:
         if cluster != above_cluster or above_number - number > _NEIGHBOURS:
             earliest = submit
         count += submit > earliest + _SLACK

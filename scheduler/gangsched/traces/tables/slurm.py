@@ -138,7 +138,7 @@ def _bytes(number: str, letter: str) -> int:
 
     With ``--units``, sacct rounds whole MiB to two decimals. It prints exact halves that way too, so they stay.
     """
-    unit = 1024 ** " KMGTP".index(letter)
+    unit: int = 1024 ** " KMGTP".index(letter)
     decimals = number.partition(".")[2]
     if unit <= _MIB or len(decimals) != 2 or decimals == "50":
         return round(Fraction(number) * unit)
