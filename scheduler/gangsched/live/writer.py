@@ -31,7 +31,7 @@ class Lane(Enum):
     EVENT = "event"
 
 
-_THREADS = {Lane.BINDING: 16, Lane.CLAIM: 4, Lane.EVICTION: 4, Lane.STATUS: 4, Lane.EVENT: 16}
+_THREADS = {Lane.BINDING: 16, Lane.CLAIM: 4, Lane.EVICTION: 4, Lane.STATUS: 4, Lane.EVENT: 4}
 """Each thread needs a connection, whose handshake costs both sides as much as several writes."""
 
 
