@@ -2,13 +2,14 @@
 
     python -m benchmarks.ablation [WORD]
 
-Prints the rows that contain WORD. Each is a ratio of CPU times, the median of up to three pairs of runs.
+Prints the rows that contain WORD. Each is a ratio of CPU times, from medians of up to three runs.
 """
 
 from __future__ import annotations
 
 import sys
 from collections.abc import Iterator
+from functools import cache
 from statistics import median
 from time import process_time
 from typing import NamedTuple
@@ -54,15 +55,16 @@ def gains() -> Iterator[Gain]:
     jobs = backlog(300, SMALL_JOBS, 3200)
     different = backlog(300, SMALL_JOBS, 3200, cpus=True)
     few = backlog(40, SMALL_JOBS, 400)
-    yield Gain("column watch", "`kube`, 300 jobs, a Filter with `sign_pod`", replay(jobs, 8, plugins=[NotFirstNode]))
+    filtered = replay(jobs[:150], 8, plugins=[NotFirstNode])
+    yield Gain("column watch", "`kube`, 150 jobs, a Filter with `sign_pod`", filtered)
     yield Gain("skipped retries", "`kube`, 40 jobs", replay(few, 4))
     yield Gain("slot counts", "`kube`, 300 jobs with different CPU requests", replay(different, 8))
-    wide = backlog(40, range(400, 1600, 8), 13_000)
-    yield Gain("wide gangs", "`kube`, 40 gangs of 50 to 200 pods", replay(wide, 256))
-    for_hours = [{**job, "duration": 30 * job["duration"]} for job in few]
+    wide = backlog(25, range(400, 1600, 8), 13_000)
+    yield Gain("wide gangs", "`kube`, 25 gangs of 50 to 200 pods", replay(wide, 256))
+    for_hours = [{**job, "duration": 30 * job["duration"]} for job in few[:30]]
     plain_pods = replay(for_hours, 4, feature_gates=NO_GROUPS)
-    yield Gain("repeated failures", "`kube`, 40 jobs of plain pods that run for hours", plain_pods)
-    yield Gain("jobs without space", "`fifo`, 150 jobs", replay(jobs[:150], 8, policy="fifo", full_engine=True))
+    yield Gain("repeated failures", "`kube`, 30 jobs of plain pods that run for hours", plain_pods)
+    yield Gain("jobs without space", "`fifo`, 100 jobs", replay(jobs[:100], 8, policy="fifo", full_engine=True))
     lanes = replay(different, 8, policy="fifo", full_engine=True)
     yield Gain("lane tree", "`fifo`, 300 jobs with different CPU requests", lanes)
     yield Gain("PreEnqueue cache", "adding the pods of a gang of 500", cases.gated_gang)
@@ -78,11 +80,11 @@ def gains() -> Iterator[Gain]:
     reclaim = replay(backlog(150, (1, 2, 8, 16), 3200, queues=3), 32, config=job_tables.RECLAIM)
     yield Gain("reclaim bound", "`reclaim`, 150 jobs", reclaim)
     ranked = with_priorities(jobs)
-    yield Gain("preempt bound", "`preempt`, 70 jobs; none is held back either", replay(ranked[:70], 8, config=PREEMPT))
+    yield Gain("preempt bound", "`preempt`, 50 jobs; none is held back either", replay(ranked[:50], 8, config=PREEMPT))
     yield Gain("held-back preemptors", "`preempt`, 150 jobs", replay(ranked[:150], 8, config=PREEMPT))
-    hierarchy = replay(jobs[:150], 8, config=HIERARCHICAL_DRF, queues=job_tables.departments(jobs))
-    yield Gain("hierarchical turns", "`enableHierarchy`, 150 jobs", hierarchy)
-    yield Gain("cached hierarchy", "`enableHierarchy`, 150 jobs", hierarchy)
+    hierarchy = replay(jobs[:100], 8, config=HIERARCHICAL_DRF, queues=job_tables.departments(jobs))
+    yield Gain("hierarchical turns", "`enableHierarchy`, 100 jobs", hierarchy)
+    yield Gain("cached hierarchy", "`enableHierarchy`, 100 jobs", hierarchy)
 
     yield Gain("label indexes", "200 services on 1,000 nodes", Cycles(workloads.many_services, Sizes(1000, 2000)))
     yield Gain("vacancies", "preempting gangs on 500 nodes", Cycles(workloads.gang_preemption, Sizes(500, 30, 0, 10)))
@@ -151,8 +153,12 @@ COSTS = (
 
 def cost(of: Cost) -> float:
     """How many times the CPU the pods take with the change."""
-    default = Cycles(of.case.build, of.case.sizes)
-    return median([of.case(1)[0] / default(1)[0] for _ in range(ROUNDS)])
+    return _seconds_a_pod(of.case) / _seconds_a_pod(Cycles(of.case.build, of.case.sizes))
+
+
+@cache
+def _seconds_a_pod(case: Cycles) -> float:
+    return median([case(1)[0] for _ in range(ROUNDS)])
 
 
 def main(word: str = "") -> None:

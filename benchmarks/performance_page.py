@@ -99,26 +99,26 @@ def _ratio(value: float) -> str:
 
 def replays(folder: Path) -> Rows:
     with gzip.open(ROOT / "examples" / "philly-10-days.csv.gz") as table:
-        (folder / "philly.csv").write_bytes(b"".join(islice(table, 5001)))
+        (folder / "philly.csv").write_bytes(b"".join(islice(table, 2001)))
     replay_scale.write_table(folder / "long.csv", 100_000)
     small = ablation.SMALL_JOBS
-    job_tables.write_csv(folder / "sizes.csv", job_tables.backlog(1500, small, 6400, cpus=True))
-    job_tables.write_csv(folder / "queues.csv", job_tables.backlog(500, small, 6400, queues=200))
-    job_tables.write_csv(folder / "wide.csv", job_tables.backlog(60, range(800, 3200, 8), 13_000))
+    job_tables.write_csv(folder / "sizes.csv", job_tables.backlog(600, small, 6400, cpus=True))
+    job_tables.write_csv(folder / "queues.csv", job_tables.backlog(300, small, 6400, queues=200))
+    job_tables.write_csv(folder / "wide.csv", job_tables.backlog(40, range(800, 3200, 8), 13_000))
     for policy in ("drf", "volcano"):  # compiles the modules
         command(folder, "replay", "queues.csv", "--nodes", "1x8gpu", "--policy", policy, "--until", "1s")
     yield "Jobs", "Nodes", "Policy", "CPU s", "Peak MB"
     for about, name, nodes, policies in (
         (
-            "the first 5,000 of the Philly example",
+            "the first 2,000 of the Philly example",
             "philly",
             64,
             ("fifo", "easy", "drf", "fifo --full-engine", "kube", "volcano"),
         ),
         ("100,000 at 70 % load", "long", 64, ("fifo",)),
-        ("a backlog of 1,500 with different CPU requests", "sizes", 16, ("fifo", "kube", "volcano")),
-        ("a backlog of 500 over 200 queues", "queues", 16, ("volcano",)),
-        ("60 gangs of 100 to 400 pods", "wide", 1024, ("kube",)),
+        ("a backlog of 600 with different CPU requests", "sizes", 16, ("fifo", "kube", "volcano")),
+        ("a backlog of 300 over 200 queues", "queues", 16, ("volcano",)),
+        ("40 gangs of 100 to 400 pods", "wide", 1024, ("kube",)),
     ):
         for at, policy in enumerate(policies):
             arguments = "--nodes", f"{nodes}x8gpu", "-o", "json", "--policy", *policy.split()
