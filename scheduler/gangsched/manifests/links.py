@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Iterable, Mapping, Sequence
+from enum import Enum, auto
 
-from attrs import define, evolve, field
+from attrs import define, evolve, field, frozen
 
 from gangsched.manifests.cluster import budget_subject
 from gangsched.manifests.context import Context
@@ -34,6 +34,54 @@ _EXPANDED = {"Pod", *(kind for _, kind in WORKLOAD_KINDS)}
 """Owners that stand for the workloads below them."""
 _MOST_OWNERS = 8
 """Steps up a chain of owners; it ends a circle."""
+
+
+class _Shortfall(Enum):
+    """Whether a dumped workload may lack pods in the cluster, and whether the dump shows a reason."""
+
+    NONE = auto()
+    EXPLAINED = auto()
+    UNEXPLAINED = auto()
+
+
+@frozen
+class _DumpedWorkload:
+    """A workload with what the dump holds of it. ``children`` are the controllers that it has created."""
+
+    manifest: Raw
+    groups: list[PodGroup]
+    pods: list[Pod]
+    children: Sequence[Raw]
+
+    @classmethod
+    def of(cls, manifest: Raw, owned: Sequence[Pod | PodGroup], children: Sequence[Raw]) -> _DumpedWorkload:
+        pods = [obj for obj in owned if isinstance(obj, Pod)]
+        if children and not pods and all(map(is_suspended, children)):
+            # Kueue may hold the Jobs of a JobSet instead of the JobSet itself.
+            manifest = {**manifest, "spec": {**manifest["spec"], "suspend": True}}
+        return cls(manifest, [obj for obj in owned if isinstance(obj, PodGroup)], pods, children)
+
+    @property
+    def name(self) -> str:
+        return key_of_manifest(self.manifest).split("/", 2)[2]
+
+    def has_reports(self, facts: Facts) -> bool:
+        return any(facts.reports(key_of_manifest(each)) for each in (self.manifest, *self.children))
+
+    def awaits_admission(self) -> bool:
+        return (
+            is_suspended(self.manifest)
+            or any(group.phase in ("", "Pending") for group in self.groups)
+            or dig(self.manifest, "status", "state", "phase") == "Pending"
+        )
+
+    def shortfall_beside_its_pods(self, may_be_refused: bool) -> _Shortfall:
+        if _reports_more(self.manifest, self.pods):  # the dump has left some out
+            return _Shortfall.NONE
+        creates_in_order = key_of_manifest(self.manifest).startswith("StatefulSet/")
+        if may_be_refused or creates_in_order or is_suspended(self.manifest):
+            return _Shortfall.EXPLAINED
+        return _Shortfall.UNEXPLAINED if lacks_pods(self.manifest, self.pods) else _Shortfall.NONE
 
 
 @define
@@ -110,53 +158,63 @@ class Links:
         self, objects: Sequence[ClusterObject], pods: Mapping[str, Mapping[str, Pod]]
     ) -> list[ClusterObject]:
         """The pods that enqueue, Kueue, admission, a StatefulSet's order or a failing controller has not created."""
-        context, facts, new = self._context, Facts(self._context.facts), []
+        facts = Facts(self._context.facts)
         owned: defaultdict[str, list[Pod | PodGroup]] = defaultdict(list)
         for obj in objects:
             if isinstance(obj, Pod | PodGroup):
                 for key in dict.fromkeys(keys_of(obj)[1:]):
                     owned[key].append(obj)
-        limited = {obj.namespace for obj in objects if isinstance(obj, ResourceQuota)}
+        namespaces_with_quota = {obj.namespace for obj in objects if isinstance(obj, ResourceQuota)}
         children = self._children()
+        new: list[ClusterObject] = []
         for manifest in self._dumped:
             key = key_of_manifest(manifest)
             kind, namespace, name = key.split("/", 2)
-            if self._owners.get((namespace, kind, name), ("", ""))[0] in _EXPANDED or facts.manifest(key) is None:
+            owner_kind, _ = self._owners.get((namespace, kind, name), ("", ""))
+            if owner_kind in _EXPANDED or facts.manifest(key) is None:
                 if is_suspended(manifest):  # it has no pods that the dump could lack
-                    context.unskip_workload(key)
+                    self._context.unskip_workload(key)
                 continue
-            groups = [obj for obj in owned[key] if isinstance(obj, PodGroup)]
-            own = [obj for obj in owned[key] if isinstance(obj, Pod)]
-            below = children.get(key, ())
-            refused = namespace in limited or any(facts.reports(key_of_manifest(each)) for each in (manifest, *below))
-            if below and not own and all(map(is_suspended, below)):  # Kueue may hold the Jobs of a JobSet instead of it
-                manifest = {**manifest, "spec": {**manifest["spec"], "suspend": True}}
-            unexplained = False
-            if runs_elsewhere(manifest) and not is_suspended(manifest):
-                held = False
-            elif own:
-                explained = refused or kind == "StatefulSet" or is_suspended(manifest)
-                unexplained = not explained and lacks_pods(manifest, own)
-                held = (explained or unexplained) and not _reports_more(manifest, own)
-            elif reports_pods(manifest):  # the dump has left them out
-                held = False
-            else:
-                waits = is_suspended(manifest) or any(group.phase in ("", "Pending") for group in groups)
-                lost = any(pod.startswith(f"{name}-"[:_KEPT_OF_NAME]) for pod in pods.get(namespace, ()))
-                # A status that counts no pod, in a dump that has pods, shows that there really is none.
-                empty = "status" in manifest and context.has_cluster_pods
-                empty = empty or any(group.phase == "Inqueue" for group in groups)
-                held = waits or dig(manifest, "status", "state", "phase") == "Pending"
-                held = held or ((refused or empty) and not lost)
-            with suppress(InputError):  # then it is named as skipped
-                if held and (made := uncreated(context, manifest, groups, own)):
-                    new += made
-                    _note_refusal(facts, manifest, below, groups, own)
-                    if unexplained:
-                        facts.note_refused(key)
-                    self._expected.pop((namespace, kind, name), None)
-                    context.unskip_workload(key)
+            workload = _DumpedWorkload.of(manifest, owned[key], children.get(key, ()))
+            may_be_refused = namespace in namespaces_with_quota or workload.has_reports(facts)
+            shortfall = self._shortfall(workload, may_be_refused, pods.get(namespace, {}))
+            if shortfall is not _Shortfall.NONE:
+                new += self._missing_objects(workload, shortfall, facts)
         return new
+
+    def _shortfall(self, workload: _DumpedWorkload, may_be_refused: bool, pod_names: Iterable[str]) -> _Shortfall:
+        """Whether the cluster itself lacks pods of the workload. ``pod_names`` are all those of its namespace."""
+        manifest = workload.manifest
+        if runs_elsewhere(manifest) and not is_suspended(manifest):
+            return _Shortfall.NONE
+        if workload.pods:
+            return workload.shortfall_beside_its_pods(may_be_refused)
+        if reports_pods(manifest):  # the dump has left them out
+            return _Shortfall.NONE
+        if workload.awaits_admission():
+            return _Shortfall.EXPLAINED
+        # A status that counts no pod, in a dump that has pods, shows that there really is none.
+        counts_no_pod = "status" in manifest and self._context.has_cluster_pods
+        is_just_admitted = any(group.phase == "Inqueue" for group in workload.groups)
+        if (may_be_refused or counts_no_pod or is_just_admitted) and not _any_is_named_after(workload.name, pod_names):
+            return _Shortfall.EXPLAINED
+        return _Shortfall.NONE
+
+    def _missing_objects(self, workload: _DumpedWorkload, shortfall: _Shortfall, facts: Facts) -> list[ClusterObject]:
+        """What the controller has yet to create. With any of it, the workload no longer counts as skipped."""
+        try:
+            made = uncreated(self._context, workload.manifest, workload.groups, workload.pods)
+        except InputError:  # then it is named as skipped
+            return []
+        if made:
+            key = key_of_manifest(workload.manifest)
+            kind, namespace, name = key.split("/", 2)
+            _note_refusal(facts, workload.manifest, workload.children, workload.groups, workload.pods)
+            if shortfall is _Shortfall.UNEXPLAINED:
+                facts.note_refused(key)
+            self._expected.pop((namespace, kind, name), None)
+            self._context.unskip_workload(key)
+        return [*made]
 
     def _children(self) -> dict[str, list[Raw]]:
         """The dumped Jobs of each JobSet, and the ReplicaSets of each Deployment."""
@@ -170,8 +228,7 @@ class Links:
     def _name_workloads_without_pods(self, pods: Mapping[str, Mapping[str, Pod]]) -> None:
         """The dump lacks their pods, and shows no reason why they would not exist."""
         for (namespace, kind, name), where in self._expected.items():
-            # The dump may lack the owners in between; controllers begin the name of a pod with that of its workload.
-            if not any(pod.startswith(f"{name}-"[:_KEPT_OF_NAME]) for pod in pods.get(namespace, ())):
+            if not _any_is_named_after(name, pods.get(namespace, ())):
                 self._context.where = where
                 reason = "the dump holds none; remove its uid and resourceVersion to expand it"
                 self._context.skip_workload({"kind": kind, "metadata": {"namespace": namespace, "name": name}}, reason)
@@ -185,6 +242,11 @@ class Links:
                 break
             owner = above
         return owner
+
+
+def _any_is_named_after(workload: str, pod_names: Iterable[str]) -> bool:
+    """The dump may lack the owners in between, but controllers begin the name of a pod with that of its workload."""
+    return any(name.startswith(f"{workload}-"[:_KEPT_OF_NAME]) for name in pod_names)
 
 
 def _note_refusal(

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from copy import deepcopy
-from typing import Any
+from typing import Any, NamedTuple
 
 from gangsched.documents.errors import invalid, printable
 from gangsched.manifests.context import Context
@@ -76,35 +76,70 @@ def expand_train_job(workload: Workload) -> list[ClusterObject]:
     return (as_gang if any(value is not None for value in policy.values()) else assume_gang)(workload, pods, gang)
 
 
+class _Role(NamedTuple):
+    """What a replicated job is to the runtime's ``mlPolicy``."""
+
+    is_trainer: bool
+    takes_num_nodes: bool
+    """With MPI the workers take the TrainJob's ``numNodes``, and the trainer is their launcher."""
+    takes_resources: bool
+    launcher_is_node: bool
+
+    @classmethod
+    def of(cls, job: Raw, ml_policy: Raw) -> _Role:
+        mpi = ml_policy.get("mpi")
+        labels = texts((job.get("template") or {}).get("metadata") or {}, "labels")
+        is_trainer = labels.get(_STEP) == "trainer"
+        is_mpi_worker = mpi is not None and job.get("name") == _NODE
+        launcher_is_node = bool(mpi and mpi.get("runLauncherAsNode"))
+        return cls(
+            is_trainer=is_trainer,
+            takes_num_nodes=is_trainer if mpi is None else is_mpi_worker,
+            takes_resources=is_trainer or (is_mpi_worker and launcher_is_node),
+            launcher_is_node=launcher_is_node,
+        )
+
+
 def _job(job: Raw, spec: Raw, ml_policy: Raw) -> Raw:
     """One replicated job with what the TrainJob sets (newRuntimeInfo and the EnforceMLPolicy plugins)."""
-    trainer, mpi = spec.get("trainer") or {}, ml_policy.get("mpi")
-    is_trainer = texts((job.get("template") or {}).get("metadata") or {}, "labels").get(_STEP) == "trainer"
-    is_mpi_worker = mpi is not None and job.get("name") == _NODE
-    launcher_is_node = bool(mpi and mpi.get("runLauncherAsNode"))
+    role = _Role.of(job, ml_policy)
+    trainer = spec.get("trainer") or {}
+    template = job.get("template") or {}
+    job_spec = template.get("spec") or {}
+    count = _pod_count(role, trainer, ml_policy, job_spec)
+    pod = _with_overrides(job_spec.get("template") or {}, spec, job)
+    pod = _with_trainer(pod, role, trainer)
+    job_spec = {**job_spec, "parallelism": count, "completions": count, "template": pod}
+    replicas = {"replicas": 1} if role.is_trainer else {}
+    return {**job, **replicas, "template": {**template, "spec": job_spec}}
+
+
+def _pod_count(role: _Role, trainer: Raw, ml_policy: Raw, job_spec: Raw) -> Any:
+    """The TrainJob decides, or else its runtime. The runtime's value is checked when the JobSet is expanded."""
     nodes = trainer.get("numNodes")
-    job_spec = (job.get("template") or {}).get("spec") or {}
-    count = ml_policy.get("numNodes") if is_trainer and ml_policy else job_spec.get("parallelism")
-    if nodes is not None and (is_mpi_worker or (is_trainer and mpi is None)):
-        count = max(nodes - 1, 1) if launcher_is_node else nodes
-    count = 1 if count is None else count
-    pod = job_spec.get("template") or {}
+    if nodes is not None and role.takes_num_nodes:
+        return max(nodes - 1, 1) if role.launcher_is_node else nodes
+    count = ml_policy.get("numNodes") if role.is_trainer and ml_policy else job_spec.get("parallelism")
+    return 1 if count is None else count
+
+
+def _with_overrides(pod: Raw, spec: Raw, job: Raw) -> Raw:
     for override in spec.get("podTemplateOverrides") or ():  # Trainer 2.1
         if _targets(override, job):
             pod = _patched(pod, {"metadata": override.get("metadata"), "spec": override.get("spec")})
     for override in spec.get("podSpecOverrides") or ():  # Trainer 2.0
         if _targets(override, job):
             pod = _patched(pod, {"spec": {**override, "targetJobs": None}})
+    return pod
+
+
+def _with_trainer(pod: Raw, role: _Role, trainer: Raw) -> Raw:
+    """The pod template with the TrainJob's image and resources in the trainer's container."""
     names = [container.get("name") for container in (pod.get("spec") or {}).get("containers") or ()]
-    if _NODE in names and (is_trainer or (is_mpi_worker and launcher_is_node)):
-        container = {"name": _NODE, "image": trainer.get("image"), "resources": trainer.get("resourcesPerNode")}
-        pod = _patched(pod, {"spec": {"containers": [container]}})
-    job_spec = {**job_spec, "parallelism": count, "completions": count, "template": pod}
-    return {
-        **job,
-        **({"replicas": 1} if is_trainer else {}),
-        "template": {**(job.get("template") or {}), "spec": job_spec},
-    }
+    if _NODE not in names or not role.takes_resources:
+        return pod
+    container = {"name": _NODE, "image": trainer.get("image"), "resources": trainer.get("resourcesPerNode")}
+    return _patched(pod, {"spec": {"containers": [container]}})
 
 
 def _targets(override: Raw, job: Raw) -> bool:
