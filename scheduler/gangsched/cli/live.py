@@ -46,7 +46,7 @@ def record(kubeconfig: str | None, kube_context: str | None, out: str, duration:
     """Watch a cluster and write a trace that replay plays under any policy.
 
     Writes nothing to the cluster and never reads Secrets. Environment variables, commands and last-applied annotations
-    are dropped. Exit code 0, also after Ctrl-C; 2 for bad input or a cluster that cannot be read.
+    are dropped. Exit code 0, also after Ctrl-C; 2 for bad input, a full disk or a cluster that cannot be read.
 
     \b
     Example:
@@ -57,9 +57,9 @@ def record(kubeconfig: str | None, kube_context: str | None, out: str, duration:
     from gangsched.replay.run import nanoseconds
 
     if out == "-" or out.endswith(".gz"):
-        raise click.UsageError("--out needs a plain file, as the durations are filled in at the end; gzip it then")
+        raise click.UsageError("--out needs a plain file, so that a kill loses only the last line; gzip it afterwards")
     limit = None if duration is None else nanoseconds(duration, "--duration")
-    with _stop_on_signal() as stop:
+    with _stop_on_signal(on_hangup=True) as stop:
         summary = record_trace(connect(kubeconfig, kube_context), Path(out), limit, stop, tell)
     if output == "json":
         print_document(summary, output)
@@ -152,7 +152,7 @@ def _show(output: str, dry_run: bool, event: RecordEvent) -> None:
 
 
 @contextmanager
-def _stop_on_signal() -> Iterator[threading.Event]:
+def _stop_on_signal(*, on_hangup: bool = False) -> Iterator[threading.Event]:
     """The first signal asks for an orderly end, and a second one ends the process."""
     stop = threading.Event()
 
@@ -160,7 +160,11 @@ def _stop_on_signal() -> Iterator[threading.Event]:
         signal.signal(number, signal.SIG_DFL)
         threading.Thread(target=stop.set).start()  # the interrupted thread may hold the event's lock
 
-    before = {number: signal.signal(number, handle) for number in (signal.SIGINT, signal.SIGTERM)}
+    numbers = [signal.SIGINT, signal.SIGTERM]
+    # Windows has no SIGHUP, and nohup ignores it so that the command outlives its terminal.
+    if on_hangup and hasattr(signal, "SIGHUP") and signal.getsignal(signal.SIGHUP) != signal.SIG_IGN:
+        numbers.append(signal.SIGHUP)
+    before = {number: signal.signal(number, handle) for number in numbers}
     try:
         yield stop
     finally:

@@ -1,4 +1,4 @@
-"""Turns a cluster's changes into trace events that hold its demand, without the decisions of its scheduler."""
+"""Turns a cluster's changes into trace events that hold its demand, and say what became of each pod."""
 
 from __future__ import annotations
 
@@ -6,15 +6,17 @@ import hashlib
 import json
 from collections.abc import Iterator
 
-from attrs import define
+from attrs import define, field
 
 from gangsched.host.updates import merged
 from gangsched.live.client import Manifest, Tell
 from gangsched.live.reflector import Change
 from gangsched.live.resources import Key, Ref
 from gangsched.manifests import Decoder, InputError
+from gangsched.manifests.own_annotations import INTERRUPTED, RECORDED_WAIT
 from gangsched.traces.annotations import check_group, duration_of
 from gangsched.traces.events import Identity
+from gangsched.traces.history import EVICTED, interruption_of
 from gangsched_framework.claims.devices import ResourceClaim
 from gangsched_framework.claims.of_pod import resource_claims, volume_claims
 from gangsched_framework.claims.volumes import PersistentVolumeClaim, StorageClass
@@ -39,18 +41,21 @@ class _Recorded:
     obj: ClusterObject
     digest: bytes
     pod: Manifest | None = None
+    arrived: int = 0
     started: int | None = None
+    observed: dict[str, str] = field(factory=dict)
+    """The annotations that say how long the pod waited and whether it was interrupted."""
     needed: bool = False
     """A pod that ran refers to it. A replay may start that pod later, so the deletion is left out."""
 
 
-def with_duration(pod: Manifest, duration: str) -> Manifest:
+def _annotated(pod: Manifest, annotations: dict[str, str]) -> Manifest:
     meta = pod["metadata"]
-    return pod | {"metadata": meta | {"annotations": {**(meta.get("annotations") or {}), DURATION: duration}}}
+    return pod | {"metadata": meta | {"annotations": {**(meta.get("annotations") or {}), **annotations}}}
 
 
 class Demand:
-    """Times are milliseconds, and 0 is the first list. ``durations`` has the run time of each ended pod by its uid."""
+    """Times are milliseconds, and 0 is the first list."""
 
     def __init__(self, tell: Tell) -> None:
         self._tell = tell
@@ -61,7 +66,7 @@ class Demand:
         """Gone from the cluster and still in the trace, until their name is used again."""
         self._left_to_replay: set[str] = set()
         """Uids of the claims that the replayed scheduler binds or allocates."""
-        self.durations: dict[str, str] = {}
+        self.pods_ended = 0
 
     def events(self, change: Change, time: int) -> Iterator[Event]:
         ref, manifest = change
@@ -72,14 +77,27 @@ class Demand:
         if ref.uid in self._left_to_replay or (spec.get("claimRef") or {}).get("uid") in self._left_to_replay:
             return
         try:
-            yield from self._changed(ref, self._stripped(ref, manifest, time))
+            yield from self._changed(ref, self._stripped(ref, manifest, time), time)
         except InputError as error:  # a replay would stop at this line
             self._tell(f"warning: {ref.key.name} is not recorded: {error}")
         known = self._recorded.get(ref.key)
-        if known and isinstance(known.obj, Pod) and spec.get("nodeName") and known.started is None:
+        if known and known.pod is not None and spec.get("nodeName"):
+            yield from self._observed(known, known.pod, interruption_of(manifest), time)
+
+    def _observed(self, known: _Recorded, pod: Manifest, interruption: str, time: int) -> Iterator[Event]:
+        """Note what the scheduler has done to a pod that has a node. A replay shows the wait and undoes the rest."""
+        if known.started is None:
             known.started = time
-            if not known.obj.node_name:
+            if pod["spec"].get("nodeName"):  # it came with its node, which needs no line of its own
+                known.observed = {RECORDED_WAIT: "0"}
+            else:
                 self._need(known.obj)
+        observed = known.observed | {RECORDED_WAIT: str((known.started - known.arrived) * 10**6)}
+        if interruption and observed.get(INTERRUPTED) != EVICTED:
+            observed[INTERRUPTED] = interruption
+        if observed != known.observed:
+            known.observed = observed
+            yield "update", _annotated(pod, observed)
 
     def _stripped(self, ref: Ref, manifest: Manifest, time: int) -> Manifest:
         known, kept = self._recorded.get(ref.key), _STATUS.get(ref.kind)
@@ -97,7 +115,7 @@ class Demand:
             manifest["status"] = {name: value for name, value in (manifest.get("status") or {}).items() if name in kept}
         return manifest
 
-    def _changed(self, ref: Ref, manifest: Manifest) -> Iterator[Event]:
+    def _changed(self, ref: Ref, manifest: Manifest, time: int) -> Iterator[Event]:
         unversioned = manifest | {"metadata": manifest["metadata"] | {"resourceVersion": "", "generation": 0}}
         digest = hashlib.sha256(json.dumps(unversioned, sort_keys=True).encode()).digest()
         known = self._recorded.get(ref.key)
@@ -115,7 +133,7 @@ class Demand:
                 self._undeleted.discard(ref.key)
                 yield _deletion(ref)
             yield "add", manifest
-        known = self._recorded.setdefault(ref.key, _Recorded(obj, digest))
+        known = self._recorded.setdefault(ref.key, _Recorded(obj, digest, arrived=time))
         known.obj, known.digest, known.pod = obj, digest, manifest if isinstance(obj, Pod) else None
         if isinstance(obj, ResourceClaim) or self._waits_for_scheduler(obj):
             self._left_to_replay.add(ref.uid)
@@ -132,8 +150,9 @@ class Demand:
         if known is None:
             return
         if known.pod is not None and known.started is not None:
-            duration = self.durations[ref.uid] = f"{max(1, time - known.started) / 1000:.3f}s"
-            yield "update", with_duration(known.pod, duration)
+            self.pods_ended += 1
+            duration = f"{max(1, time - known.started) / 1000:.3f}s"
+            yield "update", _annotated(known.pod, known.observed | {DURATION: duration})
         elif not known.needed:
             yield _deletion(ref)
             return

@@ -2,19 +2,16 @@
 
 from __future__ import annotations
 
+import errno
 import json
-import os
-import shutil
-import tempfile
 import threading
-from collections.abc import Mapping
-from contextlib import closing
+from contextlib import closing, suppress
 from pathlib import Path
 from typing import Any
 
 from gangsched.live.client import Client, Manifest, Tell
 from gangsched.live.clock import Clock
-from gangsched.live.demand import Demand, with_duration
+from gangsched.live.demand import Demand
 from gangsched.live.inbox import Inbox
 from gangsched.live.informer import Informer
 from gangsched.live.reflector import Change
@@ -34,17 +31,26 @@ class Recorder:
             raise GangschedError(f"{path}: exists; a recording cannot be made again, so choose another name") from None
         except OSError as problem:
             raise GangschedError(f"{path}: cannot be written: {problem.strerror}") from None
-        self._file.write(_line({"gangsched_trace": VERSION, "name": name, "start": start, "recorded": True}))
+        self._append({"gangsched_trace": VERSION, "name": name, "start": start, "recorded": True})
 
     def write(self, change: Change, milliseconds: int) -> None:
         for verb, body in self.demand.events(change, milliseconds):
-            self._file.write(_line({"t": milliseconds / 1000, verb: body}))
+            self._append({"t": milliseconds / 1000, verb: body})
             self.events += 1
+
+    def _append(self, line: Manifest) -> None:
+        try:
+            self._file.write(json.dumps(line, separators=(",", ":")) + "\n")
+        except OSError as problem:
+            with suppress(OSError):  # closing tries to write the rest of the line once more
+                self._file.close()
+            is_full = problem.errno in (errno.ENOSPC, errno.EDQUOT)
+            cause = "the disk is full" if is_full else f"cannot be written: {problem.strerror}"
+            kept = f"its first {self.events:,} events can be replayed" if self.events else "it holds no event"
+            raise GangschedError(f"{self._path}: {cause}, so the recording has ended; {kept}") from None
 
     def close(self) -> None:
         self._file.close()
-        if self.demand.durations:
-            _put_durations_first(self._path, self.demand.durations)
 
 
 def record(client: Client, path: Path, limit: int | None, stop: threading.Event, tell: Tell) -> dict[str, Any]:
@@ -62,27 +68,5 @@ def record(client: Client, path: Path, limit: int | None, stop: threading.Event,
         while not stop.is_set() and (limit is None or clock.now() < limit):
             inbox.run(0.1)
         inbox.run(0)
-        seconds, ended = round(clock.now() / 10**9, 3), len(recorder.demand.durations)
+        seconds, ended = round(clock.now() / 10**9, 3), recorder.demand.pods_ended
     return {"trace": str(path), "seconds": seconds, "events": recorder.events, "pods_ended": ended}
-
-
-def _put_durations_first(path: Path, durations: Mapping[str, str]) -> None:
-    """Give each pod its duration from its arrival on, so that it can end earlier in a replay than it really did."""
-    handle, draft = tempfile.mkstemp(prefix=f".{path.name}.", dir=path.parent)
-    try:
-        with open(handle, "w", encoding="ascii") as out, path.open(encoding="ascii") as lines:
-            for event in map(json.loads, lines):
-                for verb in event.keys() & {"add", "update"}:
-                    if duration := durations.get(event[verb]["metadata"]["uid"]):
-                        event[verb] = with_duration(event[verb], duration)
-                out.write(_line(event))
-            out.flush()
-            os.fsync(handle)
-        shutil.copymode(path, draft)
-        os.replace(draft, path)
-    finally:
-        Path(draft).unlink(missing_ok=True)
-
-
-def _line(value: Manifest) -> str:
-    return json.dumps(value, separators=(",", ":")) + "\n"

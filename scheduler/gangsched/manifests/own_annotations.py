@@ -16,9 +16,17 @@ PREFIX = "gangsched.dev/"
 DELETE_WHEN_FINISHED = f"{PREFIX}delete-when-finished"
 """Annotation ``"true"`` of a PodGroup: when all its pods have succeeded, the group and its pods are deleted."""
 
+RECORDED_WAIT = f"{PREFIX}recorded-wait"
+"""The nanoseconds that a job really waited, according to its table or recording."""
+
+INTERRUPTED = f"{PREFIX}interrupted"
+"""On a recorded pod: it was ``evicted`` or ``deleted`` while it ran, so a later pod may be its replacement."""
+
 _READ_ON = {
     DURATION: ("Pod", "PodGroup", "CompositePodGroup"),
     TIME_LIMIT: ("Pod",),
+    RECORDED_WAIT: ("Pod", "PodGroup"),
+    INTERRUPTED: ("Pod",),
     DELETE_WHEN_FINISHED: ("PodGroup", "Job", "JobSet"),
 }
 """The kinds; jobs hand theirs on to the group they make."""

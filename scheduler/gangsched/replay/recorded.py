@@ -2,21 +2,29 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from attrs import evolve
 
 from gangsched.api import Engine
 from gangsched.engine.inspection import Inspector
-from gangsched.traces.events import EventSource, TraceEvent
-from gangsched_framework.objects import Pod
+from gangsched.manifests.groups import VOLCANO_API
+from gangsched.manifests.workloads.gangs import total_requests
+from gangsched.traces.annotations import JOB_NAME, RECORDED_WAIT, recorded_wait_of
+from gangsched.traces.events import EventSource, Identity, TraceEvent
+from gangsched.traces.history import OWNERS_MIN_MEMBER, controller_key
+from gangsched_framework.hypernodes import NetworkTopology
+from gangsched_framework.objects import QUEUE_NAME, EntityKey, Pod, PodGroup
 from gangsched_framework.volcano.tiers import VOLCANO
+
+_INHERITED = (QUEUE_NAME, "volcano.sh/preemptable")
+"""The annotations of a pod that Volcano copies to the group that it creates, as far as they are modelled."""
 
 
 def for_engine(source: EventSource, engine: Engine, policy: str | None) -> Iterator[TraceEvent]:
     """The events of any trace. They are changed only in a recording, or to make a named policy take effect."""
     if source.header.recorded:
-        return _routed(source.events(), engine, policy)
+        return _with_group_waits(list(_grouped_for_volcano(_routed(source.events(), engine, policy))))
     return _routed(source.events(), engine, policy) if policy and source.header.format == "native" else source.events()
 
 
@@ -31,4 +39,64 @@ def _routed(events: Iterator[TraceEvent], engine: Engine, policy: str | None) ->
     for event in events:
         if isinstance(event.obj, Pod) and event.obj.scheduler_name not in served:
             event = evolve(event, obj=evolve(event.obj, scheduler_name=scheduler))
+        yield event
+
+
+def _grouped_for_volcano(events: Iterator[TraceEvent]) -> Iterator[TraceEvent]:
+    """Volcano's podgroup controller puts the pods of one controller in one PodGroup, unless they name a group."""
+    names: dict[str, str] = {}
+    for event in events:
+        pod = event.obj
+        if isinstance(pod, Pod) and pod.scheduler_name == VOLCANO and not pod.group_name:
+            if controller := controller_key(pod):
+                if controller not in names:
+                    group = _controllers_group(pod, controller)
+                    names[controller] = group.name
+                    yield TraceEvent(event.time, event.line, "add", Identity.of(group), group)
+                event = evolve(event, obj=evolve(pod, group_name=names[controller]))
+        yield event
+
+
+def _controllers_group(first: Pod, controller: str) -> PodGroup:
+    """The first pod decides (buildPodGroupFromPod). Volcano names the group by its owner's uid, where we know that."""
+    _, kind, name, uid = controller.rsplit("/", 3)
+    asked = first.annotations.get(OWNERS_MIN_MEMBER, "")
+    minimum = int(asked) if asked.isascii() and asked.isdigit() and len(asked) < 10 else 1
+    inherited = {key: first.annotations[key] for key in _INHERITED if key in first.annotations}
+    return PodGroup(
+        namespace=first.namespace,
+        name=f"podgroup-{uid or f'{kind.lower()}-{name}'}",
+        uid=f"PodGroup|{controller}",
+        annotations={**inherited, JOB_NAME: name},
+        creation_timestamp=first.creation_timestamp,
+        api_group=VOLCANO_API,
+        minimum=minimum or None,
+        min_resources={resource: amount * minimum for resource, amount in total_requests([first]).items()},
+        priority=first.priority,
+        priority_class_name=first.priority_class_name,
+        network_topology=NetworkTopology.of_pod(first.annotations),
+        workload=first.workload,
+    )
+
+
+def _with_group_waits(events: Sequence[TraceEvent]) -> Iterator[TraceEvent]:
+    """A group really waited until as many of its pods had a node as it requires."""
+    starts_of_name: dict[EntityKey, list[int]] = {}
+    starts_of_group: dict[str, list[int]] = {}  # by uid, since a name may be used again
+    for event in events:
+        obj = event.obj
+        if event.verb == "delete" and event.identity.kind == "PodGroup":
+            starts_of_name.pop(PodGroup(namespace=event.identity.namespace, name=event.identity.name, uid="").key, None)
+        elif event.verb == "add" and isinstance(obj, PodGroup):
+            starts_of_group[obj.uid] = starts_of_name.setdefault(obj.key, [])
+        elif event.verb == "add" and isinstance(obj, Pod) and obj.group_key and not event.after_pod_of:
+            if (wait := recorded_wait_of(obj)) is not None:
+                starts_of_name.setdefault(obj.group_key, []).append(event.time + wait)
+    for event in events:
+        group = event.obj
+        if event.verb == "add" and isinstance(group, PodGroup):
+            starts, needed = sorted(starts_of_group[group.uid]), max(1, group.required)
+            if len(starts) >= needed:
+                annotations = {**group.annotations, RECORDED_WAIT: str(max(0, starts[needed - 1] - event.time))}
+                event = evolve(event, obj=evolve(group, annotations=annotations))
         yield event

@@ -148,7 +148,7 @@ def replay_trace(
                 tell(WARNING + text)
         for line in notes.lines():
             complaints.tell(line)
-        if isinstance(source, TableTrace):
+        if isinstance(source, TableTrace) or source.header.recorded:
             warnings = tuple(line.removeprefix(WARNING) for line in told if line.startswith(WARNING))
             replay = Replay(evolve(replay.figures, warnings=warnings), replay._shares)
         if folder is not None:

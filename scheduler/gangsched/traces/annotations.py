@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from gangsched.documents.errors import describe, found
 from gangsched.manifests.own_annotations import DELETE_WHEN_FINISHED, DURATION, PREFIX
+from gangsched.manifests.own_annotations import RECORDED_WAIT as RECORDED_WAIT
 from gangsched.traces.events import Identity
 from gangsched.traces.times import parse_duration
 from gangsched_framework.durations import TIME_LIMIT
@@ -15,9 +16,6 @@ JOB_NAME = f"{PREFIX}job-name"
 
 ROW = f"{PREFIX}row"
 """A job's position among the rows of its table, from 0."""
-
-RECORDED_WAIT = f"{PREFIX}recorded-wait"
-"""The nanoseconds that a job waited according to its table."""
 
 
 def recorded_wait_of(obj: Pod | Group) -> int | None:

@@ -45,6 +45,8 @@ class TraceEvent:
     """Whether the replay warns and goes on if the event cannot be applied."""
     workload: Mapping[str, Any] | None = None
     """On the first object that a workload is expanded to: its manifest, which says how its controller acts."""
+    after_pod_of: str = ""
+    """If set, the pod does not arrive at ``time``, but when the next pod of this controller has ended."""
 
 
 @frozen
@@ -57,7 +59,7 @@ class TraceHeader:
     config: Mapping[str, Any] | None = None
     feature_gates: Mapping[str, bool] = {}
     recorded: bool = False
-    """Whether ``gangsched record`` wrote the trace."""
+    """Whether the trace is a cluster's own history: a recording, or a list from kubectl."""
 
 
 class EventSource(Protocol):

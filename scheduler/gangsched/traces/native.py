@@ -8,11 +8,14 @@ from typing import Any, NoReturn
 
 from gangsched.documents.errors import describe, found, invalid, missing, printable, unknown_field
 from gangsched.manifests import Decoder, Defaults
+from gangsched.traces.annotations import duration_of
 from gangsched.traces.events import CLUSTER_WIDE, Identity, TraceEvent, TraceHeader
+from gangsched.traces.history import as_submitted
 from gangsched.traces.native_objects import NativeObjects
 from gangsched.traces.reading import TraceText
 from gangsched.traces.times import parse_seconds
 from gangsched_framework.errors import GangschedError, InputError
+from gangsched_framework.objects import Pod
 
 VERSION = 1
 _HEADER_FIELDS = ("gangsched_trace", "name", "start", "config", "feature_gates", "recorded")
@@ -63,6 +66,11 @@ class NativeTrace:
 
     def events(self) -> Iterator[TraceEvent]:
         """Every event of the trace; what leniency skips is left out."""
+        if self._header.recorded:  # a pod's last line says how long it runs, so a recording is read to its end first
+            return iter(as_submitted(self._events_as_written(), self._complaints.tell))
+        return self._events_as_written()
+
+    def _events_as_written(self) -> Iterator[TraceEvent]:
         last = 0
         for line, text in self._whole_lines() if self._header.recorded else self._text.rest():
             try:
@@ -70,6 +78,9 @@ class NativeTrace:
                 if time < last:
                     raise invalid("found a time before that of the line above; sort the events by t", "t")
                 events = list(self._events_of(time, line, verb, body))
+                for event in events if self._header.recorded else ():
+                    if isinstance(event.obj, Pod):
+                        duration_of(event.identity, event.obj)  # raises here, where the line is known
             except GangschedError as problem:
                 self._complaints.add(line, problem)
                 continue

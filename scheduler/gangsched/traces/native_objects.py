@@ -113,7 +113,7 @@ class NativeObjects:
 
     def _decode_all(self, time: int, line: int, body: Raw, update: bool) -> list[tuple[Raw, list[ClusterObject]]]:
         context = self._decoder.context
-        context.where, context.label = f"{self._complaints.name}:{line}", ""
+        context.where, context.label = f"{self._complaints.name}:{line}" if line else self._complaints.name, ""
         if not is_list(body):
             return [(body, self._decode(time, line, body, self._newest.get(_named(body)) if update else None))]
         warn_of_partial_page(context, body)

@@ -1,0 +1,362 @@
+"""Turns the pods that a cluster really had into the work that was submitted to it.
+
+Much of a cluster's history follows from its scheduler's decisions: a victim's replacement exists because of the
+eviction, and a Volcano Job's pods appear when the job is admitted. Another scheduler would decide otherwise. So this
+module takes those consequences out, and the replay's host brings about its own.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from heapq import heappop, heappush
+
+from attrs import define, evolve, field
+
+from gangsched.host.owners import belongs_to_node
+from gangsched.manifests.facts import items_at, text_at
+from gangsched.manifests.fields import Raw
+from gangsched.manifests.own_annotations import DURATION, INTERRUPTED, PREFIX, RECORDED_WAIT
+from gangsched.traces.annotations import duration_of, recorded_wait_of
+from gangsched.traces.complaints import WARNING
+from gangsched.traces.events import Identity, TraceEvent
+from gangsched_framework.durations import SECOND
+from gangsched_framework.job_rules import VOLCANO_JOB_NAME, is_created_on_admission
+from gangsched_framework.objects import EntityKey, Pod, PodGroup
+
+EVICTED, DELETED = "evicted", "deleted"
+"""The values of the annotation ``INTERRUPTED``."""
+
+SERVICE_OWNERS = ("DaemonSet", "Node", "ReplicaSet", "ReplicationController", "StatefulSet")
+"""Their pods run until somebody deletes them, and not until their work is done."""
+
+OWNERS_MIN_MEMBER = f"{PREFIX}owners-min-member"
+"""On a decoded pod: the minimum that its Job asks of Volcano, where the history has the Job."""
+
+_OBSERVED = (DURATION, INTERRUPTED, RECORDED_WAIT)
+_COMPLETION_INDEX = "batch.kubernetes.io/job-completion-index"
+_CONTROLLER_DELAY = 60 * SECOND
+"""A controller that reacts at once has created its pods by then."""
+_PREEMPTOR_DELAY = 10 * SECOND
+"""kube-scheduler's longest default backoff: a preemptor is bound within this time after its victim has left."""
+
+
+@define(eq=False)
+class _Life:
+    """One real pod. Times are nanoseconds, and None if the history does not show them."""
+
+    first: TraceEvent
+    pod: Pod
+    changes: list[TraceEvent] = field(factory=list)
+    """The updates that matter to a scheduler."""
+    last_seen: int = 0
+    bound: int | None = None
+    duration: int | None = None
+    interruption: str = ""
+    interrupted: int | None = None
+    withdrawal: TraceEvent | None = None
+    """Its deletion, if it never ran to an end."""
+    is_replacement: bool = False
+    is_later_pod: bool = False
+    """Its Job created it because an earlier pod had ended."""
+
+    @property
+    def arrived(self) -> int:
+        return self.first.time
+
+    @property
+    def ended(self) -> int | None:
+        return None if self.bound is None or self.duration is None else self.bound + self.duration
+
+
+def controller_key(pod: Pod) -> str:
+    """Tells the pod's controller from an earlier one of the same name, as far as its labels do. '' without one."""
+    if pod.owner is None or belongs_to_node(pod):
+        return ""
+    uid = pod.labels.get("batch.kubernetes.io/controller-uid") or pod.labels.get("controller-uid", "")
+    return "/".join((pod.namespace, *pod.owner, uid))
+
+
+def interruption_of(pod: Raw) -> str:
+    """EVICTED, DELETED or '', from the manifest of a pod that has a node."""
+    for condition in items_at(pod, "status", "conditions"):
+        if (condition.get("type"), condition.get("status")) == ("DisruptionTarget", "True"):
+            return EVICTED
+    has_succeeded = text_at(pod, "status", "phase") == "Succeeded"
+    return DELETED if text_at(pod, "metadata", "deletionTimestamp") and not has_succeeded else ""
+
+
+def is_service(pod: Pod) -> bool:
+    return pod.owner is not None and pod.owner[0] in SERVICE_OWNERS
+
+
+def _is_of_batch_job(pod: Pod) -> bool:
+    return pod.owner is not None and pod.owner[0] == "Job" and VOLCANO_JOB_NAME not in pod.annotations
+
+
+def as_submitted(events: Iterable[TraceEvent], tell: Callable[[str], None]) -> list[TraceEvent]:
+    """The events of a history, with one pod for each piece of work. ``tell`` gets the warnings."""
+    story, lives = _read(events)
+    predates_marks = all(life.bound is None for life in lives)
+    for life in lives:
+        if life.pod.node_name:
+            life.bound = life.arrived
+    if predates_marks:
+        _infer_starts(lives)
+        _infer_evictions(lives)
+    replaced = _merge_replacements(lives)
+    _mark_later_pods(lives)
+    for text in _caveats(story, lives, replaced if predates_marks else None):
+        tell(WARNING + text)
+    return _with_names_freed(sorted(_submissions(story), key=lambda event: event.time))
+
+
+# --- what happened ----------------------------------------------------------------------------------------------------
+
+
+def _read(events: Iterable[TraceEvent]) -> tuple[list[TraceEvent | _Life], list[_Life]]:
+    """The history with each pod's events gathered at its arrival, and those pods alone."""
+    story: list[TraceEvent | _Life] = []
+    latest: dict[Identity, _Life] = {}
+    deleted: set[Identity] = set()
+    for event in events:
+        pod, life = event.obj, latest.get(event.identity)
+        exists = life is not None and event.identity not in deleted
+        if life is not None and exists and event.verb == "delete":
+            deleted.add(event.identity)
+            if life.duration is None or (life.bound is None and life.last_seen == life.arrived):
+                life.withdrawal = event
+                _note_interruption(life, DELETED, event.time)
+        elif not isinstance(pod, Pod) or exists != (event.verb == "update"):
+            story.append(event)  # the player names the fault of a pod's event that does not apply
+        elif life is not None and exists:
+            _note_update(life, event, pod)
+        else:
+            deleted.discard(event.identity)
+            if life is not None and life.pod.uid == pod.uid:
+                # A recording deletes a pod and adds it again when Volcano's controller has given it a group.
+                life.pod, life.changes, life.withdrawal = pod, [], None
+                life.interruption, life.interrupted = "", None
+            else:
+                life = latest[event.identity] = _Life(event, pod)
+                story.append(life)
+            _note_observations(life, event, pod)
+    return story, [each for each in story if isinstance(each, _Life)]
+
+
+def _note_update(life: _Life, event: TraceEvent, pod: Pod) -> None:
+    before = life.changes[-1].obj if life.changes else life.pod
+    assert isinstance(before, Pod)
+    if _scheduling_view(before) != _scheduling_view(pod):
+        life.changes.append(event)
+    _note_observations(life, event, pod)
+
+
+def _scheduling_view(pod: Pod) -> tuple[object, ...]:
+    return pod.spec, pod.labels, _own_annotations(pod), pod.scheduling_gates, pod.node_name, pod.terminal
+
+
+def _own_annotations(pod: Pod) -> dict[str, str]:
+    return {key: text for key, text in pod.annotations.items() if key not in _OBSERVED}
+
+
+def _note_observations(life: _Life, event: TraceEvent, pod: Pod) -> None:
+    life.last_seen = event.time
+    if (wait := recorded_wait_of(pod)) is not None:
+        life.bound = life.arrived + wait
+    if INTERRUPTED in pod.annotations:
+        _note_interruption(life, pod.annotations[INTERRUPTED], event.time)
+    life.duration = duration_of(event.identity, pod)
+
+
+def _note_interruption(life: _Life, kind: str, time: int) -> None:
+    if life.interrupted is None:
+        life.interrupted = time
+    if life.interruption != EVICTED:
+        life.interruption = kind
+
+
+# --- recordings of 0.2.0 and earlier ----------------------------------------------------------------------------------
+
+
+def _infer_starts(lives: Sequence[_Life]) -> None:
+    """The last line of a pod that has ended stands at its end, and has its duration."""
+    for life in lives:
+        if life.bound is not None or life.duration is None:
+            continue
+        if life.last_seen - life.duration >= life.arrived - SECOND // 1000:
+            life.bound = max(life.arrived, life.last_seen - life.duration)
+
+
+def _infer_evictions(lives: Sequence[_Life]) -> None:
+    """A pod was a victim if its controller created it again.
+
+    Where pods have no name or index of their own, the next one may as well be new work. Then two signs must agree: a
+    more important pod started as this one ended, and a later pod of the controller ran clearly longer.
+    """
+    starts = sorted((life.bound, life.pod.priority) for life in lives if life.bound is not None)
+
+    def made_room(victim: _Life, end: int) -> bool:
+        during = starts[bisect_left(starts, (end,)) : bisect_left(starts, (end + _PREEMPTOR_DELAY,))]
+        return any(priority > victim.pod.priority for _, priority in during)
+
+    longest_later: dict[tuple[str, ...], float] = {}
+    for life in reversed(lives):
+        if (place := _place(life.pod)) is None:
+            continue
+        if life.ended is not None and life.duration is not None and place in longest_later:
+            is_cut_short = life.duration * 1.05 + SECOND // 2 < longest_later[place]
+            if place[-1] or (is_cut_short and made_room(life, life.ended)):
+                _note_interruption(life, EVICTED, max(life.arrived + 1, life.ended - _grace(life)))
+        ran = float("inf") if life.duration is None else life.duration
+        longest_later[place] = max(ran, longest_later.get(place, 0))
+
+
+def _grace(life: _Life) -> int:
+    """A replacement may come while its victim terminates, which by default takes up to 30 s."""
+    return min(30 * SECOND, (life.duration or 0) // 2)
+
+
+# --- what follows from the scheduler's decisions ----------------------------------------------------------------------
+
+
+def _place(pod: Pod) -> tuple[str, ...] | None:
+    """What a pod shares with its replacement. The last part is '' if the controller's pods are interchangeable."""
+    controller = controller_key(pod)
+    if not controller or pod.owner is None:
+        return None
+    if _is_of_batch_job(pod):
+        return controller, pod.annotations.get(_COMPLETION_INDEX, "")
+    if pod.owner[0] in ("ReplicaSet", "ReplicationController"):
+        return controller, ""
+    return controller, pod.group_name, pod.name
+
+
+def _merge_replacements(lives: Sequence[_Life]) -> int:
+    """Give each interrupted pod the end of its last replacement. Returns how many replacements there were."""
+    unreplaced: defaultdict[tuple[str, ...], list[tuple[int, int, _Life]]] = defaultdict(list)
+    pairs: list[tuple[_Life, _Life]] = []
+    for order, life in enumerate(lives):
+        if (place := _place(life.pod)) is None:
+            continue
+        victims = unreplaced[place]
+        while victims and victims[0][0] <= life.arrived and not life.is_replacement:
+            victim = heappop(victims)[2]
+            # A service that was scaled down gets its next pod only when it is scaled up.
+            if not is_service(life.pod) or life.arrived <= (victim.ended or victim.last_seen) + _CONTROLLER_DELAY:
+                life.is_replacement = True
+                pairs.append((victim, life))
+        if life.interrupted is not None:
+            heappush(victims, (life.interrupted, order, life))
+    for victim, replacement in reversed(pairs):
+        _take_over(victim, replacement)
+    return len(pairs)
+
+
+def _take_over(victim: _Life, replacement: _Life) -> None:
+    """A job starts again from the beginning, so its last run is the whole work. A service needs all its runs."""
+    duration = replacement.duration
+    if duration is not None and is_service(victim.pod):
+        duration += victim.duration or 0
+    if victim.bound is None:
+        victim.bound = replacement.bound
+    victim.duration, victim.withdrawal = duration, replacement.withdrawal
+    victim.interruption, victim.last_seen = replacement.interruption, replacement.ended or replacement.last_seen
+
+
+def _mark_later_pods(lives: Sequence[_Life]) -> None:
+    """A Job with more completions than parallelism, or with a failed pod, creates a pod when another has ended."""
+    ends: defaultdict[str, list[int]] = defaultdict(list)
+    for life in lives:
+        if life.is_replacement or not _is_of_batch_job(life.pod):
+            continue
+        unanswered = ends[controller_key(life.pod)]
+        if unanswered and unanswered[0] <= life.arrived:
+            heappop(unanswered)
+            life.is_later_pod = life.withdrawal is None and not life.pod.node_name
+        if life.ended is not None and not life.interruption:
+            heappush(unanswered, max(life.ended, life.last_seen))
+
+
+# --- what was submitted -----------------------------------------------------------------------------------------------
+
+
+def _submissions(story: Sequence[TraceEvent | _Life]) -> Iterator[TraceEvent]:
+    groups: dict[EntityKey | None, tuple[int, PodGroup]] = {}
+    admitted: dict[str, int] = {}  # by the uid of the group
+    submitted: dict[str, int] = {}  # by controller_key
+    for each in story:
+        if isinstance(each, TraceEvent):
+            if isinstance(each.obj, PodGroup) and each.verb == "add":
+                groups[each.obj.key] = each.time, each.obj
+            yield each
+            continue
+        life, pod = each, each.pod
+        if life.is_replacement:
+            continue
+        job_arrival = submitted.setdefault(controller_key(pod), life.arrived)
+        if life.is_later_pod:
+            # Its updates have no time in the replay, so it arrives as it was in the end.
+            latest = life.changes[-1].obj if life.changes else pod
+            assert isinstance(latest, Pod)
+            pod = _annotated(latest, life, life.arrived)
+            yield evolve(life.first, time=job_arrival, obj=pod, after_pod_of=controller_key(pod))
+            continue
+        arrival = life.arrived
+        if is_created_on_admission(pod) and not pod.node_name and pod.group_key in groups:
+            group_arrival, group = groups[pod.group_key]
+            if life.arrived <= admitted.setdefault(group.uid, life.arrived) + _CONTROLLER_DELAY:
+                # Admission holds a pod only if no API server has created it yet.
+                arrival = group_arrival
+                pod = evolve(pod, uid=f"Pod|{pod.key}#{pod.uid}", creation_timestamp=group.creation_timestamp)
+        yield evolve(life.first, time=arrival, obj=_annotated(pod, life, arrival))
+        for change in life.changes:
+            assert isinstance(change.obj, Pod)
+            yield evolve(change, obj=_annotated(change.obj, life, arrival))
+        if life.withdrawal is not None:
+            yield evolve(life.withdrawal, identity=life.first.identity)
+
+
+def _annotated(pod: Pod, life: _Life, arrival: int) -> Pod:
+    annotations = _own_annotations(pod)
+    if life.duration is not None:
+        annotations[DURATION] = f"{life.duration}ns"
+    if life.bound is not None:
+        annotations[RECORDED_WAIT] = str(life.bound - arrival)
+    return evolve(pod, annotations=annotations)
+
+
+def _with_names_freed(events: Sequence[TraceEvent]) -> list[TraceEvent]:
+    """A pod that has ended stays in the trace until another one takes its name."""
+    uids: dict[Identity, str] = {}
+    result = []
+    for event in events:
+        if event.verb == "delete":
+            uids.pop(event.identity, None)
+        elif event.verb == "add" and isinstance(event.obj, Pod):
+            if uids.get(event.identity, event.obj.uid) != event.obj.uid:
+                result.append(evolve(event, verb="delete", obj=None, after_pod_of=""))
+            uids[event.identity] = event.obj.uid
+        result.append(event)
+    return result
+
+
+def _caveats(story: Sequence[TraceEvent | _Life], lives: Sequence[_Life], inferred: int | None) -> Iterator[str]:
+    """``inferred`` counts the replacements of a recording that does not mark its victims."""
+    work = [life for life in lives if not life.is_replacement and not is_service(life.pod)]
+    if inferred is not None and any(life.ended is not None for life in lives):
+        yield (
+            "this recording is from gangsched 0.2.0 or earlier and does not mark evictions, so they are inferred "
+            f"(replacements merged with their victims: {inferred:,}); a victim that this misses counts as work"
+        )
+    if inferred is None and (count := sum(life.interruption == EVICTED for life in work)):
+        yield f"evicted pods without a replacement count only with the time that they ran: {count:,}"
+    if count := sum(life.duration is None and life.withdrawal is None for life in work):
+        yield f"pods that had not finished at the end of the history run for ever in the replay: {count:,}"
+    with_pods = {life.pod.group_key for life in lives}
+    groups = {
+        each.obj.key: each.obj for each in story if isinstance(each, TraceEvent) and isinstance(each.obj, PodGroup)
+    }
+    if count := sum(bool(group.min_resources) and key not in with_pods for key, group in groups.items()):
+        yield f"jobs that Volcano never admitted have no pods in the history, so they cannot start: {count:,}"
