@@ -88,6 +88,8 @@ class Comparison:
     @cached_property
     def _traces_differ(self) -> bool:
         traces = {run.trace_sha256 for run in self.runs} - {None}
+        if len(traces) < 2 and _replay_one_history(self.runs):
+            return False
         return len(traces) > 1 or not all(_same_arrivals(self.runs[0], run) for run in self.runs[1:])
 
     @cached_property
@@ -110,7 +112,7 @@ class Comparison:
     def write_report(self, path: File, command: str = "") -> None:
         """Write one self-contained HTML file. It names ``command`` as the way to reproduce it."""
         check_report(path)
-        notes = [*(f"Warning: {text}." for text in self.warnings), *self._difference()]
+        notes = [*(f"Warning: {text}." for text in self.warnings), *self._remarks()]
         opening, recorded = finding(self.table, self.recorded), [job["wait"] for job in self._recorded_jobs]
         page = report_page(self.runs, opening, self._cells(), self.by_size, recorded, notes, command)
         os.makedirs(os.path.dirname(os.path.abspath(path)), exist_ok=True)
@@ -128,10 +130,14 @@ class Comparison:
             if block([*parts[-1], run]).index("\n") > width:
                 parts.append([])
             parts[-1].append(run)
-        return "\n\n".join(filter(None, [*map(block, parts), "\n".join(map(on_one_line, self._difference()))]))
+        return "\n\n".join(filter(None, [*map(block, parts), "\n".join(map(on_one_line, self._remarks()))]))
 
     def __repr__(self) -> str:
         return self.text()
+
+    def _remarks(self) -> list[str]:
+        matches = {run.name: run.summary.get("recorded", {}).get("match") for run in self.runs}
+        return [*(f"{name}: {match}" for name, match in matches.items() if match), *self._difference()]
 
     def _difference(self) -> list[str]:
         return difference_lines(self.first_difference) if len(self.runs) == 2 else []
@@ -168,6 +174,12 @@ class Comparison:
             best = min(ranks, key=ranks.__getitem__)
             cells[:runs] = [Best(cell) if cell == best else cell for cell in cells[:runs]]
         return [metric.title, *cells]
+
+
+def _replay_one_history(runs: Sequence[Run]) -> bool:
+    """In a cluster's history, the scheduler decides which pods form a job and when a Job's later pods arrive."""
+    parts = {(run.summary["trace"].get("name"), run.options.get("until")) for run in runs}
+    return len(parts) == 1 and all(run.summary["trace"].get("recorded") for run in runs)
 
 
 def _same_arrivals(one: Run, other: Run) -> bool:

@@ -14,6 +14,7 @@ from gangsched.replay.engine_records import records_of
 from gangsched.replay.evictions import Evictions
 from gangsched.replay.gpu_time import gpu_seconds
 from gangsched.replay.ledger import Integrals, gpus_in
+from gangsched.replay.match import match_sentence
 from gangsched.replay.player import ReplayResult
 from gangsched.replay.queue_summary import QueuesSummary
 from gangsched.replay.records import JobRecord, NeverPlaced, Records
@@ -135,7 +136,7 @@ class ReplaySummary:
     def document(self) -> dict[str, Any]:
         """For JSON: everything but the bindings, with the definitions."""
         result, main = self.records, self.utilisation_of(self.main_resource)
-        recorded = {"waiting_seconds": self.recorded_waiting.document()}
+        recorded = {"waiting_seconds": self.recorded_waiting.document(), "match": match_sentence(result.jobs)}
         return {
             "trace": {
                 "format": result.header.format,
@@ -144,6 +145,7 @@ class ReplaySummary:
                 "skipped": result.skipped,
                 "first_skipped": result.first_skipped or None,
                 "left_out": dict(self.left_out),
+                **({"recorded": True} if result.header.recorded else {}),
             },
             "end_seconds": seconds(result.end),
             "last_arrival_seconds": seconds(result.arrived),

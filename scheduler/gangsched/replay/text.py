@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from textwrap import fill
 
 from gangsched.documents.columns import columns, duration, grouped
+from gangsched.replay.match import match_sentence
 from gangsched.replay.queue_summary import queues_text
 from gangsched.replay.records import NeverPlaced, Stuck
 from gangsched.replay.spread import PERCENTS, Spread
@@ -43,6 +45,8 @@ def replay_text(summary: ReplaySummary) -> str:
     if result.skipped:
         facts.insert(0, ("skipped", f"{grouped(result.skipped)}, first: {result.first_skipped}"))
     parts = [columns(counts, right=(1, 2, 3)), columns(spreads, right=(1, 2, 3, 4, 5)), columns(facts)]
+    if match := match_sentence(result.jobs):
+        parts.insert(2, fill(match, 100))
     if summary.preemption is not None:
         parts.append(_preemption(summary.preemption))
     if result.deadlock:

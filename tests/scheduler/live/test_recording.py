@@ -1,11 +1,18 @@
 """What a recording means when it is replayed."""
 
+import errno
+import json
+import random
+import signal
+from collections import defaultdict
+
 import pytest
 
-from gangsched import GangschedError, replay_trace
+from gangsched import GangschedError, compare, replay_trace
+from gangsched.cli.live import _stop_on_signal
 from gangsched.live.record import Recorder
 from tests.claim_manifests import pv
-from tests.scheduler.live.objects import VOLCANO, job, nodes, pod
+from tests.scheduler.live.objects import VOLCANO, gang, job, nodes, pod
 from tests.scheduler.live.scripted import changed, deleted, stored
 
 
@@ -40,8 +47,8 @@ def test_a_pod_runs_as_long_as_it_really_did_whenever_the_replay_starts_it(recor
     a = stored(pod("a"))
     whole, killed = record({1: [changed(a)], 50: [bind(a)], 60: [deleted(a)]})
     assert runs(whole) == [("a", 1, 11)]
-    assert runs(killed) == [("a", 1, 60)]
-    assert "killed.jsonl:5: the recording was cut" in capsys.readouterr().err
+    assert runs(killed) == [("a", 1, 11)]
+    assert "killed.jsonl:6: the recording was cut" in capsys.readouterr().err
 
 
 def test_a_gang_that_starts_later_than_it_really_ended_still_has_its_group(record):
@@ -75,3 +82,180 @@ def test_only_the_last_line_may_be_cut_and_no_file_is_overwritten(record):
         replay_trace(killed)
     with pytest.raises(GangschedError, match="exists"):
         record({})
+
+
+def of_job(job_name, name, api="batch/v1", **spec):
+    owner = {"apiVersion": api, "kind": "Job", "name": job_name, "uid": f"uid-{job_name}", "controller": True}
+    return stored(pod(name, **spec), metadata={"ownerReferences": [owner]})
+
+
+def evict(manifest):
+    status = {"phase": "Running", "conditions": [{"type": "DisruptionTarget", "status": "True"}]}
+    return changed(stored(manifest, spec={"nodeName": "elsewhere"}, status=status))
+
+
+@pytest.fixture
+def preempted(record):
+    """``urgent`` evicts a Job that needs 12 s, whose controller replaces the pod after a backoff."""
+    victim, again = (of_job("batch", name, cpu=4) for name in ("batch-a", "batch-b"))
+    urgent = of_job("urgent", "urgent-a", cpu=4, priority=9)
+    story = {1: [changed(victim), bind(victim)], 5: [changed(urgent), evict(victim)]}
+    story |= {6: [deleted(victim), bind(urgent)], 10: [deleted(urgent)]}
+    return record(story | {16: [changed(again), bind(again)], 28: [deleted(again)]})[0]
+
+
+def test_a_victim_and_its_replacement_are_one_piece_of_work(preempted):
+    assert runs(preempted, policy="fifo") == [("batch-a", 1, 13), ("urgent-a", 13, 17)]
+    summary = replay_trace(preempted, policy="fifo").summary
+    assert summary["recorded"]["waiting_seconds"]["max"] == 1
+    assert summary["recorded"]["match"] == "The replay's mean wait is 4s, 700 % above the recorded 0.5s."
+    assert "warnings" not in summary
+
+
+def test_the_victims_and_waits_of_an_earlier_recording_are_inferred(preempted):
+    lines = []
+    for line in map(json.loads, preempted.read_text().splitlines()):
+        if "update" in line:  # 0.2.0 wrote one only at a pod's end, with nothing but the duration
+            meta = line["update"]["metadata"]
+            meta["annotations"] = {key: text for key, text in meta["annotations"].items() if key.endswith("duration")}
+            if not meta["annotations"]:
+                continue
+        lines.append(json.dumps(line))
+    preempted.write_text("\n".join(lines))
+    assert runs(preempted, policy="fifo") == [("batch-a", 1, 13), ("urgent-a", 13, 17)]
+    summary = replay_trace(preempted).summary
+    assert summary["recorded"]["waiting_seconds"]["max"] == 1
+    assert "does not mark evictions" in summary["warnings"][0]
+
+
+def test_a_victim_without_a_replacement_and_an_unfinished_pod_draw_warnings(record):
+    a, b = stored(pod("a")), stored(pod("b"))
+    whole, _ = record({1: [changed(a), changed(b), bind(a), bind(b)], 5: [evict(a), deleted(a)]})
+    evicted, unfinished = replay_trace(whole).summary["warnings"]
+    assert evicted.startswith("evicted pods without a replacement")
+    assert unfinished.endswith("run for ever in the replay: 1")
+
+
+@pytest.fixture
+def two_completions(record):
+    first, second = (of_job("j", name) for name in "ab")
+    story = {1: [changed(first)], 50: [bind(first)], 60: [deleted(first)], 61: [changed(second), bind(second)]}
+    return record(story | {66: [deleted(second)]})[0]
+
+
+def test_the_next_pod_of_a_job_arrives_when_the_replay_ends_the_one_before(two_completions):
+    assert runs(two_completions) == [("a", 1, 11), ("b", 11, 16)]
+
+
+def test_volcano_groups_the_pods_of_a_batch_job(two_completions):
+    (group,) = replay_trace(two_completions, policy="volcano").jobs
+    assert [group[key] for key in ("name", "pods", "minimum", "recorded_wait", "finished")] == ["j", 2, 1, 49, 16]
+    comparison = compare(two_completions, policies=["kube", "volcano"])
+    assert not comparison.warnings
+    assert "volcano: The replay's mean wait is 0s, 100 % below the recorded 49s." in comparison.text()
+
+
+def test_a_volcano_job_arrives_before_its_admission_and_restarts_as_one_piece_of_work(record):
+    group, member = job("g", 1, VOLCANO, schedulerName="volcano")
+    group = stored(group, spec={"minResources": {"cpu": "1"}})
+    annotations = member["metadata"]["annotations"] | {"volcano.sh/job-name": "g"}
+    victim, again = (
+        stored(of_job("g", "g-0", "batch.volcano.sh/v1alpha1"), metadata={"annotations": annotations}) for _ in range(2)
+    )
+    story = {1: [changed(group)], 40: [changed(victim), bind(victim)], 42: [evict(victim), deleted(victim)]}
+    whole, _ = record(story | {200: [changed(again), bind(again)], 208: [deleted(again), deleted(group)]})
+    for policy, start in (("volcano", 2), ("fifo", 1)):  # one session admits the job, and the next binds its pod
+        assert runs(whole, policy=policy) == [("g-0", start, start + 8)]
+        assert replay_trace(whole, policy=policy).jobs[0]["recorded_wait"] == 39
+
+
+def test_a_full_disk_ends_the_recording_with_a_plain_message(tmp_path, monkeypatch):
+    def refuse(_text):
+        raise OSError(errno.ENOSPC, "No space left on device")
+
+    recorder = Recorder(tmp_path / "trace.jsonl", "test", "2026-01-01T00:00:00Z", pytest.fail)
+    first, second = (changed(stored(node)) for node in nodes(2))
+    recorder.write(first, 0)
+    monkeypatch.setattr(recorder._file, "write", refuse)
+    with pytest.raises(GangschedError, match=r"trace\.jsonl: the disk is full, so the recording has ended"):
+        recorder.write(second, 0)
+    recorder.close()
+    assert replay_trace(tmp_path / "trace.jsonl").summary["trace"]["events"] == 1
+
+
+@pytest.mark.skipif(not hasattr(signal, "SIGHUP"), reason="Windows has no SIGHUP")
+def test_a_hangup_ends_a_recording_unless_nohup_ignores_it():
+    before = signal.signal(signal.SIGHUP, signal.SIG_IGN)
+    try:
+        with _stop_on_signal(on_hangup=True):
+            assert signal.getsignal(signal.SIGHUP) == signal.SIG_IGN
+        signal.signal(signal.SIGHUP, lambda *_: None)
+        with _stop_on_signal(on_hangup=True) as stop:
+            signal.raise_signal(signal.SIGHUP)
+            assert stop.wait(10)
+    finally:
+        signal.signal(signal.SIGHUP, before)
+
+
+def rigid_jobs(seed):
+    """By arrival: each job's manifests, and the seconds that its pods run. A job is a gang, or a Job of one pod."""
+    draw, jobs = random.Random(seed), {}
+    for arrival in sorted(draw.sample(range(1, 60), 12)):
+        name, size = f"j{arrival}", draw.choice([1, 1, 2, 3])
+        # Gangs have the top priority: one that lost a pod could not meet its minimum once the others had ended.
+        spec = {"cpu": draw.choice([1, 2]), "priority": 9}
+        if size == 1:
+            spec = {"cpu": draw.choice([1, 2, 4]), "priority": draw.choice([0, 0, 5])}
+        pods = [of_job(name, f"{name}-{index}", **spec) for index in range(size)]
+        for index, each in enumerate(pods):
+            each["metadata"]["annotations"] = {"batch.kubernetes.io/job-completion-index": str(index)}
+        jobs[arrival] = [*map(stored, gang(name, pods))] if size > 1 else pods, draw.randint(5, 40)
+    return jobs
+
+
+def as_native_trace(jobs, path):
+    lines = [{"gangsched_trace": 1}, *({"t": 0, "add": node} for node in nodes(2))]
+    for arrival, (manifests, seconds) in jobs.items():
+        for each in manifests:
+            duration = {"annotations": {"gangsched.dev/duration": f"{seconds}s"}} if each["kind"] == "Pod" else {}
+            lines.append({"t": arrival, "add": stored(each, metadata=duration)})
+    path.write_text("\n".join(map(json.dumps, lines)))
+    return path
+
+
+def as_watched(jobs, replay):
+    """The changes that a cluster would show, by millisecond. Each replacement is a pod with a new name and uid."""
+    story, manifests = defaultdict(list), {}
+    story[0] += [changed(stored(node)) for node in nodes(2)]
+    for arrival, (objects, _) in jobs.items():
+        story[arrival * 1000] += map(changed, objects)
+        manifests |= {each["metadata"]["name"]: each for each in objects if each["kind"] == "Pod"}
+    for run in sorted(replay.figures.result.ledger.all_pods(), key=lambda run: run.restarts):
+        manifest = manifests[run.pod.name]
+        if run.restarts:
+            manifest = stored(manifest, metadata=dict.fromkeys(("name", "uid"), f"{run.pod.name}-r{run.restarts}"))
+            story[run.created // 10**6].append(changed(manifest))
+        story[run.bound // 10**6].append(bind(manifest))
+        if run.finished is None:
+            story[run.gone // 10**6] += [evict(manifest), deleted(manifest)]
+        else:
+            story[run.finished // 10**6].append(deleted(manifest))
+    return sorted(story.items())
+
+
+@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize(("real", "other"), [("kube", "fifo"), ("kube", "easy"), ("fifo", "kube"), ("kube", "sjf")])
+def test_a_recording_under_one_policy_replays_under_another_as_the_workload_itself(tmp_path, seed, real, other):
+    jobs = rigid_jobs(seed)
+    workload = as_native_trace(jobs, tmp_path / "workload.jsonl")
+    cluster = replay_trace(workload, policy=real)
+    assert cluster.summary["pods"]["finished"] == cluster.summary["pods"]["submitted"]
+    assert real != "kube" or cluster.summary["preemption"]["victims"]
+    recorder = Recorder(tmp_path / "recording.jsonl", "test", "2026-01-01T00:00:00Z", pytest.fail)
+    for milliseconds, changes in as_watched(jobs, cluster):
+        for change in changes:
+            recorder.write(change, milliseconds)
+    recorder.close()
+    assert runs(tmp_path / "recording.jsonl", policy=other) == runs(workload, policy=other)
+    recorded = {job["job"]: job["recorded_wait"] for job in replay_trace(tmp_path / "recording.jsonl").jobs}
+    assert recorded == {job["job"]: job["wait"] for job in cluster.jobs}
