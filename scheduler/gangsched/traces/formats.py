@@ -14,6 +14,7 @@ from attrs import evolve
 from gangsched.documents.errors import found, invalid, not_one_of, printable
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.events import EventSource
+from gangsched.traces.job_list import JobList, is_job_list
 from gangsched.traces.native import NativeTrace
 from gangsched.traces.reading import TraceText, sha256_of
 from gangsched.traces.tables import batsim, json_records, parquet, philly_log, sacct_json, swf
@@ -56,6 +57,8 @@ def open_trace(
         digest = partial(sha256_of, complaints.path)
         return TableTrace(table, layout, complaints, digest, columns=given, pod_per_gpu=pod_per_gpu)
     text = TraceText(complaints)
+    if known is None and not given and is_job_list(text):
+        return JobList(text)
     if known not in ("native", "swf", "philly-log", "batsim") and json_records.is_job(text.beginning, given):
         table = json_records.table(json_records.line_items(text.table_lines(), complaints), complaints)
         layout = LAYOUTS[known] if known else detect_layout(table.header)

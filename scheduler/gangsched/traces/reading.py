@@ -7,7 +7,7 @@ import hashlib
 import io
 import zlib
 from collections.abc import Iterator
-from itertools import chain
+from itertools import chain, islice
 from pathlib import Path
 from typing import TYPE_CHECKING, BinaryIO, TextIO, cast
 
@@ -72,6 +72,12 @@ class TraceText:
         if problem := _not_utf8(text):
             raise self.complaints.at(number, problem)
         return number, self.beginning
+
+    def head(self, count: int) -> str:
+        """The beginnings of the first ``count`` lines that are not blank. They are still to be read."""
+        ahead = list(islice(self._lines, count - 1))
+        self._lines = chain(ahead, self._lines)
+        return "\n".join(text[:2000] for _, text in (self._first, *ahead))
 
     def rest(self) -> Iterator[tuple[int, str]]:
         """(number, text without its end) of every line after the first that is not blank; once only.

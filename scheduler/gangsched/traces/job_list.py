@@ -1,0 +1,281 @@
+"""The output of ``kubectl get jobs,pods -A -o json`` or ``-o yaml`` as a trace."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Iterator
+from datetime import UTC, datetime
+from typing import Any, NamedTuple
+
+from attrs import evolve
+
+from gangsched.documents import strict_yaml
+from gangsched.documents.errors import found
+from gangsched.manifests import Decoder, Defaults
+from gangsched.manifests.facts import dig, items_at, text_at
+from gangsched.manifests.fields import Raw
+from gangsched.manifests.json_documents import JsonReader
+from gangsched.manifests.lists import flattened, list_item
+from gangsched.manifests.own_annotations import DURATION, INTERRUPTED, RECORDED_WAIT
+from gangsched.manifests.server import final_status
+from gangsched.manifests.times import epoch_nanoseconds
+from gangsched.manifests.workloads.gangs import MIN_MEMBER
+from gangsched.traces.complaints import WARNING
+from gangsched.traces.events import TraceEvent, TraceHeader
+from gangsched.traces.history import OWNERS_MIN_MEMBER, SERVICE_OWNERS, as_submitted, interruption_of
+from gangsched.traces.native_objects import NativeObjects
+from gangsched.traces.reading import TraceText
+from gangsched_framework.durations import SECOND
+from gangsched_framework.errors import GangschedError, InputError
+from gangsched_framework.objects import Pod, PodGroup
+
+_BEGINNINGS = ("{", "#", "---", "apiVersion:", "items:", "kind:", "metadata:")
+_ITEMS = re.compile(r'^items:|"items"\s*:\s*\[', re.MULTILINE)
+_API_VERSION = re.compile(r'^[- ]*apiVersion:|"apiVersion"\s*:', re.MULTILINE)
+_SHORTEST_RUN = SECOND // 2
+"""Times in a list are whole seconds, so a pod may seem to end as it starts."""
+_CANNOT_SHOW = (
+    "a list shows only what still exists: Jobs and pods that were deleted are missing, preemption's victims among "
+    "them, so the load is too low, and a replaced pod's recorded wait includes its victim's run; gangsched record "
+    "sees all of these"
+)
+
+
+def is_job_list(text: TraceText) -> bool:
+    """Whether the text begins as a list of Kubernetes objects."""
+    if '"gangsched_trace"' in text.beginning or not text.beginning.startswith(_BEGINNINGS):
+        return False
+    head = text.head(10)
+    return bool(_ITEMS.search(head) and _API_VERSION.search(head))
+
+
+class _Step(NamedTuple):
+    """A line of the recording that would have been made. ``time`` is nanoseconds since 1970."""
+
+    time: int
+    manifest: Raw
+    is_update: bool = False
+
+
+class JobList:
+    """Implements ``EventSource``. Time 0 is the creation of the first job."""
+
+    def __init__(self, text: TraceText) -> None:
+        self._text, self._complaints = text, text.complaints
+        try:
+            manifests = list(_manifests(text))
+            self._jobs = {_uid(each): each for each in manifests if each.get("kind") == "Job"}
+            self._pods = sorted((each for each in manifests if each.get("kind") == "Pod"), key=_created)
+            self._others = [each for each in manifests if each.get("kind") not in ("Job", "Pod")]
+            self._arrivals = self._arrival_times()
+            work = [self._arrivals[_uid(pod)] for pod in self._pods if not _is_service(pod)]
+            if not work:
+                raise found("a list without any pod of a job", "the output of kubectl get jobs,pods -A -o json")
+        except InputError as problem:
+            raise self._complaints.at(0, problem) from None
+        self._zero = min(work)
+        start = datetime.fromtimestamp(self._zero // SECOND, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
+        self.header = TraceHeader("kubectl", start=start, recorded=True)
+        self.decoder = Decoder(Defaults(start=start))
+        self.decoder.context.has_cluster_pods = True
+        self._nodes = {text_at(each, "metadata", "name") for each in self._others if each.get("kind") == "Node"}
+
+    def sha256(self) -> str:
+        return self._text.sha256()
+
+    def events(self) -> Iterator[TraceEvent]:
+        for text in self._caveats():
+            self._complaints.tell(WARNING + text)
+        return iter(as_submitted(self._without_missing_groups(list(self._decoded())), self._complaints.tell))
+
+    def _arrival_times(self) -> dict[str, int]:
+        """By uid. A Job's first pods count from its own creation, whatever kept its controller from creating them."""
+        arrivals = {}
+        earlier_pods: Counter[str] = Counter()
+        for pod in self._pods:
+            owner = text_at(_controller(pod), "uid")
+            job = self._jobs.get(owner)
+            is_first = job is not None and earlier_pods[owner] < _pods_at_once(job)
+            arrivals[_uid(pod)] = _created(job if job is not None and is_first else pod)
+            earlier_pods[owner] += 1
+        return arrivals
+
+    def _decoded(self) -> Iterator[TraceEvent]:
+        objects = NativeObjects(self.decoder, self._complaints)
+        steps: list[_Step] = []
+        for manifest in (*self._others, *self._pods):
+            try:
+                steps += self._pod_steps(manifest) if manifest.get("kind") == "Pod" else [self._other_step(manifest)]
+            except InputError as problem:
+                self._complaints.add(0, problem)
+        for time, manifest, is_update in sorted(steps, key=lambda step: max(step.time, self._zero)):
+            try:
+                events = list(objects.apply(max(0, time - self._zero), 0, manifest, update=is_update))
+            except GangschedError as problem:
+                self._complaints.add(0, problem)
+                continue
+            minimum = text_at(
+                self._jobs.get(text_at(_controller(manifest), "uid")), "metadata", "annotations", MIN_MEMBER
+            )
+            for event in events:
+                if minimum and isinstance(event.obj, Pod):
+                    annotations = {**event.obj.annotations, OWNERS_MIN_MEMBER: minimum}
+                    event = evolve(event, obj=evolve(event.obj, annotations=annotations))
+                yield event
+
+    def _other_step(self, manifest: Raw) -> _Step:
+        """Groups arrive undecided. Everything else is there from the start."""
+        if not text_at(manifest, "kind").endswith("PodGroup"):
+            return _Step(self._zero, manifest)
+        job = self._jobs.get(text_at(_controller(manifest), "uid"))
+        return _Step(_created(job or manifest), {**manifest, "status": {}})
+
+    def _pod_steps(self, pod: Raw) -> list[_Step]:
+        arrived, bound = max(self._zero, self._arrivals[_uid(pod)]), _bound(pod)
+        ended = _ended(pod) if _has_ended(pod) else None
+        if self._is_left_out(pod) or (ended is not None and ended < self._zero):
+            return []
+        observed = {}
+        if bound is not None:
+            started = max(arrived, bound)
+            observed[RECORDED_WAIT] = str(started - arrived)
+            if ended is not None:
+                observed[DURATION] = f"{max(_SHORTEST_RUN, ended - started)}ns"
+        keeps_node = _is_service(pod) and (_created(pod) <= self._zero or _belongs_to_node(pod))
+        steps = [_Step(arrived, _as_submitted(pod, observed, keeps_node=keeps_node))]
+        if bound is not None and (interruption := interruption_of(pod)):
+            observed = {**observed, INTERRUPTED: interruption}
+            time = max(arrived + 1, _condition_time(pod, "DisruptionTarget", "True") or ended or bound)
+            steps.append(_Step(time, _as_submitted(pod, observed, keeps_node=keeps_node), is_update=True))
+        return steps
+
+    def _is_left_out(self, pod: Raw) -> bool:
+        if _is_service(pod):
+            return text_at(pod, "spec", "nodeName") not in self._nodes
+        return _has_ended(pod) and (_bound(pod) is None or _ended(pod) is None)
+
+    def _without_missing_groups(self, events: list[TraceEvent]) -> Iterator[TraceEvent]:
+        """A pod whose group is not in the list would wait for ever."""
+        groups = {event.obj.key for event in events if isinstance(event.obj, PodGroup)}
+        missing = set()
+        for event in events:
+            if isinstance(event.obj, Pod) and event.obj.group_key and event.obj.group_key not in groups:
+                missing.add(event.obj.group_key)
+                event = evolve(event, obj=evolve(event.obj, group_name=""))
+            yield event
+        if missing:
+            text = f"PodGroups that the list lacks: {len(missing):,}; their pods are no gangs, so list podgroups too"
+            self._complaints.tell(WARNING + text)
+
+    def _caveats(self) -> Iterator[str]:
+        yield _CANNOT_SHOW
+        with_pods = {text_at(_controller(pod), "uid") for pod in self._pods}
+        has_finished = Counter(bool(final_status(job)[0]) for uid, job in self._jobs.items() if uid not in with_pods)
+        if count := has_finished[True]:
+            yield f"finished Jobs whose pods are gone are left out, as their run times are unknown: {count:,}"
+        if count := has_finished[False]:
+            yield f"Jobs that have no pods yet are left out: {count:,}"
+        left_out = Counter(_is_service(pod) for pod in self._pods if self._is_left_out(pod))
+        if count := left_out[True]:
+            yield f"pods of services and DaemonSets are left out, as their nodes are not in the list: {count:,}"
+        if count := left_out[False]:
+            yield f"finished pods that show no start or no end are left out: {count:,}"
+        if not self._nodes:
+            self._complaints.tell("note: the list has no nodes, so only those of --nodes run its jobs")
+
+
+def _manifests(text: TraceText) -> Iterator[Raw]:
+    lines: list[str] = []
+    for number, line in text.table_lines():
+        lines += [""] * (number - 1 - len(lines))  # blank lines count, so that an error names the right one
+        lines.append(line)
+    content, name = "\n".join(lines), text.complaints.name
+    if content.lstrip().startswith("{"):
+        pieces = JsonReader(content, name, lambda *_: None).pieces()
+        documents = [p.content if p.item is None else list_item(p.header, p.item, p.content) for p in pieces]
+    else:
+        documents = strict_yaml.parse(content, name, lambda *_: None)
+    for document in filter(None, documents):
+        if not isinstance(document, dict):
+            raise found("a document that is no object", "a List of Kubernetes objects")
+        yield from (manifest for _, manifest in flattened(document))
+
+
+def _as_submitted(pod: Raw, observed: dict[str, str], *, keeps_node: bool) -> Raw:
+    meta = {name: value for name, value in pod["metadata"].items() if not name.startswith("deletion")}
+    own = meta.get("annotations")
+    meta["annotations"] = {**(own if isinstance(own, dict) else {}), **observed}
+    spec = pod.get("spec")
+    if isinstance(spec, dict) and not keeps_node:
+        spec = {name: value for name, value in spec.items() if name != "nodeName"}
+    return {**pod, "metadata": meta, "spec": spec, "status": {}}
+
+
+def _uid(manifest: Raw) -> str:
+    return text_at(manifest, "metadata", "uid") or _label(manifest)
+
+
+def _label(manifest: Raw) -> str:
+    namespace, name = text_at(manifest, "metadata", "namespace"), text_at(manifest, "metadata", "name")
+    return "/".join(filter(None, (text_at(manifest, "kind"), namespace, name)))
+
+
+def _controller(manifest: Raw) -> Raw | None:
+    return next((each for each in items_at(manifest, "metadata", "ownerReferences") if each.get("controller")), None)
+
+
+def _belongs_to_node(pod: Raw) -> bool:
+    return text_at(_controller(pod), "kind") in ("DaemonSet", "Node")
+
+
+def _is_service(pod: Raw) -> bool:
+    return text_at(_controller(pod), "kind") in SERVICE_OWNERS
+
+
+def _pods_at_once(job: Raw) -> int:
+    """Of a batch Job, or of a Volcano Job with its tasks."""
+    counts = [task.get("replicas") for task in items_at(job, "spec", "tasks")] or [dig(job, "spec", "parallelism")]
+    return sum(count if isinstance(count, int) else 1 for count in counts)
+
+
+def _time(manifest: Raw, holder: Any, *path: str) -> int | None:
+    """The time at ``path`` in ``holder``, a part of ``manifest``."""
+    text = text_at(holder, *path)
+    try:
+        return epoch_nanoseconds(text) if text else None
+    except InputError as problem:
+        problem.label = _label(manifest)
+        raise problem.under(*path) from None
+
+
+def _created(manifest: Raw) -> int:
+    time = _time(manifest, manifest, "metadata", "creationTimestamp")
+    if time is None:
+        problem = found("nothing", "the time that a cluster writes; list the objects with kubectl get")
+        problem.label = _label(manifest)
+        raise problem.under("metadata", "creationTimestamp")
+    return time
+
+
+def _condition_time(pod: Raw, kind: str, status: str) -> int | None:
+    for condition in items_at(pod, "status", "conditions"):
+        if (condition.get("type"), condition.get("status")) == (kind, status):
+            return _time(pod, condition, "lastTransitionTime")
+    return None
+
+
+def _bound(pod: Raw) -> int | None:
+    if not text_at(pod, "spec", "nodeName"):
+        return None
+    return _condition_time(pod, "PodScheduled", "True") or _time(pod, pod, "status", "startTime")
+
+
+def _has_ended(pod: Raw) -> bool:
+    return text_at(pod, "status", "phase") in ("Succeeded", "Failed")
+
+
+def _ended(pod: Raw) -> int | None:
+    containers = (*items_at(pod, "status", "initContainerStatuses"), *items_at(pod, "status", "containerStatuses"))
+    times = [_time(pod, container, "state", "terminated", "finishedAt") for container in containers]
+    return max(filter(None, times), default=None) or _condition_time(pod, "Ready", "False")

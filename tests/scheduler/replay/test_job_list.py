@@ -1,0 +1,99 @@
+"""A list of Jobs and pods from kubectl as a trace, and the sentence that compares real and replayed waits."""
+
+import json
+
+import pytest
+import yaml
+
+from gangsched import GangschedError, replay_trace
+
+
+def at(second):
+    return f"2026-03-01T10:{second // 60:02}:{second % 60:02}Z"
+
+
+def metadata(name, created):
+    return {
+        "name": name,
+        "namespace": "ml",
+        "uid": f"uid-{name}",
+        "resourceVersion": "7",
+        "creationTimestamp": at(created),
+    }
+
+
+def job(name, created, annotations=None, **spec):
+    status = {"conditions": [{"type": "Complete", "status": "True"}]}
+    meta = metadata(name, created) | {"annotations": annotations or {}}
+    return {"apiVersion": "batch/v1", "kind": "Job", "metadata": meta, "spec": spec, "status": status}
+
+
+def pod(name, created, bound, ended, kind="Job"):
+    owner = name.partition("-")[0]
+    reference = {"apiVersion": "batch/v1", "kind": kind, "name": owner, "uid": f"uid-{owner}", "controller": True}
+    container = {"name": "main", "image": "work", "resources": {"limits": {"nvidia.com/gpu": "8"}}}
+    return {
+        "apiVersion": "v1",
+        "kind": "Pod",
+        "metadata": metadata(name, created) | {"ownerReferences": [reference]},
+        "spec": {"containers": [container], "nodeName": "real"},
+        "status": {
+            "phase": "Succeeded",
+            "conditions": [{"type": "PodScheduled", "status": "True", "lastTransitionTime": at(bound)}],
+            "containerStatuses": [{"name": "main", "state": {"terminated": {"finishedAt": at(ended)}}}],
+        },
+    }
+
+
+ITEMS = [
+    *(job("a", 100), job("b", 110), job("gone", 0)),
+    *(
+        pod("a-1", 101, 101, 161),
+        pod("b-1", 111, 161, 181),
+        pod("b-2", 182, 182, 187),
+        pod("dns-1", 0, 0, 9, "DaemonSet"),
+    ),
+]
+
+
+def replayed(tmp_path, items, dump=json.dumps, **options):
+    (tmp_path / "list").write_text(dump({"apiVersion": "v1", "items": items, "kind": "List"}))
+    return replay_trace(tmp_path / "list", "2x8gpu", **options)
+
+
+@pytest.mark.parametrize("dump", [json.dumps, lambda value: json.dumps(value, indent=4), yaml.safe_dump])
+def test_finished_jobs_arrive_when_they_were_created_and_run_as_long_as_they_did(tmp_path, dump):
+    replay = replayed(tmp_path, ITEMS, dump)
+    times = [(job["created"], job["placed"], job["finished"], job["recorded_wait"]) for job in replay.jobs]
+    assert times == [(0, 0, 60, 1), (10, 10, 30, 51), (30, 30, 35, 0)]
+    cannot_show, without_pods, services = replay.summary["warnings"]
+    assert "deleted are missing" in cannot_show
+    assert without_pods.startswith("finished Jobs whose pods are gone")
+    assert services.startswith("pods of services and DaemonSets are left out")
+
+
+def test_volcano_takes_the_minimum_from_the_job(tmp_path):
+    gang = job("a", 0, {"scheduling.volcano.sh/group-min-member": "2"}, parallelism=2)
+    (row,) = replayed(tmp_path, [gang, pod("a-1", 0, 3, 9), pod("a-2", 0, 4, 9)], policy="volcano").jobs
+    assert (row["minimum"], row["recorded_wait"]) == (2, 4)
+
+
+def test_a_list_without_history_is_refused(tmp_path):
+    with pytest.raises(GangschedError, match="without any pod of a job"):
+        replayed(tmp_path, [job("a", 0)])
+    undated = pod("a-1", 0, 0, 1)
+    del undated["metadata"]["creationTimestamp"]
+    with pytest.raises(GangschedError, match=r"Pod/ml/a-1.*creationTimestamp"):
+        replayed(tmp_path, [undated])
+
+
+def test_the_match_names_the_worst_queue_and_the_jobs_that_it_leaves_out():
+    jobs = [(0, 8, "vision", 0), (0, 8, "speech", 30), (0, 64, "speech", 5)]
+    rows = [
+        {"submit": at, "duration": 10, "gpus": gpus, "queue": queue, "wait": wait} for at, gpus, queue, wait in jobs
+    ]
+    assert replay_trace(rows, "1x8gpu").summary["recorded"]["match"] == (
+        "The replay's mean wait is 5s, 67 % below the recorded 15s; "
+        "queue speech is furthest off, with 10s, 67 % below the recorded 30s; "
+        "this leaves out 1 that really started and that the replay never placed."
+    )
