@@ -74,10 +74,9 @@ def _time(time: Time | None, name: str) -> int:
 
 def warnings(result: ReplayResult, records: Records) -> Iterator[str]:
     if stuck := [printable(job.name) for job in records.deadlock]:
-        more = [f"{len(stuck) - _MOST_NAMED:,} more"] if len(stuck) > _MOST_NAMED else []
-        names = listed([*stuck[:_MOST_NAMED], *more])
+        names = listed(stuck, _MOST_NAMED)
         if len(stuck) > 1:
-            yield f"deadlock: {names} hold each other up; each has some of its pods, and the rest do not fit"
+            yield f"deadlock: these jobs hold each other up, each with only some of its pods: {names}"
         else:
             yield f"deadlock: {names} holds its nodes for ever, because the rest of its pods do not fit"
     nodes = result.ledger.nodes.values()

@@ -110,8 +110,8 @@ def test_control_characters_never_reach_the_terminal(command):
     assert not set("\x1b\x07\x9b") & set(result.output)
 
 
-def trace_of(tmp_path, api, kind, spec):
-    manifest = {"apiVersion": api, "kind": kind, "metadata": {"name": "x"}, "spec": spec}
+def trace_of(tmp_path, api, kind, spec, **metadata):
+    manifest = {"apiVersion": api, "kind": kind, "metadata": {"name": "x", **metadata}, "spec": spec}
     (tmp_path / "t.jsonl").write_text('{"gangsched_trace": 1}\n' + json.dumps({"t": 0, "add": manifest}))
     return str(tmp_path / "t.jsonl")
 
@@ -120,9 +120,10 @@ TEMPLATE = {"spec": {"containers": [{"name": "c", "image": "x", "resources": {"r
 
 
 def test_a_trace_of_skipped_workloads_is_no_success(tmp_path):
-    result = gangsched("replay", trace_of(tmp_path, "apps/v1", "DaemonSet", {"template": TEMPLATE}), "-o", "json")
+    dumped = trace_of(tmp_path, "batch/v1", "Job", {"template": TEMPLATE}, uid="from-a-cluster")
+    result = gangsched("replay", dumped, "-o", "json")
     assert result.exit_code == 1
-    assert [each["kind"] for each in json.loads(result.stdout)["skipped"]] == ["DaemonSet"]
+    assert [each["kind"] for each in json.loads(result.stdout)["skipped"]] == ["Job"]
 
 
 @pytest.mark.parametrize(("gangs", "placed"), [("auto", 2), ("always", 0)])
