@@ -235,3 +235,14 @@ def test_parquet_without_its_extra_says_what_to_install(saved, monkeypatch):
     monkeypatch.setitem(sys.modules, "pyarrow", None)
     with pytest.raises(GangschedError, match='"parquet" extra'):
         replay(saved("PAR1\x15..."))
+
+
+def test_text_after_a_number_of_gpus_is_no_gpu_type():
+    with pytest.raises(GangschedError, match="gpu:2 or more"):
+        replay(table(1, gpus="gpu:2 or more"))
+
+
+def test_sacct_json_may_have_whole_numbers_as_floats(saved):
+    as_floats = json.loads(json.dumps(sacct_json("23.11")), parse_int=float)
+    (job,) = open_trace(Complaints(saved(json.dumps(as_floats)))).jobs()
+    assert (job.name, job.size.gpus, job.duration) == ("7_0", 4, 100 * SECOND)

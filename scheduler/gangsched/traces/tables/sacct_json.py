@@ -7,6 +7,7 @@ number that may be unset is an object with ``set``, ``infinite`` and ``number``.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from decimal import Decimal
 from typing import Any
 
 from gangsched.documents.errors import found
@@ -76,7 +77,9 @@ def _columns(job: Mapping[str, Any]) -> dict[str, Any]:
 def _number(value: Any) -> Any:
     """None for a number that is unset or infinite."""
     if isinstance(value, dict):
-        return value["number"] if value.get("set") and not value.get("infinite") else None
+        value = value["number"] if value.get("set") and not value.get("infinite") else None
+    if isinstance(value, Decimal) and value % 1 == 0:  # some tools save 7 as 7.0, and such an id would be a step's
+        value = int(value)
     return None if value in (_NO_VAL, _INFINITE, "Infinity") else value
 
 
@@ -102,8 +105,8 @@ def _job_id(job: Mapping[str, Any]) -> str:
     for key, index, mark in (("array", "task_id", "_"), ("het", "job_offset", "+")):
         whole = job.get(key) or {}
         if whole.get("job_id") and _number(whole.get(index)) is not None:
-            return f"{whole['job_id']}{mark}{_number(whole[index])}"
-    return str(job["job_id"])
+            return f"{_number(whole['job_id'])}{mark}{_number(whole[index])}"
+    return str(_number(job["job_id"]))
 
 
 def _tres(resources: Any) -> str:

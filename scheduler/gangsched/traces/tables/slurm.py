@@ -39,6 +39,8 @@ _SIZE_COLUMNS = sorted({name for names in _SOURCES.values() for name in names})
 _SIZE_FIELDS = (*_SOURCES, "gpu_model")
 _GRES = re.compile(r"(?:PER_NODE:|PER_JOB:)?(?:gres[/:])?(?:gpu|7696487)(:[^=:]+)??(?:[=:]([0-9]{1,9}))?")
 """Some old accounting databases hold the numeric id 7696487 in place of the name gpu."""
+_NAMES_GPUS = re.compile(r"(gres[/:])?gpu\b")
+_PLAIN_GPUS = re.compile(r"(gres[/:])?gpu(:[\w.+-]+)??([=:][0-9]{1,9})?")
 _OTHER_TRES = re.compile(r"\b((?:gres/(?!gpu(?:mem|util)?\b)|license/|bb/)[\w.@-]+)[^=,]*=[1-9]")
 _EMPTY_FOR_STEPS = ("user", "uid", "group", "partition", "qos")
 _GPU_LISTS = ("reqtres", "reqgres", "alloctres", "allocgres")
@@ -96,9 +98,10 @@ def _never_started(row: Mapping[str, str], cells: Mapping[str, str], is_running:
 
 
 def gpus_in(text: str) -> tuple[int, str] | None:
-    """The number and the types of the GPUs in a list such as ``gpu:a100:2,nvme:1``; None if it names no GPU."""
-    resources = re.sub(r"\([^)]*\)|\s", "", text.lower())
-    if "gpu" not in resources or not any(map(_GRES.fullmatch, resources.split(","))):
+    """The number and the types of the GPUs in a list such as ``gpu:a100:2,nvme:1``; None unless it plainly has some."""
+    resources = re.sub(r"\([^)]*\)", "", text.lower()).replace(", ", ",")
+    items = [item for item in resources.split(",") if _NAMES_GPUS.match(item)]
+    if not items or not all(map(_PLAIN_GPUS.fullmatch, items)):
         return None
     return _gpus(resources), _gpu_types(resources)
 
