@@ -37,7 +37,7 @@ nav:
 - examples/README.md
 - Ask about a cluster: [docs/inputs.md, docs/jobs.md, docs/why.md, docs/claims.md, docs/builder.md, docs/cluster.md]
 - Replay traces: [docs/replay.md, docs/studies.md, docs/traces.md, docs/history.md, docs/compare.md]
-- Choose a policy: [docs/policies.md, docs/volcano.md, docs/fairshare.md, docs/gpu-sharing.md, docs/choices.md]
+- Choose a policy: [docs/policies.md, docs/volcano.md, docs/kueue.md, docs/fairshare.md, docs/gpu-sharing.md, docs/choices.md]
 - Embed and extend: [docs/embedding.md, docs/checkpoints.md, docs/plugins.md, docs/volcano-plugins.md]
 - Benchmark: [docs/benchmarking.md, docs/performance.md]
 - Reference:

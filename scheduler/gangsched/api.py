@@ -59,8 +59,8 @@ _PARTS = (
 class Engine:
     """A scheduler with an in-memory cluster. Give it objects and move its clock; it applies its own decisions.
 
-    - ``config``: a KubeSchedulerConfiguration or volcano-scheduler.conf as a file name or mapping, a list with one of
-      each, or a ``SchedulerConfig``. None gives the default.
+    - ``config``: a KubeSchedulerConfiguration, a volcano-scheduler.conf or Kueue's Configuration as a file name or
+      mapping, a list with one of each, or a ``SchedulerConfig``. None gives the default.
     - ``policy``: a preset such as ``fifo``. ``retry``: ``backoff`` or ``on-release``.
     - ``plugins``: classes, instances or ``file.py:Class``. Each runs at every extension point that it serves, unless
       ``config`` enables it.
@@ -114,6 +114,7 @@ class Engine:
         self.decoder.context.operator_gangs = operator_gangs
         if finish_by_duration:
             self.lifecycle.clock.switch_on()
+        self.api_server.update_kueue()
 
     def _build(self, config: SchedulerConfig, settings: Settings, registry: Registry) -> None:
         """Make the parts of an empty engine. A copy is built here too, so every option must be in the arguments."""
@@ -125,6 +126,7 @@ class Engine:
         self.decoder = Decoder()
         self.decoder.heed_gates(self.gates)
         self.api_server = ApiServer(self.host, self.decoder, self._settle, idle=settings.idle)
+        self.api_server.kueue_config, self.api_server.queues_in_kueue = config.kueue, config.queues_in_kueue
         self.lifecycle = self.api_server.lifecycle
         self.lifecycle.clock.resumes = _expects_victims_to_resume(config)
         self.cluster = ClusterView(self)
@@ -172,14 +174,14 @@ class Engine:
         else:
             target = self.now + whole("advance", seconds, "seconds") * SECOND
         self.lifecycle.reconcile()
-        while (end := self.lifecycle.clock.next_due()) is not None and end <= target:
+        while (end := self.lifecycle.next_due()) is not None and end <= target:
             self.core.advance(max(0, end - self.now))
             self.api_server.end_due_work()
         self.core.advance(target - self.now)
 
     def next_due(self) -> int | None:
-        """The time in nanoseconds of the next retry, session or end of work, or None if nothing waits for time."""
-        due, end = self.core.next_due(), self.lifecycle.clock.next_due()
+        """The time in nanoseconds of the next retry, session, end of work or timer of Kueue, or else None."""
+        due, end = self.core.next_due(), self.lifecycle.next_due()
         if end is None:
             return due
         return max(self.now, end if due is None else min(due, end))
@@ -353,6 +355,8 @@ class Engine:
         if due is None:
             return False
         self.core.advance(due - self.now)
+        if self.lifecycle.kueue is not None:
+            self.api_server.end_due_work()
         return True
 
     # --- copies (docs/checkpoints.md) ---------------------------------------------------------------------------------
@@ -440,6 +444,7 @@ class Engine:
             "host": self.host.export_state(),
             "workloads": self.api_server.workloads.export_state(),
             "lifecycle": self.lifecycle.export_state(),
+            **({} if self.lifecycle.kueue is None else {"kueue": self.lifecycle.kueue.export_state()}),
             "decoder": export_context(self.decoder.context),
         }
 
@@ -451,6 +456,7 @@ class Engine:
         self.api_server.workloads.restore_state(state.get("workloads"))
         self.lifecycle.restore_state(state.get("lifecycle"))
         restore_context(self.decoder.context, state["decoder"])
+        self.api_server.update_kueue(state.get("kueue"))
 
     # --- views --------------------------------------------------------------------------------------------------------
 

@@ -96,12 +96,26 @@ STATE = _keys(
     workloads=_keys("applied held first_pods succeeded"),
     lifecycle=_keys(
         "quotas",
-        victims=_keys("returning count failed leaving gone evictions"),
+        victims=_keys("returning count failed leaving gone suspended evictions"),
         clock=_keys(
             "enabled resumes restart_cost checkpoint slowdowns due",
             works=[_keys("root duration members running succeeded done setup since rate end slowdown")],
         ),
         loops=_keys("evictions replacements current seen"),
+    ),
+    kueue=_keys(
+        "elsewhere named_queues gone starting admissions is_stale parked preemptors to_judge to_wake",
+        members=_keys(
+            "changed submitted serial dumped own_keys",
+            workloads=[
+                _keys(
+                    "key namespace timestamp serial owner local_queue priority_class pod_priority priority min_count "
+                    "runs_surplus admitted_by admission size usage unready was_ready timer timeouts is_active "
+                    "is_dumped",
+                    pod_sets=[_keys("role spec requests pods declared admitted flavors")],
+                )
+            ],
+        ),
     ),
     host=_keys("bindings evicted controllers"),
     decoder=_keys(

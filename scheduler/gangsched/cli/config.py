@@ -12,6 +12,7 @@ from gangsched.api import plugin_registry
 from gangsched.cli.inputs import warn
 from gangsched.cli.options import Words, config_option, gates_option, groups_option, plugin_option, policy_option
 from gangsched.cli.output import print_document
+from gangsched.cli.views.kueue_text import settings_document
 from gangsched.config import (
     Description,
     FeatureGates,
@@ -22,8 +23,10 @@ from gangsched.config import (
 )
 from gangsched.config.effective import effective_config
 from gangsched.documents.columns import columns
+from gangsched.documents.kueue_configuration import KueueConfig
 from gangsched.engine.scheduler import Scheduler
 from gangsched.engine.slow_paths import SlowPath, slow_paths
+from gangsched.manifests import Decoder
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.registry import Registry
 from gangsched_framework.volcano.tiers import VolcanoConfig
@@ -48,9 +51,18 @@ def config(context: click.Context) -> None:
 @plugin_option
 @gates_option
 @groups_option
+@click.option("--nodes", metavar="SHAPE|FILE", help="With --policy kueue: the nodes whose resources the queues share.")
+@click.option("--queues", metavar="FILE", help="With --policy kueue: the Queue objects that give the weights.")
 @click.option("-o", "--output", type=Words(["table", "json", "yaml"]), default="table", show_default=True)
 def view(
-    config: str | None, policy: str | None, plugins: tuple[str, ...], gates: str, groups: str, output: str
+    config: str | None,
+    policy: str | None,
+    plugins: tuple[str, ...],
+    gates: str,
+    groups: str,
+    output: str,
+    nodes: str | None = None,
+    queues: str | None = None,
 ) -> None:
     """Print the settings, feature gates and plugins in force.
 
@@ -67,15 +79,36 @@ def view(
     warn(effective.warnings)
     description = describe(effective, registry)
     slow = _slow_paths(effective, registry)
+    kueue = _kueue(effective, nodes, queues)
     if output == "table":
         click.echo(_table(description))
         if effective.volcano is not None:
             click.echo(f"\n{_tiers(effective.volcano)}")
+        if kueue:
+            settings = [(name, _text(value)) for name, value in kueue["settings"].items()]
+            click.echo("\n" + columns([("KUEUE SETTING", "VALUE"), *settings]))
+        if kueue.get("objects"):
+            click.echo("\nKueue's objects, unless --queues holds ClusterQueues:")
+            print_document({"apiVersion": "v1", "kind": "List", "items": kueue["objects"]}, "yaml")
         if slow:
             rows = [(each.profile, each.plugin or "(profile)", each.cause, each.effect) for each in slow]
             click.echo("\n" + columns([("PROFILE", "SLOWED BY", "CAUSE", "EFFECT"), *rows]))
     else:
-        print_document({**description.as_dict(), "slowPaths": [asdict(each) for each in slow]}, output)
+        document = {**description.as_dict(), "slowPaths": [asdict(each) for each in slow]}
+        print_document({**document, "kueue": kueue} if kueue else document, output)
+
+
+def _kueue(effective: SchedulerConfig, nodes: str | None, queues: str | None) -> dict[str, Any]:
+    """Kueue's settings, and the objects that ``--policy kueue`` makes. Empty if neither applies."""
+    if not effective.queues_in_kueue:
+        return {} if effective.kueue is None else {"settings": settings_document(effective.kueue)}
+    from gangsched.host.kueue.by_weight import objects_by_weight  # other policies need none of these
+    from gangsched.traces.nodes import named_nodes, read_queues
+
+    decoder = Decoder()
+    weights = {queue.name: queue.weight for queue in (read_queues(queues, decoder) if queues else ())} or {"default": 1}
+    objects = objects_by_weight(weights, [] if nodes is None else named_nodes(nodes, decoder))
+    return {"settings": settings_document(effective.kueue or KueueConfig()), "objects": objects}
 
 
 def _slow_paths(effective: SchedulerConfig, registry: Registry) -> list[SlowPath]:

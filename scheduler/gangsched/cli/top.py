@@ -11,6 +11,7 @@ from gangsched.cli.options import (
     Words,
 )
 from gangsched.cli.output import print_document, print_text
+from gangsched.cli.views.kueue_text import quotas_document, quotas_text
 from gangsched.cli.views.shares_text import jobs_text, queues_text, shares_document
 from gangsched.engine.inspection import Inspector
 from gangsched.report.share_metrics import metrics_text
@@ -29,6 +30,8 @@ def top(what: str, no_run: bool, output: str, **given: Any) -> None:
     Schedules the manifests as run does. A queue's share is allocated divided by deserved, for the resource where that
     is highest. A job's share is its dominant share of the cluster. Without a fair-share plugin, the shares do not
     affect scheduling. NEXT is the order in which the waiting jobs would be tried if resources were freed now.
+
+    With Kueue's objects, the queues are its ClusterQueues, with their nominal, used and borrowed quota.
 
     -o wide adds limits, the rounds of water-filling and the tree of hierarchical DRF. -o metrics prints Prometheus
     metrics under Volcano's names, and needs the extra gangsched[metrics].
@@ -49,8 +52,15 @@ def top(what: str, no_run: bool, output: str, **given: Any) -> None:
         return
     order = Inspector(engine.fork().core).activate_in_order() if what == "jobs" else []
     view, places = engine.shares(), {str(key): place for place, key in enumerate(order, 1)}
+    kueue = engine.lifecycle.kueue if what == "queues" else None
+    cluster_queues = [] if kueue is None else list(kueue.queues.all.values())
     if output in ("json", "yaml"):
-        print_document(shares_document(view, what, places), output)
+        of_kueue = {"clusterQueues": quotas_document(cluster_queues)} if cluster_queues else {}
+        print_document({**shares_document(view, what, places), **of_kueue}, output)
+    elif cluster_queues:
+        print_text(quotas_text(cluster_queues))
+        if engine.shares_fairly or engine.core.volcano is not None or engine.core.world.queues:
+            print_text("\n" + queues_text(view, wide=output == "wide"))
     elif what == "jobs":
         print_text(jobs_text(view, wide=output == "wide", places=places))
     else:

@@ -9,7 +9,9 @@ from typing import Any
 from gangsched.config.problems import ConfigFileError, Problem, Source
 from gangsched.documents.yaml_lines import ValuePath, line_of
 
-_is_configuration = re.compile(r'KubeSchedulerConfiguration|(^|[{,])\s*"?(actions|tiers)"?\s*:', re.MULTILINE).search
+_is_configuration = re.compile(
+    r'KubeSchedulerConfiguration|config\.kueue\.x-k8s\.io/|(^|[{,])\s*"?(actions|tiers)"?\s*:', re.MULTILINE
+).search
 
 
 def embedded(source: Source, documents: Sequence[Any]) -> list[Source]:

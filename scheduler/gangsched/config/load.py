@@ -26,6 +26,7 @@ from gangsched.config.scheduler_plugins import left_out_text, without_scheduler_
 from gangsched.config.user_plugins import never_called
 from gangsched.config.validate import problems
 from gangsched.config.volcano import VolcanoReader, is_volcano
+from gangsched.documents.kueue_configuration import KueueConfig, is_kueue_configuration, read_kueue_configuration
 from gangsched.documents.strict_yaml import parse, read_text
 from gangsched.documents.yaml_lines import ValuePath, lines
 from gangsched.engine.model.settings import GroupScheduling
@@ -69,21 +70,22 @@ def load_config(
 ) -> SchedulerConfig:
     """Read a KubeSchedulerConfiguration v1 from a YAML or JSON file, or from a mapping.
 
-    ``source`` may also be a volcano-scheduler.conf, a ConfigMap that holds either, or a list with one of each. The
-    default plugins are those that ``gates`` enable, DynamicResources included.
+    ``source`` may also be a volcano-scheduler.conf, Kueue's Configuration, a ConfigMap that holds one of these, or a
+    list with one of each. The default plugins are those that ``gates`` enable, DynamicResources included.
 
     Raises ConfigurationError with the file, the line and kube-scheduler's own message. If the content is at fault, it
     is a ConfigFileError.
     """
     registry = registry or plugin_registry()
     sources = source if isinstance(source, list | tuple) and source else [source]
-    found: dict[bool, tuple[Source, object]] = {}
+    found: dict[str, tuple[Source, object]] = {}
     warnings = []
     for place, content in (each for one in sources for each in _configurations(one)):
-        if (earlier := found.get(is_volcano(content))) is not None:
+        scheduler = "kueue" if is_kueue_configuration(content) else "volcano" if is_volcano(content) else "kube"
+        if (earlier := found.get(scheduler)) is not None:
             warnings.append(f"{earlier[0].name} is not used: {place.name} configures the same scheduler")
-        found[is_volcano(content)] = place, content
-    if (kube := found.get(False)) is not None:
+        found[scheduler] = place, content
+    if (kube := found.get("kube")) is not None:
         document, left_out = without_scheduler_plugins(read_document(kube[1], kube[0]), registry)
         config = _Builder(document, FeatureGates(gates), registry).config(node_order)
         if left_out:
@@ -92,11 +94,25 @@ def load_config(
             warnings += dict.fromkeys(f"{kube[0].name}: {left_out_text(name)}" for own in left_out for name in own)
     else:
         config = default_config(gates, registry, node_order=node_order)
-    if (volcano := found.get(True)) is not None:
+    if (volcano := found.get("volcano")) is not None:
         reader = VolcanoReader(volcano[0], registry)
         config = evolve(config, volcano=reader.read(volcano[1]))
         warnings += reader.warnings
+    if (kueue := found.get("kueue")) is not None:
+        settings = _kueue_config(*kueue)
+        config = evolve(config, kueue=settings)
+        warnings += (
+            f"{kueue[0].name}: {name}: is not modelled and decides nothing here" for name in settings.not_modelled
+        )
     return evolve(config, warnings=(*config.warnings, *warnings))
+
+
+def _kueue_config(source: Source, content: Any) -> KueueConfig:
+    try:
+        return read_kueue_configuration(content)
+    except InputError as error:
+        problem = Problem(tuple(error.path), f"{dotted(error.path)}: {error.message}")
+        raise ConfigFileError(source, "validate", [problem]) from None
 
 
 def _configurations(source: object) -> list[tuple[Source, object]]:

@@ -9,6 +9,7 @@ from attrs import evolve, frozen
 
 from gangsched.config.gates import FeatureGates
 from gangsched.config.plugin_loading import plugin_registry
+from gangsched.documents.kueue_configuration import KueueConfig
 from gangsched.engine.model.settings import GroupScheduling, Retry, Settings
 from gangsched_framework.profile import Profile
 from gangsched_framework.registry import Registry
@@ -31,6 +32,8 @@ class SchedulerConfig:
             paths, such as ``podMaxBackoffSeconds``, ``profiles.NAME.score.PLUGIN`` and
             ``profiles.NAME.args.PLUGIN.FIELD``.
         warnings: Messages for the user, each with its place in the file.
+        kueue: Kueue's Configuration, if one was given.
+        queues_in_kueue: Whether Kueue admits every job, with or without its label. The policy ``kueue`` sets this.
     """
 
     profiles: tuple[Profile, ...]
@@ -46,6 +49,8 @@ class SchedulerConfig:
     warnings: tuple[str, ...] = ()
     retry: Retry = "backoff"
     volcano: VolcanoConfig | None = None
+    kueue: KueueConfig | None = None
+    queues_in_kueue: bool = False
 
     def settings(self, **changes: Any) -> Settings:
         """The settings of a ``Scheduler`` with this configuration, with ``changes`` such as ``tracing=True``."""

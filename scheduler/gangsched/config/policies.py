@@ -15,6 +15,8 @@ from gangsched_framework.registry import Registry
 from gangsched_framework.volcano.tiers import DEFAULT_VOLCANO, VOLCANO
 from gangsched_plugins import names
 
+KUEUE = "kueue"
+
 
 @frozen
 class Policy:
@@ -45,6 +47,7 @@ POLICIES: Mapping[str, Policy] = {
     "hdrf": Policy("dominant shares along the hierarchy of queues", (names.HDRF,)),
     "proportion": Policy("each queue is limited to its weighted share", (names.DRF, names.PROPORTION)),
     VOLCANO: Policy("Volcano sessions, by default with Volcano's own configuration"),
+    KUEUE: Policy("Kueue admits jobs by quota, and kube-scheduler places them"),
 }
 PRESET_PLUGINS = frozenset(name for policy in POLICIES.values() for name in policy.plugins)
 RETRIES: tuple[str, ...] = get_args(Retry)
@@ -69,6 +72,8 @@ def with_policy(config: SchedulerConfig, policy: str | None, retry: str | None, 
         config = evolve(config, profiles=profiles, retry="on-release", origins=origins)
     if policy == VOLCANO:
         config = evolve(config, volcano=config.volcano or DEFAULT_VOLCANO)
+    if policy == KUEUE:
+        config = evolve(config, queues_in_kueue=True)
     if retry is not None:
         config = evolve(config, retry=cast("Retry", retry), origins={**config.origins, "retry": "option"})
     return config

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
 from itertools import count
-from typing import Literal
+from typing import Literal, Protocol
 
 from attrs import frozen
 
@@ -28,12 +28,21 @@ _MUST_BE_SET = ("cpu", "memory", "requests.cpu", "requests.memory", "limits.cpu"
 class Obstacle:
     """Why a pod is not created. ``quota`` and ``resource`` are set for the kind ``quota``."""
 
-    kind: Literal["suspended", "ordered", "enqueue", "invalid", "quota", "refused"]
+    kind: Literal["suspended", "ordered", "enqueue", "invalid", "quota", "refused", "kueue"]
     text: str
     quota: ResourceQuota | None = None
     resource: str = ""
     waits_for: str = ""
-    """The key of the one pod or group whose change can end the obstacle. Without it, any change may."""
+    """The key of the one pod, group or Workload of Kueue whose change can end it. Without it, any change may."""
+
+
+class Kueue(Protocol):
+    """What admission asks of ``host.kueue.controller``."""
+
+    def manages(self, pod: Pod) -> bool: ...
+    def has_resumed(self, pod: Pod) -> bool: ...
+    def obstacle(self, pod: Pod) -> Obstacle | None: ...
+    def as_admitted(self, pod: Pod) -> Pod: ...
 
 
 class Admission:
@@ -49,6 +58,7 @@ class Admission:
         """The pods that were judged before the first cycle, in the order of the input."""
         self.judges_quotas = True
         """False in a replay, whose trace says when each pod exists."""
+        self.kueue: Kueue | None = None
         self.on_change: list[Callable[[str], object]] = [self._core.world.note_change]
         """Each is called with the key of a pod that has come to ``held``, has changed there, or has left."""
         self._age: dict[str, int] = {}
@@ -57,7 +67,8 @@ class Admission:
         self._waiting_for: dict[str, dict[str, None]] = {}  # by Obstacle.waits_for
 
     def rules(self) -> Rules:
-        return Rules(self.held, self._host, Facts(self._context.facts), judges_quotas=self.judges_quotas)
+        facts = Facts(self._context.facts)
+        return Rules(self.held, self._host, facts, judges_quotas=self.judges_quotas, kueue=self.kueue)
 
     def known(self, obj: ClusterObject) -> ClusterObject | None:
         """The core's copy of the object, or the held pod of its name."""
@@ -70,14 +81,15 @@ class Admission:
     def takes(self, pod: Pod) -> bool:
         """Hold a new pod that a rule applies to, until ``release`` has judged it beside the rest of its input."""
         quotas = self._core.world.resource_quotas
-        if not (self.held or quotas or self._context.facts or pod.scheduler_name == VOLCANO):
+        if not (self.held or quotas or self._context.facts or self.kueue or pod.scheduler_name == VOLCANO):
             return False
         if pod.node_name or pod.terminal or has_server_uid(pod) or self._core.pod(pod.key) is not None:
             self.drop(pod.key)
             return False
         needs_admission = pod.scheduler_name == VOLCANO and is_created_on_admission(pod)
         covered = self.judges_quotas and any(covers(quota, pod) for quota in quotas.values())
-        if not (needs_admission or covered or pod.key in self.held or self.rules().obstacle(pod)):
+        queued = self.kueue is not None and self.kueue.manages(pod)
+        if not (needs_admission or covered or queued or pod.key in self.held or self.rules().obstacle(pod)):
             return False
         if pod.scheduler_name == VOLCANO and self._core.volcano is None:
             self._core.add(pod)  # the core starts its sessions when it first sees a pod of Volcano
@@ -106,7 +118,7 @@ class Admission:
         """Pass held pods to the core, whatever holds them."""
         for pod in pods:
             self.drop(pod.key)
-            self._core.add(pod)
+            self._core.add(pod if self.kueue is None else self.kueue.as_admitted(pod))
 
     def restore(self, held: Mapping[str, Pod], first_pods: Mapping[str, None]) -> None:
         for pod in held.values():
@@ -178,7 +190,10 @@ class Admission:
 class Rules:
     """Judges pods against the cluster as it is now. It is valid until the cluster changes."""
 
-    def __init__(self, held: Mapping[str, Pod], host: Host, facts: Facts, *, judges_quotas: bool) -> None:
+    def __init__(
+        self, held: Mapping[str, Pod], host: Host, facts: Facts, *, judges_quotas: bool, kueue: Kueue | None = None
+    ) -> None:
+        self._kueue = kueue
         self._held, self._core, self._facts = held, host.core, facts
         self._has_controllers = host.controllers.enabled
         self._quotas = host.core.world.resource_quotas if judges_quotas else {}
@@ -224,8 +239,11 @@ class Rules:
         return self._of_limit_range(pod) or self._of_quota(pod)
 
     def _of_workload(self, pod: Pod) -> Obstacle | None:
-        if self._facts.holds.get(workload_key(pod)) == SUSPENDED:
+        kueue = self._kueue
+        if self._facts.holds.get(workload_key(pod)) == SUSPENDED and not (kueue and kueue.has_resumed(pod)):
             return Obstacle("suspended", "its workload is suspended")
+        if kueue is not None and (obstacle := kueue.obstacle(pod)):
+            return obstacle
         if workload_key(pod) in self._facts.refused:
             return Obstacle("refused", "the cluster has refused to create it")
         return None

@@ -14,6 +14,7 @@ from typing import Any, get_args
 from attrs import Factory, define, evolve, frozen
 
 from gangsched.documents.errors import invalid
+from gangsched.documents.kueue_configuration import KueueConfig
 from gangsched.engine.model.group_gate import refuse_group
 from gangsched.host.default import Host
 from gangsched.host.lifecycle import Lifecycle
@@ -26,6 +27,7 @@ from gangsched.manifests.context import GROUPS
 from gangsched.manifests.expansion import Earlier, Expansion, Expansions, identity_of
 from gangsched.manifests.facts import Facts, has_server_uid
 from gangsched.manifests.json_documents import Piece
+from gangsched.manifests.marks import has_kueue
 from gangsched.manifests.observations import observe
 from gangsched.manifests.server import is_from_server
 from gangsched.manifests.sources import Source as Text
@@ -36,6 +38,7 @@ from gangsched_framework.errors import GangschedError, InputError
 from gangsched_framework.objects import POD_GROUP, ClusterObject, Group, Node, Pod, ResourceQuota
 from gangsched_framework.plain import plain_document
 from gangsched_framework.resources import NOTHING
+from gangsched_framework.saved_state import State
 
 Source = str | os.PathLike[str] | Mapping[str, Any] | ClusterObject
 """A file or directory name, a manifest as a dict, or a framework object."""
@@ -61,6 +64,23 @@ class ApiServer:
         self._host, self._core, self._decoder, self._settle, self._idle = host, host.core, decoder, settle, idle
         self.lifecycle = Lifecycle(host, decoder, settle)
         self.admission, self.workloads = self.lifecycle.admission, self.lifecycle.workloads
+        self.kueue_config: KueueConfig | None = None
+        self.queues_in_kueue = False
+        """Whether Kueue admits every job, with or without its label."""
+
+    def update_kueue(self, state: State | None = None) -> None:
+        """Start Kueue when it is first needed, or from ``state``, and tell it of its objects that have changed."""
+        lifecycle, context = self.lifecycle, self._decoder.context
+        is_needed = state is not None or self.queues_in_kueue or has_kueue(context)
+        if lifecycle.kueue is None and is_needed and self._host.controllers.enabled:
+            from gangsched.host.kueue.controller import Kueue  # most inputs never need it
+
+            kueue = Kueue(lifecycle, context, self.kueue_config, takes_all=self.queues_in_kueue)
+            lifecycle.kueue = self.admission.kueue = kueue
+            if state is not None:
+                kueue.restore_state(state)
+        if lifecycle.kueue is not None:
+            lifecycle.kueue.take_changes()
 
     def apply(self, sources: Iterable[Source | Iterable[Source]]) -> None:
         given = _flat(sources)
@@ -108,6 +128,9 @@ class ApiServer:
         for key in read.latest if resubmit else ():
             self._forget_workload(key)
         workloads.applied.update(plan.records)
+        self.update_kueue()
+        if self.lifecycle.kueue is not None:
+            self.lifecycle.kueue.members.read_marks_again((*plan.records, *read.dumped))
         workloads.note_dump(read.dumped, (obj for obj, _ in entries if isinstance(obj, Pod) and has_server_uid(obj)))
         for obj, replace in sorted(entries, key=lambda entry: not isinstance(entry[0], ResourceQuota)):
             if not _is_kept(obj, plan):
@@ -168,11 +191,14 @@ class ApiServer:
         for key in keys:
             self._forget_workload(key)
             self._decoder.context.forget_object(key.removeprefix("Volcano"))
+        self.update_kueue()
         self._end_request()
 
     def _forget_workload(self, key: str) -> None:
         self.workloads.forget(key)
         self.lifecycle.victims.forget_workload(key)
+        if self.lifecycle.kueue is not None:
+            self.lifecycle.kueue.forget(key)
 
     def _to_delete(self, sources: Iterable[Source | Iterable[Source]]) -> tuple[list[ClusterObject], list[str]]:
         """The objects, and the keys of the workloads."""
@@ -225,6 +251,9 @@ class ApiServer:
         while ended := self.workloads.with_ended_pods:
             del ended[key := next(iter(ended))]
             self._start_next_completion(key)
+            if self.lifecycle.kueue is not None and not ended:  # it has waited for those completions
+                self.lifecycle.has_work = True
+                self.lifecycle.reconcile()
 
     def _start_next_completion(self, key: str) -> None:
         job = self.workloads.applied.get(key)

@@ -11,6 +11,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING
 
 from attrs import evolve
 
@@ -31,6 +32,9 @@ from gangsched_framework.objects import ClusterObject, EntityKey, Group, Node, P
 from gangsched_framework.saved_state import State
 from gangsched_framework.volcano.infos import PENDING
 
+if TYPE_CHECKING:
+    from gangsched.host.kueue.controller import Kueue
+
 _SUCCEEDED = PodStatus("Succeeded")
 
 
@@ -48,6 +52,9 @@ class Observer:
 
     def replaced(self, old: Pod, new: Pod) -> None:
         """A victim, or a pod that restarts with one, is gone. ``new`` waits in its place."""
+
+    def suspended(self, victims: Sequence[Pod]) -> None:
+        """Kueue has evicted a job. No cycle of the scheduler reports this."""
 
     def lost(self, pod: Pod) -> None:
         """A victim, or a pod of a job that has failed with it, is gone for good."""
@@ -72,6 +79,8 @@ class Lifecycle:
         self.daemon_sets = DaemonSets(host.core, self.admission, self.jobs)
         self.clock = Clock(host.core)
         self.loops = Loops()
+        self.kueue: Kueue | None = None
+        """Set once the input has Kueue's objects."""
         self.observers: list[Observer] = []
         self.has_work = False
         """Whether ``reconcile`` has anything to look at."""
@@ -127,6 +136,8 @@ class Lifecycle:
         return self.clock.as_resumed(updated)
 
     def _create(self, pod: Pod) -> None:
+        if self.kueue is not None:
+            pod = self.kueue.note_pod(pod)
         if not self.admission.takes(pod):
             self._core.add(pod)
 
@@ -174,6 +185,8 @@ class Lifecycle:
     def _remove(self, obj: ClusterObject) -> None:
         if isinstance(obj, Pod):
             self.admission.drop(obj.key)
+            if self.kueue is not None:
+                self.kueue.note_gone(obj.key)
         self._core.delete(obj)
         self._settle()
         self._decoder.forget(type(obj).__name__, obj.name, getattr(obj, "namespace", ""))
@@ -181,6 +194,8 @@ class Lifecycle:
     def _note_request(self, obj: ClusterObject) -> None:
         self.has_work = True
         self.admission.note_change(obj)
+        if self.kueue is not None:
+            self.kueue.note_change(obj)
         if not (isinstance(obj, Pod) and obj.key in self.victims):  # a custom ``evict`` changes the victim itself
             self.loops.progressed()
 
@@ -191,7 +206,7 @@ class Lifecycle:
             self.victims.add(pod, evict.by)
 
     def _note_decisions(self, decisions: Sequence[Decision]) -> None:
-        if not (self.clock.enabled or self.admission.held or self.victims.count):
+        if not (self.clock.enabled or self.admission.held or self.victims.count or self.kueue):
             return
         for decision in decisions:
             if isinstance(decision, Bind):
@@ -199,6 +214,8 @@ class Lifecycle:
                     self.has_work = True
                     self.admission.wake(pod.key)
                     self.loops.bound(pod.key)
+                    if self.kueue is not None:
+                        self.kueue.note_bound(pod.key)
                     self.clock.started(pod)
             elif isinstance(decision, SetGroupPhase):
                 self.has_work = True
@@ -247,6 +264,9 @@ class Lifecycle:
         self._replace_victims()
         if self.daemon_sets.has_work and self._host.controllers.enabled:
             self._sync_daemon_sets()
+        # A Job that is about to start its next completion keeps that pod's quota.
+        if self.kueue is not None and not self.workloads.with_ended_pods:
+            self.kueue.reconcile()
         self.admission.release()
         self.clock.settle()
         self.has_work = False
@@ -283,6 +303,33 @@ class Lifecycle:
         for root in outcome.ended_roots:
             self._remove_groups(root)
 
+    def suspend(self, pods: Sequence[Pod], by: EntityKey) -> None:
+        """Take back the pods of a job that has lost its admission. Those that run become victims."""
+        running = [pod for pod in pods if pod.node_name and pod.key not in self.victims]
+        waiting = [pod for pod in pods if not pod.node_name]
+        self._host.is_carrying_out = True  # a custom ``evict`` may call the engine
+        try:
+            for pod in running:
+                self.victims.add(pod, by, is_suspended=True)
+                self._host.evict(Evict(pod.key, pod.uid, by, "", pod.node_name))
+        finally:
+            self._host.is_carrying_out = False
+        self._replace_victims()
+        waiting = [pod for pod in waiting if self.admission.pod(pod.key) is not None]  # else the job has ended
+        self._carry_out(Outcome(replaced=waiting))
+        if waiting and not running:
+            self.loops.evicted(waiting[0].key, self.jobs.name_of(waiting[0]), by)
+        for observer in self.observers if running else ():
+            observer.suspended(running)
+
+    def drop_unneeded(self, pods: Sequence[Pod]) -> None:
+        """Remove waiting pods that their job will never start."""
+        for pod in pods:
+            self.clock.forget(pod.key)
+            self._remove(pod)
+            for observer in self.observers:
+                observer.unneeded(pod)
+
     def _sync_daemon_sets(self) -> None:
         for old, new in self.daemon_sets.take_changes():
             if old is not None:
@@ -301,6 +348,12 @@ class Lifecycle:
 
     # --- the clock ----------------------------------------------------------------------------------------------------
 
+    def next_due(self) -> int | None:
+        """The time of the next end of work, or of Kueue's next timer."""
+        end = self.clock.next_due()
+        timer = None if self.kueue is None else self.kueue.next_due()
+        return end if timer is None else timer if end is None else min(end, timer)
+
     def end_due_work(self) -> bool:
         """End the work whose time is up, and remove the victims whose grace period is over. Whether there was any."""
         departures = self.clock.take_due()
@@ -311,7 +364,8 @@ class Lifecycle:
             elif (victim := self._core.pod(departure.keys[0])) is not None and victim.uid == departure.victim_uid:
                 self._remove(victim)
                 self._replace_victims()
-        return bool(departures)
+        timer = None if self.kueue is None else self.kueue.next_due()
+        return bool(departures) or (timer is not None and timer <= self._core.now)
 
     def _end_work(self, departure: Departure) -> None:
         self.loops.progressed()

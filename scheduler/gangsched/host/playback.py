@@ -60,6 +60,10 @@ class Playback(Observer):
         if self._is_stuck_in_loop():
             self.skipped_loops = True
             return min(coming, default=None)
+        # A job that can never be ready times out for ever, so its timers alone keep no simulation going.
+        timer = None if self._lifecycle.kueue is None else self._lifecycle.kueue.next_due()
+        if timer is not None and (coming or self._lifecycle.loops.current is None):
+            coming.append(max(timer, self._core.now))
         # That question resumes suspended trees, so what is due is asked after it.
         if (coming or self._has_untried()) and (due := self._core.next_due()) is not None:
             coming.append(due)

@@ -43,12 +43,16 @@ class Victims:
         """The workloads that an eviction has ended, each with a sentence that says why."""
         self._leaving: dict[str, tuple[Pod, EntityKey]] = {}  # each with its preemptor
         self._gone: dict[str, None] = {}
+        self._suspended: dict[str, str] = {}  # the uid of each victim whose job is suspended
         self._evictions: dict[str, int] = {}  # of each workload that has a limit
 
     def __contains__(self, key: str) -> bool:
         return key in self._leaving
 
-    def add(self, victim: Pod, by: EntityKey) -> None:
+    def add(self, victim: Pod, by: EntityKey, *, is_suspended: bool = False) -> None:
+        """``is_suspended``: its job is suspended, which no controller counts as a failure."""
+        if is_suspended:
+            self._suspended[victim.key] = victim.uid
         self.count += 1
         self._leaving[victim.key] = victim, by
 
@@ -76,10 +80,13 @@ class Victims:
 
     def outcome_of(self, victim: Pod, timed_root: EntityKey | None) -> Outcome:
         """``timed_root`` is the root of the victim's job, if the clock runs that job as a whole."""
+        is_suspended = self._suspended.pop(victim.key, None) == victim.uid
         if self.returning == "none":
             return self._without_return(victim, timed_root)
         if self.returning == "controlled" and not has_controller(victim):
             return Outcome(lost=[victim])
+        if is_suspended:
+            return Outcome(replaced=[victim])
         key = expansion_key(victim)
         reaction = reaction_to(victim, self._workloads.manifest(key) if key else None)
         if reaction.retries is not None:
@@ -143,6 +150,7 @@ class Victims:
             "failed": self.failed.copy(),
             "leaving": self._leaving.copy(),
             "gone": self._gone.copy(),
+            "suspended": self._suspended.copy(),
             "evictions": self._evictions.copy(),
         }
 
@@ -150,6 +158,7 @@ class Victims:
         self.returning, self.count = state["returning"], state["count"]
         self.failed, self._evictions = dict(state["failed"]), dict(state["evictions"])
         self._leaving, self._gone = dict(state["leaving"]), dict(state["gone"])
+        self._suspended = dict(state.get("suspended", {}))
 
 
 def has_controller(pod: Pod) -> bool:

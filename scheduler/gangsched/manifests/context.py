@@ -38,6 +38,9 @@ GROUPS = "GenericWorkload"
 GROUP_WORKLOADS = "group workloads"
 """The table of ``Context.facts`` that holds the Workloads of ``scheduling.k8s.io``."""
 
+KUEUE_IN_USE = "kueue in use"
+"""``Context.facts`` has this empty table once Kueue is simulated."""
+
 OperatorGangs = Literal["auto", "always", "never"]
 """Whether operators are taken to create gangs; ``auto`` = if the job names a gang scheduler or a scheduling policy."""
 
@@ -143,6 +146,9 @@ class Context:
 
     def scratch(self, *, strict: bool) -> Context:
         """A new context with the settings, classes, LimitRanges and Workloads of this one."""
+        tables = ["LimitRange", GROUP_WORKLOADS]
+        if KUEUE_IN_USE in self.facts:
+            tables.append(KUEUE_IN_USE)
         return Context(
             self.defaults,
             strict,
@@ -153,7 +159,7 @@ class Context:
             training_runtimes=self.training_runtimes,
             operator_gangs=self.operator_gangs,
             may_be_newer=True,
-            facts={name: self.facts.get(name, {}) for name in ("LimitRange", GROUP_WORKLOADS)},
+            facts={name: self.facts.get(name, {}) for name in tables},
         )
 
     def begin(self, from_server: bool) -> None:

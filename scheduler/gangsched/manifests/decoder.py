@@ -14,8 +14,9 @@ from gangsched.manifests.facts import Facts, dig, key_of_manifest
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.groups import read_pod_group
 from gangsched.manifests.kinds import CLASS_KINDS, GROUP_WORKLOAD, KIND_NAMES, Kind, kind_of
+from gangsched.manifests.kueue import store as kueue
 from gangsched.manifests.lists import flattened, is_list
-from gangsched.manifests.marks import warn_of_marks
+from gangsched.manifests.marks import KUEUE_OBJECTS, warn_of_marks
 from gangsched.manifests.metadata import Metadata, Scope, read_metadata
 from gangsched.manifests.observations import observe, warn_of_edit
 from gangsched.manifests.odd_objects import read_odd, summable
@@ -115,7 +116,7 @@ class Decoder:
         context = self._context
         classes = context.priority_classes.copy(), context.runtime_classes.copy(), context.training_runtimes.copy()
         default = context.global_default
-        tables = {name: context.facts.get(name, {}).copy() for name in ("LimitRange", "holds", *TABLES)}
+        tables = {name: context.facts.get(name, {}).copy() for name in ("LimitRange", "holds", KUEUE_OBJECTS, *TABLES)}
         try:
             yield
         except BaseException:
@@ -184,6 +185,9 @@ class Decoder:
         if context.from_server and not self.expansions.names_only:
             warn_of_edit(context, manifest)
         key = key_of_manifest(manifest)
+        if kueue.is_of_kueue(manifest):
+            self._kueue_object(manifest, is_deleted=self.expansions.names_only)
+            return None
         if self.expansions.names_only:
             kind = None if manifest.get("kind") == "LimitRange" else kind_of(context, manifest)
             if manifest["kind"] not in KIND_NAMES:  # a dump may hold the pods of a CronJob, say
@@ -195,6 +199,16 @@ class Decoder:
         kind = kind_of(context, manifest)
         observe(context, manifest, workload=kind is not None and kind.expand is not None)
         return kind
+
+    def _kueue_object(self, manifest: Raw, *, is_deleted: bool) -> None:
+        context = self._context
+        context.forget_object(key_of_manifest(manifest))
+        if is_deleted:
+            kueue.forget(context.facts, manifest)
+        else:
+            context.manifest = manifest
+            kueue.keep(context, manifest)
+            observe(context, manifest, workload=False)
 
     def _group_workload(self, manifest: Raw, now: int) -> list[ClusterObject]:
         """A Workload of ``scheduling.k8s.io`` is remembered. Its objects are the gangs of 1.35 that pods have named."""

@@ -6,10 +6,21 @@ from collections.abc import Iterable
 from functools import lru_cache
 
 from gangsched.documents.errors import printable
-from gangsched.manifests.context import Context
+from gangsched.manifests.context import KUEUE_IN_USE, Context
 from gangsched_framework.hypernodes import TOPOLOGY_MODE, TOPOLOGY_TIER
 
 KUEUE_QUEUE = "kueue.x-k8s.io/queue-name"
+KUEUE_OBJECTS = "kueue"
+"""The table of ``Context.facts`` that holds Kueue's manifests."""
+_SIMULATED = tuple(
+    f"kueue.x-k8s.io/{name}"
+    for name in (
+        *("queue-name", "priority-class", "job-min-parallelism", "job-completions-equal-parallelism", "managed"),
+        *("cluster-queue-name", "local-queue-name", "podset", "workload", "role-hash", "job-uid", "admission"),
+    )
+)
+"""The marks that Kueue's simulation heeds, or that Kueue itself writes."""
+_LEFT_OUT_OF_KUEUE = "Kueue's topology, pod groups, elastic jobs, time limits and provisioning are not modelled"
 _MIN_MEMBER = "scheduling.volcano.sh/group-min-member"
 
 _PROJECTS = {
@@ -42,11 +53,19 @@ def warn_of_marks(context: Context, kind: str, *maps: Iterable[str]) -> None:
         for key in keys:
             if kind == "Pod" and key in (TOPOLOGY_MODE, TOPOLOGY_TIER):
                 continue
-            if missing := missing_for(key):
+            if "kueue.x-k8s.io/" in key and has_kueue(context):
+                if key not in _SIMULATED:
+                    context.warn_not_heeded(_LEFT_OUT_OF_KUEUE, printable(key))
+            elif missing := missing_for(key):
                 context.warn_not_heeded(missing, printable(key))
             elif key == _MIN_MEMBER and kind not in _READ_MIN_MEMBER:
                 text = f"{key}: creates no gang here; Volcano reads it on a {', '.join(_READ_MIN_MEMBER)}"
                 context.warn_per_object(f"misplaced {key}", text)
+
+
+def has_kueue(context: Context) -> bool:
+    """Whether the input has enough of Kueue's objects to simulate it."""
+    return KUEUE_IN_USE in context.facts
 
 
 def warn_of_project(context: Context, api: str, kind: str) -> bool:

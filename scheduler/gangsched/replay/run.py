@@ -290,6 +290,11 @@ def _cluster(
         framework = Inspector(engine.core).profiles[source.scheduler] if kube else None
         if framework is not None and any(getattr(each, "shares_gpus", False) for each in framework.filter_plugins):
             source.shares_gpus, cluster = True, list(map(with_shared_gpus, cluster))
+    if engine.config.queues_in_kueue and queues is not None:  # only the engine's own reader keeps Kueue's objects
+        engine.apply(queues if isinstance(queues, str | os.PathLike | Mapping) else list(queues))
+        for warning in engine.decoder.warnings:
+            tell(warning)
+        return [*engine.core.world.queues.values(), *cluster]
     return [*cluster_queues(queues, decoder), *cluster]
 
 

@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import get_args, get_type_hints
 
 import pytest
+from attrs import evolve
 
 from gangsched import Decision, Engine, GangschedError
 from gangsched.checkpoint import file, schema
@@ -72,7 +73,8 @@ def test_the_engine_writes_every_key_that_the_schema_accepts():
             for key in keys:
                 compare(state[key], keys[key])
 
-    compare(Engine(policy="volcano")._export("save"), schema.STATE)
+    with_everything = evolve(Engine(policy="volcano").config, queues_in_kueue=True)
+    compare(Engine(with_everything)._export("save"), schema.STATE)
 
 
 def test_an_older_version_goes_through_its_migration(tmp_path, monkeypatch):

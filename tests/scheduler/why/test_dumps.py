@@ -109,9 +109,10 @@ def test_a_dumped_job_whose_pods_a_quota_refuses(created):
 
 def test_kueues_workload_is_reported_beside_its_quota():
     def flavors(**amount):
-        return [{"name": "a100", "resources": [{"name": GPU, **amount}]}]
+        return [{"name": "a100", "resources": [{"name": name, **amount} for name in ("cpu", GPU)]}]
 
-    shared = obj(KUEUE, "ClusterQueue", "shared", spec={"resourceGroups": [{"flavors": flavors(nominalQuota=24)}]})
+    spec = {"namespaceSelector": {}, "resourceGroups": [{"flavors": flavors(nominalQuota=24)}]}
+    shared = obj(KUEUE, "ClusterQueue", "shared", spec=spec)
     workload = obj(KUEUE, "Workload", "w", owned_by("batch/v1", "Job", "train"), spec={"queueName": "team"})
     train = dumped(job("train", suspend=True))
     train["metadata"]["labels"] = {"kueue.x-k8s.io/queue-name": "team"}
@@ -125,8 +126,9 @@ def test_kueues_workload_is_reported_beside_its_quota():
     answer = engine.why("train")
     assert (answer.state, answer.cause, answer.remedies, len(engine.why())) == ("waiting", "queue", (), 1)
     assert answer.reported == ("workload/w: QuotaReserved=False: 12 more needed",)
-    assert answer.details[0].endswith("has a quota of 24 with 20 in use (the job needs 16).")
-    assert answer.not_modelled == ("Kueue's quotas, admission and topology are not modelled",)
+    assert answer.details[0] == "It needs 16 GPUs, and ClusterQueue shared has 4 free."
+    assert answer.details[1].endswith("has a quota of 24 with 20 in use (the job needs 16).")
+    assert answer.not_modelled == ()
 
 
 @pytest.mark.parametrize(
@@ -137,6 +139,7 @@ def test_objects_that_nobody_checks_may_have_any_shape(junk):
     odd = [
         obj(*kind, "x", spec=junk, status=junk, involvedObject=junk, reason=junk, lastTimestamp=junk) for kind in kinds
     ]
+    odd[-1]["metadata"]["resourceVersion"] = "1"  # a user's own ClusterQueue is checked
     assert loaded(node("n"), *odd, job("train")).why("train").remedies[0].kind == "add-nodes"
 
 

@@ -234,20 +234,24 @@ def queued(name="j", **spec):
 )
 def test_a_job_that_kueue_never_admits_is_not_said_to_wait_for_nothing(queues, words):
     answer = loaded(node("n"), *queues, queued()).why("j")
-    assert answer.summary == "The model starts it, but a cluster would keep it waiting."
-    assert words in answer.details[0]
+    assert (answer.state, answer.cause) == ("waiting", "queue")
+    assert words in answer.summary
 
 
 @pytest.mark.parametrize("limit", [{}, {"borrowingLimit": 4}])
 def test_a_job_that_may_borrow_enough_has_no_obstacle(limit):
-    assert loaded(node("n"), *kueue(cohort="c", **limit), queued()).why("j").summary.startswith("Nothing waits")
+    lender = {**kueue(cohort="c")[0], "metadata": {"name": "lender"}}
+    assert loaded(node("n"), *kueue(cohort="c", **limit), lender, queued()).why("j").summary.startswith("Nothing waits")
 
 
 def test_the_workloads_that_hold_the_quota_are_named():
     def workload(name, *holding):
         manifest = obj(KUEUE, "Workload", name, owned_by("batch/v1", "Job", name), spec={"queueName": "team"})
-        return dumped(manifest, conditions=[{"type": each, "status": "True"} for each in holding])
+        pod_set = {"name": "main", "flavors": {GPU: "f"}, "resourceUsage": {GPU: "4"}}
+        status = {"admission": {"clusterQueue": "all", "podSetAssignments": [pod_set]}} if holding else {}
+        return dumped(manifest, conditions=[{"type": each, "status": "True"} for each in holding], **status)
 
+    lender = {**kueue(cohort="c")[0], "metadata": {"name": "lender"}}
     workloads = workload("j"), workload("h", "QuotaReserved"), workload("old", "QuotaReserved", "Finished")
-    answer = loaded(node("n"), *kueue(), dumped(queued(suspend=True)), *workloads).why("j")
-    assert "Its quota is held by workload/h." in answer.details
+    answer = loaded(node("n"), *kueue(cohort="c"), lender, dumped(queued(suspend=True)), *workloads).why("j")
+    assert answer.details[0].endswith("its quota is held by job/default/h.")

@@ -261,9 +261,15 @@ def test_a_dumped_workload_may_have_a_spec_of_any_shape():
 
 def queues(*quotas, local=None, **spec):
     flavors = [{"name": f"f{at}", "resources": [{"name": GPU, "nominalQuota": n}]} for at, n in enumerate(quotas)]
+    for flavor in flavors:
+        flavor["resources"].append({"name": "cpu", "nominalQuota": 64})
     spec = {"namespaceSelector": {}, "resourceGroups": [{"flavors": flavors}], **spec}
     local = obj(KUEUE, "LocalQueue", "lq", spec={"clusterQueue": "cq", **(local or {})})
-    return obj(KUEUE, "ClusterQueue", "cq", spec=spec), local
+    return (
+        obj(KUEUE, "ClusterQueue", "cq", spec=spec),
+        local,
+        *(obj(KUEUE, "ResourceFlavor", f["name"]) for f in flavors),
+    )
 
 
 def workload(name, kind="Job", **spec):
@@ -287,9 +293,9 @@ def queued_job(name):
 )
 @pytest.mark.parametrize("command", ["why", "run", "whatif --add-nodes 1"])
 def test_every_answer_says_that_kueue_would_not_admit_the_job(ask, command, objects, words):
-    rule = ask(command, node("n"), *objects, queued_job("j"))["notModelled"][0]
-    assert rule.startswith("a cluster would keep job/default/j waiting")
-    assert words in rule
+    answer = ask(command, node("n"), *objects, queued_job("j"))
+    assert "Kueue has not admitted its job" in str(answer)
+    assert answer["bindings"] == {} if command == "run" else words in str(answer)
 
 
 def test_a_strict_queue_names_its_head():
@@ -297,14 +303,15 @@ def test_a_strict_queue_names_its_head():
     engine = loaded(node("n"), *queues(8, queueingStrategy="StrictFIFO"), *jobs)
     answer = engine.why("workload/w-a")
     assert (answer.job, answer.forecast.position, answer.forecast.waiting) == ("job/default/a", 2, 2)
-    assert "behind workload/w-b" in answer.details[-1]
+    assert "behind job/default/b" in answer.details[0]
     assert "StrictFIFO" not in engine.why("b").text()
 
 
 def test_a_workload_shows_a_waiting_job_of_any_kind():
     engine = loaded(node("n"), *queues(8), workload("x", "AppWrapper"))
     assert [(each.job, each.cause) for each in engine.why()] == [("appwrapper/default/x", "queue")]
-    assert engine.why("x").details == (f"Kueue's ClusterQueue cq: {GPU} in flavor f0 has a quota of 8.",)
+    (line,) = engine.why("x").details
+    assert line.startswith(f"Kueue's ClusterQueue cq: {GPU} in flavor f0 has a quota of 8 with 0 in use")
 
 
 def test_a_suspended_job_is_listed():

@@ -90,13 +90,19 @@ def kueue(resource=GPU, **spec):
     manifest["metadata"]["labels"] = {"kueue.x-k8s.io/queue-name": "lq"}
     spec = {"namespaceSelector": {}, "resourceGroups": [{"flavors": flavors}], **spec}
     shared = obj(KUEUE, "ClusterQueue", "cq", spec=spec)
-    return node("n"), shared, obj(KUEUE, "LocalQueue", "lq", spec={"clusterQueue": "cq"}), manifest
+    return (
+        node("n"),
+        shared,
+        obj(KUEUE, "LocalQueue", "lq", spec={"clusterQueue": "cq"}),
+        obj(KUEUE, "ResourceFlavor", "f"),
+        manifest,
+    )
 
 
 def test_a_job_that_kueue_cannot_admit_is_told_so():
-    assert "8 GPUs, more than the whole quota" in loaded(*kueue()).why("j").details[0]
-    assert "Nothing waits" in loaded(*kueue(cohortName="all")).why("j").summary
-    assert f"no quota for {GPU}" in loaded(*kueue("cpu")).why("j").details[1]
+    assert "8 GPUs, more than the whole quota" in loaded(*kueue()).why("j").summary
+    assert "all that it may borrow" in loaded(*kueue(cohortName="all")).why("j").summary
+    assert f"no quota for {GPU}" in loaded(*kueue("cpu")).why("j").summary
 
 
 def test_the_workload_tells_why_a_job_is_still_suspended():

@@ -25,10 +25,18 @@ def held_by_kueue(cluster: Cluster, goal: Goal) -> Finding | None:
 
 def _suspended(cluster: Cluster, goal: Goal) -> Finding | None:
     obstacle = holding(cluster, goal)
-    if obstacle is None or obstacle.kind != "suspended":
+    if obstacle is None or obstacle.kind not in ("suspended", "kueue"):
         return None
     queued = Queued.of(cluster, goal.job)
-    return Finding("queue", queued.suspension_text(), queued.quota_lines()) if queued.local else None
+    if not queued.local:
+        return None
+    details = queued.quota_lines()
+    if obstacle.kind == "suspended":
+        summary, details = queued.suspension_text(), [*queued.wait_lines(), *details]
+    else:
+        summary = f"{obstacle.text}: {queued.wait.text}." if queued.wait else f"{obstacle.text}."
+    can_end = queued.wait is not None and not queued.wait.is_final
+    return Finding("queue", summary, details, needed=goal.pending if can_end else [])
 
 
 def _gated(cluster: Cluster, goal: Goal) -> Finding | None:
@@ -38,18 +46,17 @@ def _gated(cluster: Cluster, goal: Goal) -> Finding | None:
     queued, summary = Queued.of(cluster, goal.job), f"Kueue holds it with the scheduling gate {listed(gates)}"
     if queued.is_admitted:
         return Finding("gated", f"{summary}, although it has admitted the job. See the log of Kueue's controller.")
-    return Finding("gated", f"{summary}, and removes that when it admits the job.", queued.quota_lines())
+    return Finding(
+        "gated", f"{summary}, and removes that when it admits the job.", [*queued.wait_lines(), *queued.quota_lines()]
+    )
 
 
 def with_place(given: Cluster, job: Job, answer: Answer) -> Answer:
     """The answer with the job's place in its ClusterQueue, if Kueue holds it."""
-    if answer.forecast is not None or answer.cause not in ("queue", "gated"):
+    if answer.cause not in ("queue", "gated"):
         return answer
     queued = Queued.of(given, job)
-    if not queued.local:
-        return answer
-    place, blocked = queued.place()
-    return evolve(answer, forecast=place, details=(*answer.details, *blocked))
+    return evolve(answer, forecast=queued.place(answer.forecast)) if queued.local else answer
 
 
 def lines_of_running(cluster: Cluster, job: Job) -> list[str]:
@@ -61,16 +68,17 @@ def without_pods(given: Cluster, key: str, waiting: Answer, *, alone: bool) -> A
     """For a workload without pods in the model. ``alone``: also find its place, which is too slow for a list."""
     queued = Queued(given, [key])
     if is_held(queued.workload):
-        place, blocked = queued.place() if alone else (None, [])
         return evolve(
             waiting,
             cause="queue",
             summary=queued.suspension_text(),
-            details=(*filter(None, [queued.obstacle()]), *queued.quota_lines(), *blocked),
+            details=(*filter(None, [queued.obstacle()]), *queued.wait_lines(), *queued.quota_lines()),
             observed=True,
             reported=tuple(queued.conditions()),
-            not_modelled=(missing_for(KUEUE_QUEUE).partition(", so ")[0],),
-            forecast=place,
+            not_modelled=tuple(
+                queued.not_modelled() if queued.simulated else [missing_for(KUEUE_QUEUE).partition(", so ")[0]]
+            ),
+            forecast=queued.place() if alone else None,
         )
     manifest = given.manifest(key) or {}
     if runs_elsewhere(manifest) and not is_suspended(manifest):

@@ -1,24 +1,26 @@
-"""Reports what Kueue's own objects say about a job. Kueue's admission is not simulated."""
+"""Reports what Kueue's own objects, and the simulation of its admission, say about a job."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
-from contextlib import suppress
+from collections.abc import Iterator, Sequence
+from functools import cached_property
+from typing import TYPE_CHECKING
 
-from gangsched.manifests.facts import dig, items_at, key_of, keys_of, text_at, workload_key
+from attrs import evolve
+
+from gangsched.manifests.facts import dig, items_at, key_of, keys_of, text_at
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.marks import KUEUE_QUEUE
 from gangsched.why.model import Forecast
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.jobs import Job
-from gangsched.why.state.nodes import shapes_of, total_of
-from gangsched.why.wording import amount, listed, number, per_unit
 from gangsched_framework.objects import Pod
-from gangsched_framework.quantity import UNIT, parse_quantity
-from gangsched_framework.resources import PODS
 
-_STOPPED = ("Hold", "HoldAndDrain")
-_ADMITTED_WHOLE = ("RayCluster", "StatefulSet")
+if TYPE_CHECKING:
+    from gangsched.host.kueue.controller import Kueue
+    from gangsched.host.kueue.quota import Queue
+    from gangsched.host.kueue.workload import Workload
+    from gangsched.why.evidence.kueue_quota import Wait
 
 
 class Queued:
@@ -28,7 +30,7 @@ class Queued:
     """
 
     def __init__(self, cluster: Cluster, keys: Sequence[str], pods: Sequence[Pod] = ()) -> None:
-        facts, self._cluster, self._pods = cluster.facts, cluster, pods
+        facts, self._cluster = cluster.facts, cluster
         self.workload = next(filter(None, (facts.manifest(f"Workload/{key}") for key in keys)), None)
         self._manifest = cluster.manifest(keys[-1]) if keys else None
         self.local = (
@@ -39,6 +41,10 @@ class Queued:
         self._local_queue = self._read_local(keys[0].split("/")[1], self.local) if self.local else None
         self._name = text_at(self._local_queue, "spec", "clusterQueue")
         self._queue = facts.manifest(key_of("ClusterQueue", "", self._name))
+        self._kueue = cluster.engine.lifecycle.kueue
+        self.simulated = _simulated(self._kueue, keys, pods)
+        if self.simulated is not None:
+            self.local = self.simulated.local_queue
 
     @classmethod
     def of(cls, cluster: Cluster, job: Job) -> Queued:
@@ -63,39 +69,51 @@ class Queued:
             if (each.get("type"), each.get("status")) == ("Active", "False"):
                 yield f"clusterqueue/{self._name}: {_condition_text(each)}"
 
+    @cached_property
+    def wait(self) -> Wait | None:
+        """Why the quota tree does not admit the job."""
+        if self._kueue is None or self.simulated is None or self._lacks_queue():
+            return None
+        from gangsched.why.evidence.kueue_quota import wait_of  # most inputs have no Kueue
+
+        return wait_of(self._kueue, self.simulated)
+
+    def _cluster_queue(self) -> Queue | None:
+        return self._kueue.queues.route(self.simulated)[0] if self._kueue and self.simulated else None
+
+    def _lacks_queue(self) -> bool:
+        """Whether a dump has left out the LocalQueues of the job's namespace, so that its queue is unknown."""
+        if self.simulated is None or not self.simulated.is_dumped or self._local_queue is not None:
+            return False
+        return not any(self._cluster.facts.manifests("LocalQueue", self.simulated.namespace))
+
     def quota_lines(self) -> list[str]:
-        """The quota and usage of the ClusterQueue, for the resources that the job requests."""
+        """The quota and usage of the ClusterQueue, and what is not modelled about it."""
         if not self.local:
             return []
-        if (queue := self._queue) is None:
+        if self.simulated is None or (queue := self._cluster_queue()) is None:
             absent = f"ClusterQueue {self._name}" if self._name else f"LocalQueue {self.local}"
-            return [] if self.obstacle() else [f"Kueue's {absent} is not in the input."]
-        usage = items_at(queue, "status", "flavorsReservation") or items_at(queue, "status", "flavorsUsage")
-        used, quotas, needs = _by_flavor(usage, "total"), _quotas(queue), total_of(self._pods)
-        texts = [
-            f"{resource} in flavor {flavor} has a quota of {quota}"
-            + (f" with {used[flavor, resource]} in use" if (flavor, resource) in used else "")
-            + (f" (the job needs {number(resource, needs[resource])})" if needs else "")
-            for resource in needs or dict.fromkeys(limited for _, limited in quotas)
-            for (flavor, limited), quota in quotas.items()
-            if limited == resource
-        ]
-        line = f"Kueue's ClusterQueue {self._name}: {listed(texts, 4) or 'no quota covers its requests'}."
-        if cohort := _cohort(queue):
-            line += f" It may borrow in cohort {cohort}."
-        uncovered = listed(sorted(needs.keys() - {PODS, *(resource for _, resource in quotas)}))
-        lacks = uncovered and f"It has no quota for {uncovered}; by default Kueue admits no job that requests that."
-        return [*filter(None, (line, lacks))]
+            return [] if self.wait or self._queue else [f"Kueue's {absent} is not in the input."]
+        from gangsched.why.evidence.kueue_quota import quota_line
 
-    def _siblings(self) -> Iterable[Raw]:
-        """The Workloads of the ClusterQueue. A dump of one namespace lacks the LocalQueues of the others."""
-        found = {}
-        for each in self._cluster.facts.manifests("Workload") if self._queue else ():
-            local = self._read_local(text_at(each, "metadata", "namespace"), text_at(each, "spec", "queueName"))
-            name = text_at(each, "status", "admission", "clusterQueue") or text_at(local, "spec", "clusterQueue")
-            if name == self._name:
-                found[_name_of(each)] = each
-        return found.values()
+        return [quota_line(self.simulated, queue), *(f"{text}." for text in self.not_modelled())]
+
+    def not_modelled(self) -> list[str]:
+        """The rules of its ClusterQueue, of that queue's flavors and of Kueue's Configuration that are left out."""
+        if self._kueue is None or (queue := self._cluster_queue()) is None:
+            return []
+        flavors = filter(None, (self._kueue.catalog.flavors.get(name) for name, _ in queue.quotas))
+        settings = (f"{name} of Kueue's Configuration is not modelled" for name in self._kueue.config.not_modelled)
+        of_flavors = (text for flavor in flavors for text in flavor.not_modelled)
+        return list(dict.fromkeys((*queue.spec.not_modelled, *of_flavors, *settings)))
+
+    def wait_lines(self) -> list[str]:
+        """For a job of a dump. A reason that nothing ends is its ``obstacle`` instead."""
+        if self.wait is not None:
+            return [] if self.wait.is_final else [_sentence(self.wait.text)]
+        workload = self.simulated
+        is_pending = workload is not None and workload.count and not workload.admitted_by and self._cluster_queue()
+        return ["By the quotas in the input, Kueue could admit it now."] if is_pending else []
 
     def suspension_text(self) -> str:
         """Why the job is still suspended, as far as its Workload shows."""
@@ -113,77 +131,40 @@ class Queued:
         return f"Kueue keeps it suspended in queue {self.local}, so it has no pods yet."
 
     def obstacle(self) -> str:
-        """A sentence on what keeps Kueue from admitting the job, whichever other jobs end."""
-        if not self.local or self.is_admitted:
+        """A sentence on what keeps Kueue from admitting a dumped job, whichever other jobs end."""
+        if self.simulated is None or not self.simulated.is_dumped or self.is_admitted:
             return ""
-        for name, queue in (
-            (f"LocalQueue {self.local}", self._local_queue),
-            (f"ClusterQueue {self._name}", self._queue),
-        ):
-            if (policy := dig(queue, "spec", "stopPolicy")) in _STOPPED:
-                return f"{name} admits nothing: its stopPolicy is {policy}."
-        if self._local_queue is None:
-            return self._unknown("LocalQueue", self.local, self._pods[0].namespace) if self._pods else ""
-        if self._queue is None:
-            return self._unknown("ClusterQueue", self._name)
-        if text := self._beyond_quota(self._queue):
-            return text
-        # What Kueue has written about a Workload is better evidence than a field that a shortened dump may lack.
-        if self.workload is not None:
-            return ""
-        if dig(self._queue, "spec", "namespaceSelector") is None:
-            return f"ClusterQueue {self._name} has no namespaceSelector, so it admits no namespace; {{}} admits all."
-        return next(filter(None, (self._unknown("ResourceFlavor", flavor) for flavor, _ in _quotas(self._queue))), "")
+        return _sentence(self.wait.text) if self.wait is not None and self.wait.is_final else ""
 
-    def _unknown(self, kind: str, name: str, namespace: str = "") -> str:
-        """An input that holds other objects of the kind would hold this one too."""
-        known = [text_at(each, "metadata", "name") for each in self._cluster.facts.manifests(kind, namespace)]
-        where = "Its namespace" if namespace else "The input"
-        return f"{where} has no {kind} {name}, only {listed(known)}." if known and name not in known else ""
-
-    def _beyond_quota(self, queue: Raw) -> str:
-        """Pods that are alike get each resource from one flavor."""
-        # Kueue admits the pods of a Deployment one by one, and may shrink a Job that has a minimum parallelism.
-        shrinks = dig(self._manifest, "metadata", "annotations", "kueue.x-k8s.io/job-min-parallelism")
-        kind = workload_key(self._pods[0]).partition("/")[0] if self._pods else ""
-        if shrinks or not (kind in _ADMITTED_WHOLE or ("Job" in kind and kind != "CronJob")):
-            return ""
-        # The pods of two roles may be alike, and still get a flavor each.
-        alike = shapes_of(self._pods) if kind == "Job" else shapes_of(self._pods[:1])
-        borrowed = " and all that it may borrow" if _cohort(queue) else ""
-        for resource, value in total_of(self._pods).items():
-            with suppress(ValueError):
-                quotas = [most * per_unit(resource) for most in _most_by_flavor(queue, resource)]
-                if quotas and value * UNIT > sum(quotas):
-                    whole = f"the whole quota of ClusterQueue {self._name}{borrowed}"
-                    return f"It needs {amount(resource, value)}, more than {whole}."
-                if quotas and (most := max(total_of(pods)[resource] for pods in alike)) * UNIT > max(quotas):
-                    return (
-                        f"It needs {amount(resource, most)} of one flavor; ClusterQueue {self._name} has none so large."
-                    )
-        return ""
-
-    def place(self) -> tuple[Forecast, list[str]]:
-        """Among the ClusterQueue's pending Workloads, by priority and then by age, and lines on who is in its way."""
-        siblings = self._siblings() if is_pending(self.workload) else ()
-        order = sorted(filter(is_pending, siblings), key=_rank)
-        reason = "Kueue's admission is not simulated"
-        if self.workload not in order:
-            return Forecast(reason=reason), []
-        position = order.index(self.workload) + 1
-        head = _name_of(order[0])
-        strict = position > 1 and dig(self._queue, "spec", "queueingStrategy") == "StrictFIFO"
-        lines = [f"The queue is StrictFIFO, so it waits behind {head} even if its own quota is free."] * strict
-        holding = (each for each in siblings if _holds(each, "QuotaReserved") and not _holds(each, "Finished"))
-        if names := listed(sorted(map(_name_of, holding))):
-            lines.append(f"Its quota is held by {names}.")
-        return Forecast(reason=reason, queue=self._name, position=position, waiting=len(order)), lines
+    def place(self, forecast: Forecast | None = None) -> Forecast:
+        """The forecast, with the job's place in the line of its ClusterQueue."""
+        forecast = forecast or Forecast(reason="the model cannot tell when Kueue admits it")
+        queue = self._cluster_queue()
+        line = [] if queue is None else list(queue.line)
+        if queue is None or self.simulated is None or self.simulated not in line:
+            return forecast
+        return evolve(forecast, queue=queue.name, position=line.index(self.simulated) + 1, waiting=len(line))
 
 
-def is_pending(workload: Raw | None) -> bool:
-    """Whether the Workload waits for quota."""
-    settled = any(_holds(workload, each) for each in ("QuotaReserved", "Admitted", "Finished"))
-    return workload is not None and not settled and dig(workload, "spec", "active") is not False
+def _simulated(kueue: Kueue | None, keys: Sequence[str], pods: Sequence[Pod]) -> Workload | None:
+    """The job's Workload in the simulation. Of several, one that waits."""
+    if kueue is None:
+        return None
+    members = kueue.members
+    found = [members.of_pod[pod.key][0] for pod in pods if pod.key in members.of_pod]
+    found += filter(None, map(members.dumped, keys))
+    return min(found, key=lambda workload: bool(workload.admitted_by), default=None)
+
+
+def labels_of_flavors(cluster: Cluster, pod: Pod) -> set[str]:
+    """The keys that Kueue has added to the pod's nodeSelector."""
+    kueue = cluster.engine.lifecycle.kueue
+    submitted = pod.spec if kueue is None else kueue.members.as_submitted(pod).spec
+    return set(pod.spec.node_selector or ()).difference(submitted.node_selector or ())
+
+
+def _sentence(clause: str) -> str:
+    return f"{clause[:1].upper()}{clause[1:]}."
 
 
 def is_held(workload: Raw | None) -> bool:
@@ -195,40 +176,6 @@ def _holds(workload: Raw | None, condition: str) -> bool:
     return any((each.get("type"), each.get("status")) == (condition, "True") for each in conditions)
 
 
-def _name_of(workload: Raw) -> str:
-    names = (text_at(workload, "metadata", field) for field in ("namespace", "name"))
-    return "/".join(filter(None, ("workload", *names)))
-
-
-def _rank(workload: Raw) -> tuple[int, str]:
-    priority = dig(workload, "spec", "priority")
-    return -priority if isinstance(priority, int) else 0, text_at(workload, "metadata", "creationTimestamp")
-
-
 def _condition_text(condition: Raw) -> str:
     message = text_at(condition, "message") or text_at(condition, "reason")
     return f"{text_at(condition, 'type')}={text_at(condition, 'status')}: {message}"
-
-
-def _cohort(queue: Raw) -> str:
-    return text_at(queue, "spec", "cohortName") or text_at(queue, "spec", "cohort")
-
-
-def _most_by_flavor(queue: Raw, resource: str) -> list[int]:
-    """In nanos. Empty if the queue may borrow without a limit. Raises ValueError."""
-    limits = _quotas(queue, "borrowingLimit", "") if _cohort(queue) else {}
-    pairs = [(text, limits.get(key, "0")) for key, text in _quotas(queue).items() if key[1] == resource]
-    return [sum(parse_quantity(text).nano for text in pair) for pair in pairs] if all(map(all, pairs)) else []
-
-
-def _quotas(queue: Raw, field: str = "nominalQuota", unset: str = "0") -> dict[tuple[str, str], str]:
-    flavors = [flavor for group in items_at(queue, "spec", "resourceGroups") for flavor in items_at(group, "flavors")]
-    return _by_flavor(flavors, field, unset)
-
-
-def _by_flavor(flavors: list[Raw], field: str, unset: str = "0") -> dict[tuple[str, str], str]:
-    return {
-        (text_at(flavor, "name"), text_at(each, "name")): text_at(each, field) or unset
-        for flavor in flavors
-        for each in items_at(flavor, "resources")
-    }

@@ -15,6 +15,7 @@ from gangsched.manifests.facts import ORDERED, has_server_uid, workload_key
 from gangsched.manifests.groups import COSCHEDULING_API, VOLCANO_API
 from gangsched.manifests.marks import missing_for
 from gangsched.why.documents import fields_of, quantity
+from gangsched.why.evidence.kueue import labels_of_flavors
 from gangsched.why.evidence.schedulers import sign_of_scheduler
 from gangsched.why.model import Change, Remedy, WorkloadEdit
 from gangsched.why.remedies.edits import json_patch, written_min_resources
@@ -257,8 +258,10 @@ def _with_specs(prover: Prover, kind: str, text: str, edit: Callable[[PodSpec], 
     return prover.proved(Remedy(kind, text, Change(patch=patch))) if patch else None
 
 
-def relax_node_rules(_cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
+def relax_node_rules(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
     for rule in finding.exclusions[:4]:
+        if rule.kind == "selector" and labels_of_flavors(cluster, prover.goal.pending[0]).intersection(rule.labels):
+            continue  # Kueue would add it again
         if rule.kind == "taint":
             if all(may_be_tolerated(taint, prover.goal.pending[0]) for taint in rule.taints):
                 text = f"add a toleration for {rule.text}"

@@ -1,0 +1,67 @@
+"""Kueue's quotas for ``top queues``, and its settings for ``config view``."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import TYPE_CHECKING, Any
+
+from gangsched.config.durations import canonical
+from gangsched.documents.columns import columns
+from gangsched.documents.kueue_configuration import KueueConfig
+from gangsched.why.wording import number
+
+if TYPE_CHECKING:
+    from gangsched.host.kueue.quota import Queue
+
+
+def quotas_document(queues: Iterable[Queue]) -> list[dict[str, Any]]:
+    """CPU is in millicores, and memory in bytes."""
+    return [
+        {
+            "name": queue.name,
+            "cohort": None if queue.parent is None else queue.parent.name,
+            "admitted": len(queue.admitted),
+            "pending": len(queue.line),
+            "quotas": [
+                {
+                    "flavor": flavor,
+                    "resource": resource,
+                    "nominal": quota.nominal,
+                    "used": queue.used[flavor, resource],
+                    "borrowed": max(0, queue.used[flavor, resource] - quota.nominal),
+                }
+                for (flavor, resource), quota in queue.quotas.items()
+            ],
+        }
+        for queue in queues
+    ]
+
+
+def quotas_text(queues: Iterable[Queue]) -> str:
+    head = "CLUSTERQUEUE", "COHORT", "ADMITTED", "PENDING", "FLAVOR", "RESOURCE", "NOMINAL", "USED", "BORROWED"
+    rows: list[tuple[str, ...]] = [head]
+    for queue in quotas_document(queues):
+        first = queue["name"], queue["cohort"] or "-", str(queue["admitted"]), str(queue["pending"])
+        if not queue["quotas"]:
+            rows.append((*first, *"-----"))
+        for quota in queue["quotas"]:
+            amounts = (number(quota["resource"], quota[name]) for name in ("nominal", "used", "borrowed"))
+            rows.append((*first, quota["flavor"], quota["resource"], *amounts))
+            first = "", "", "", ""
+    return columns(rows)
+
+
+def settings_document(config: KueueConfig) -> dict[str, Any]:
+    """Under the names of Kueue's Configuration."""
+    requeuing = "waitForPodsReady.requeuingStrategy"
+    return {
+        "fairSharing.preemptionStrategies": list(config.fair_strategies),
+        "waitForPodsReady.timeout": canonical(config.ready_timeout),
+        "waitForPodsReady.recoveryTimeout": canonical(config.recovery_timeout),
+        "waitForPodsReady.blockAdmission": config.blocks_admission,
+        f"{requeuing}.timestamp": "Creation" if config.requeues_by_creation else "Eviction",
+        f"{requeuing}.backoffLimitCount": config.backoff_limit,
+        f"{requeuing}.backoffBaseSeconds": config.backoff_base // 10**9,
+        f"{requeuing}.backoffMaxSeconds": config.backoff_max // 10**9,
+        "resources.excludeResourcePrefixes": list(config.excluded_prefixes),
+    }

@@ -1,0 +1,109 @@
+"""Reads Kueue's ``Configuration``. It is here because both a configuration file and a manifest may hold it."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from attrs import frozen
+
+from gangsched.documents.errors import describe, found, not_one_of
+from gangsched_framework.durations import SECOND, parse_duration
+
+CONFIG_API = "config.kueue.x-k8s.io/"
+FINAL_SHARE, INITIAL_SHARE = "LessThanOrEqualToFinalShare", "LessThanInitialShare"
+_STRATEGIES = (FINAL_SHARE, INITIAL_SHARE)
+_DEFAULT_TIMEOUT = 30 * 60 * SECOND
+_NOT_MODELLED = (
+    *("admissionFairSharing", "featureGates", "manageJobsWithoutQueueName"),
+    *("resources.transformations", "resources.deviceClassMappings", "resources.quotaCheckStrategy"),
+)
+_ALLOWED: Mapping[type, str] = {bool: "true or false", int: "a whole number", str: "text", list: "a list"}
+
+
+@frozen
+class KueueConfig:
+    """The settings of Kueue that decide admissions. Times are in nanoseconds, and a timeout of 0 never expires."""
+
+    fair_strategies: tuple[str, ...] = ()
+    """Empty if fair sharing is off."""
+    ready_timeout: int = _DEFAULT_TIMEOUT
+    recovery_timeout: int = _DEFAULT_TIMEOUT
+    blocks_admission: bool = False
+    requeues_by_creation: bool = False
+    backoff_limit: int | None = None
+    backoff_base: int = 60 * SECOND
+    backoff_max: int = 3600 * SECOND
+    excluded_prefixes: tuple[str, ...] = ()
+    not_modelled: tuple[str, ...] = ()
+    """The fields that are set, and would decide in a cluster."""
+
+
+def is_kueue_configuration(document: object) -> bool:
+    return isinstance(document, Mapping) and str(document.get("apiVersion")).startswith(CONFIG_API)
+
+
+def read_kueue_configuration(document: Mapping[str, Any]) -> KueueConfig:
+    """Raises InputError with the path of the field."""
+    is_v1beta1 = document["apiVersion"] == f"{CONFIG_API}v1beta1"
+
+    def is_on(section: str, *, by_default: bool) -> bool:
+        """v1beta1 has a switch in each section."""
+        switch = _value(document, f"{section}.enable", bool)
+        return (by_default and not is_v1beta1) if switch is None else bool(switch)
+
+    shares_fairly = is_on("fairSharing", by_default=document.get("fairSharing") is not None)
+    waits = is_on("waitForPodsReady", by_default=True)
+    timeout = _duration(document, "waitForPodsReady.timeout") or (300 * SECOND if is_v1beta1 else _DEFAULT_TIMEOUT)
+    recovery = _duration(document, "waitForPodsReady.recoveryTimeout")
+    if recovery is None:
+        recovery = 0 if is_v1beta1 else timeout
+    blocks = _value(document, "waitForPodsReady.blockAdmission", bool, default=is_v1beta1)
+    requeuing = "waitForPodsReady.requeuingStrategy"
+    timestamp = _value(document, f"{requeuing}.timestamp", str, default="Eviction")
+    if timestamp not in ("Eviction", "Creation"):
+        raise not_one_of(timestamp, ("Eviction", "Creation"), *requeuing.split("."), "timestamp")
+    return KueueConfig(
+        fair_strategies=_strategies(document) if shares_fairly else (),
+        ready_timeout=timeout if waits else 0,
+        recovery_timeout=recovery if waits else 0,
+        blocks_admission=waits and blocks,
+        requeues_by_creation=timestamp == "Creation",
+        backoff_limit=_value(document, f"{requeuing}.backoffLimitCount", int),
+        backoff_base=_value(document, f"{requeuing}.backoffBaseSeconds", int, default=60) * SECOND,
+        backoff_max=_value(document, f"{requeuing}.backoffMaxSeconds", int, default=3600) * SECOND,
+        excluded_prefixes=tuple(map(str, _value(document, "resources.excludeResourcePrefixes", list, default=()))),
+        not_modelled=tuple(path for path in _NOT_MODELLED if _value(document, path, object)),
+    )
+
+
+def _strategies(document: Mapping[str, Any]) -> tuple[str, ...]:
+    strategies = _value(document, "fairSharing.preemptionStrategies", list) or _STRATEGIES
+    for index, strategy in enumerate(strategies):
+        if strategy not in _STRATEGIES:
+            raise not_one_of(str(strategy), _STRATEGIES, "fairSharing", "preemptionStrategies", index)
+    return tuple(strategies)
+
+
+def _duration(document: Mapping[str, Any], path: str) -> int | None:
+    text = _value(document, path, str)
+    try:
+        return None if text is None else parse_duration(text)
+    except ValueError:
+        raise found(describe(text), "a duration such as 10m", *path.split(".")) from None
+
+
+def _value(document: Mapping[str, Any], path: str, kind: type, default: object = None) -> Any:
+    value: Any = document
+    steps = path.split(".")
+    for depth, step in enumerate(steps):
+        if not isinstance(value, Mapping):
+            raise found(describe(value), "an object", *steps[:depth])
+        value = value.get(step)
+        if value is None:
+            return default
+    if kind is not object and type(value) is not kind:
+        raise found(describe(value), _ALLOWED[kind], *steps)
+    if kind is int and value < 0:
+        raise found(describe(value), "at least 0", *steps)
+    return value

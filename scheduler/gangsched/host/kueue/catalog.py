@@ -1,0 +1,68 @@
+"""Kueue's objects as an engine has them now, read from the manifests that its decoder keeps."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping
+from functools import lru_cache
+from typing import Any
+
+from gangsched.documents.kueue_configuration import KueueConfig, read_kueue_configuration
+from gangsched.manifests.facts import items_at
+from gangsched.manifests.fields import Raw
+from gangsched.manifests.kueue.objects import ClusterQueue, Cohort, Flavor, LocalQueue
+from gangsched.manifests.kueue.store import CONFIGURATION, READERS
+from gangsched.manifests.server import is_from_server
+
+
+class Catalog:
+    """``table`` has each manifest as JSON under ``Kind/namespace/name``. Objects are held by name."""
+
+    def __init__(self, table: Mapping[str, str]) -> None:
+        self.config: KueueConfig | None = None
+        self.flavors: dict[str, Flavor] = {}
+        self.cohorts: dict[str, Cohort] = {}
+        self.cluster_queues: dict[str, ClusterQueue] = {}
+        self.local_queues: dict[tuple[str, str], LocalQueue] = {}
+        """By namespace and name."""
+        self.priorities: dict[str, int] = {}
+        self._has_flavors = any(key.startswith("ResourceFlavor/") for key in table)
+        for key, text in table.items():
+            if key == CONFIGURATION:
+                self.config = read_kueue_configuration(json.loads(text))
+            elif not key.startswith("Workload/"):
+                self.add(_parsed(text))
+
+    def add(self, manifest: Raw) -> None:
+        kind, name = manifest["kind"], manifest["metadata"].get("name", "")
+        if kind == "WorkloadPriorityClass":
+            self.priorities[name] = manifest["value"]
+            return
+        read = READERS[kind](name, manifest.get("spec") or {})
+        if kind == "LocalQueue":
+            self.local_queues[manifest["metadata"].get("namespace") or "default", name] = read
+        elif kind == "ResourceFlavor":
+            self.flavors[name] = read
+        elif kind == "Cohort":
+            self.cohorts[name] = read
+        else:
+            self.cluster_queues[name] = read
+            if self._are_flavors_left_out(manifest):
+                for flavor, _ in read.quotas:
+                    self.flavors.setdefault(flavor, Flavor(flavor, {}, (), (), ()))
+
+    def _are_flavors_left_out(self, queue: Raw) -> bool:
+        """Whether the queue's flavors exist in its cluster, even if the dump lacks them."""
+        for condition in items_at(queue, "status", "conditions"):
+            if condition.get("type") == "Active":
+                return condition.get("status") == "True"
+        return is_from_server(queue) and not self._has_flavors
+
+    def missing_flavor(self, queue: ClusterQueue) -> str:
+        return next((name for group in queue.groups for name in group.flavors if name not in self.flavors), "")
+
+
+@lru_cache(maxsize=4096)
+def _parsed(text: str) -> Any:
+    """Each fork, and each change of one object, reads them all again."""
+    return json.loads(text)

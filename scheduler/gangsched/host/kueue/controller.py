@@ -1,0 +1,504 @@
+"""Kueue's controller: it admits Workloads, evicts them, and watches whether their pods become ready.
+
+    a pod joins a Workload -> line -> cycle -> admitted: its pods are created, with their flavors
+                                ^                   |
+                                +----- evicted <----+
+
+It hears of a change at once, and acts in ``reconcile``. A cycle takes no time.
+"""
+
+from __future__ import annotations
+
+import json
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from heapq import heappop, heappush
+from typing import Protocol
+
+from attrs import evolve
+
+from gangsched.documents.kueue_configuration import KueueConfig
+from gangsched.host.admission import Admission, Obstacle
+from gangsched.host.jobs import JobIndex
+from gangsched.host.kueue import dumps
+from gangsched.host.kueue.by_weight import objects_by_weight
+from gangsched.host.kueue.catalog import Catalog
+from gangsched.host.kueue.cycle import run_cycle
+from gangsched.host.kueue.flavors import Assigner, Assignment, Progress, mismatch
+from gangsched.host.kueue.members import Members
+from gangsched.host.kueue.pod_sets import returns_quota_by_pod
+from gangsched.host.kueue.queues import Queues
+from gangsched.host.kueue.quota import Queue, QuotaNode
+from gangsched.host.kueue.workload import Usage, Workload
+from gangsched.host.loops import EVICTIONS_IN_A_LOOP
+from gangsched.host.workloads import Workloads
+from gangsched.manifests.context import Context
+from gangsched.manifests.facts import SUSPENDED, Facts, has_server_uid, workload_key
+from gangsched.manifests.kueue.objects import FlavorResource
+from gangsched.manifests.kueue.store import CHANGES
+from gangsched.manifests.marks import KUEUE_OBJECTS
+from gangsched_framework import objects
+from gangsched_framework.objects import ClusterObject, EntityKey, Namespace, Node, Pod
+from gangsched_framework.saved_state import State, detached
+
+_GATE = "kueue.x-k8s.io/admission"
+
+
+class _Lifecycle(Protocol):
+    admission: Admission
+    jobs: JobIndex
+    workloads: Workloads
+
+    def suspend(self, pods: Sequence[Pod], by: EntityKey) -> None: ...
+    def drop_unneeded(self, pods: Sequence[Pod]) -> None: ...
+
+
+class Kueue:
+    """``config`` outranks a Configuration in the input. With ``takes_all``, a job needs no label of Kueue."""
+
+    def __init__(self, lifecycle: _Lifecycle, context: Context, config: KueueConfig | None, *, takes_all: bool) -> None:
+        self._lifecycle, self._admission, self._core = lifecycle, lifecycle.admission, lifecycle.jobs.core
+        self._context, self._given_config, self._takes_all = context, config, takes_all
+        self.members = Members(lifecycle.jobs, lifecycle.workloads.manifest, takes_all=takes_all)
+        self.elsewhere: dict[str, Usage] = {}
+        """By ClusterQueue: what a dump reports as used beyond the Workloads that it holds."""
+        self._named_queues: dict[str, None] = {}  # those that jobs have named, if the queues share by weight
+        self._gone: dict[str, None] = {}
+        self._timers: list[tuple[int, str]] = []
+        self._starting: dict[Workload, None] = {}  # admitted, with pods that have no node
+        self._admissions = 0
+        self._evictions: Counter[Workload] = Counter()  # within one reconcile
+        self._is_stale = True
+        self._read_catalog()
+        self.queues = Queues(self.catalog, {})
+
+    # --- Kueue's objects ----------------------------------------------------------------------------------------------
+
+    def take_changes(self) -> None:
+        """Call this after manifests are read, and before their pods are put."""
+        changes = self._context.facts.pop(CHANGES, {})
+        table = self._context.facts.get(KUEUE_OBJECTS, {})
+        if any(not key.startswith("Workload/") for key in changes):
+            self._read_catalog()
+            self._is_stale = True
+        for key in changes:
+            if key.startswith("Workload/") and key in table:
+                self.members.add_dumped(self._context, key, table[key])
+            elif (workload := self.members.dumped(key)) is not None:
+                self._delete_dumped(workload)
+
+    def _delete_dumped(self, workload: Workload) -> None:
+        """Kueue stops a job whose Workload is gone, and makes it a new one."""
+        if not workload.pod_keys():
+            self._remove(workload)
+        elif workload.admitted_by:
+            workload.is_dumped = False
+            self.members.changed[workload] = None
+
+    def _read_catalog(self) -> None:
+        self.catalog = Catalog(self._context.facts.get(KUEUE_OBJECTS, {}))
+        self._shares_by_weight = self._takes_all and not self.catalog.cluster_queues
+        if self._shares_by_weight:
+            world = self._core.world
+            weights = dict.fromkeys(self._named_queues, 1) | {name: each.weight for name, each in world.queues.items()}
+            for manifest in objects_by_weight(weights, world.nodes.values()):
+                self.catalog.add(manifest)
+        self.config = self._given_config or self.catalog.config or KueueConfig()
+        self.assigner = Assigner(self.catalog.flavors, self.config)
+        self.members.use(self.catalog)
+
+    def _rebuild(self, judged: Iterable[str] = ()) -> None:
+        """Every Workload is judged again, except those in ``judged``."""
+        self._is_stale = False
+        if self._shares_by_weight:
+            self._read_catalog()
+        self.queues = Queues(self.catalog, self._core.world.namespaces, by_name=self._takes_all)
+        for name, usage in self.elsewhere.items():
+            if name in self.queues.all:
+                self.queues.all[name].charge(usage)
+        parked = set(judged)
+        for workload in self.members.workloads.values():
+            if workload.admitted_by:
+                self.queues.charge(workload)
+                if not workload.is_dumped and self.queues.is_drained(workload):
+                    self.members.changed[workload] = None
+            elif workload not in self.members.changed:
+                self._enqueue(workload, was_judged=workload.key in parked)
+
+    # --- what the rest of the host tells it, and asks -----------------------------------------------------------------
+
+    def note_change(self, obj: ClusterObject) -> None:
+        if isinstance(obj, Namespace) or (self._shares_by_weight and isinstance(obj, Node | objects.Queue)):
+            self._is_stale = True
+
+    def note_pod(self, pod: Pod) -> Pod:
+        """The pod is about to be created or updated. Returns it without the flavors of an earlier admission."""
+        if pod.terminal:
+            self.note_gone(pod.key)
+            return pod
+        if pod.key not in self.members.of_pod:
+            if self._core.pod(pod.key) is not None or (joined := self.members.join(pod)) is None:
+                return pod
+            if self._shares_by_weight and joined.local_queue not in self._named_queues:
+                self._named_queues[joined.local_queue] = None
+                self._is_stale = True
+        workload, pod_set = self.members.of_pod[pod.key]
+        if pod.node_name:
+            self.note_bound(pod.key)
+        elif pod_set.pods[pod.key] and not workload.is_dumped:  # it replaces a victim of the scheduler
+            workload.unready[pod.key] = None
+            self.members.changed[workload] = None
+        is_new = not (pod.node_name or has_server_uid(pod) or self._core.pod(pod.key))
+        return self.members.as_submitted(pod) if is_new else pod
+
+    def note_gone(self, key: str) -> None:
+        """A pod of the name may be back before ``reconcile`` looks."""
+        if key in self.members.of_pod:
+            self._gone[key] = None
+
+    def note_bound(self, key: str) -> None:
+        if key in self.members.of_pod:
+            workload = self.members.of_pod[key][0]
+            workload.unready.pop(key, None)
+            if not workload.unready and workload in self._starting:
+                self._watch_readiness(workload)
+
+    def forget(self, key: str) -> None:
+        """The job is deleted."""
+        self.members.read_marks_again([key])
+        if (workload := self.members.workloads.get(key)) is not None:
+            self._remove(workload)
+
+    def manages(self, pod: Pod) -> bool:
+        return pod.key in self.members.of_pod
+
+    def has_resumed(self, pod: Pod) -> bool:
+        """Whether the simulation has admitted the pod's job, which a dump shows as suspended."""
+        workload = self.members.of_pod[pod.key][0] if self.manages(pod) else None
+        return workload is not None and not workload.is_dumped
+
+    def obstacle(self, pod: Pod) -> Obstacle | None:
+        if not self.manages(pod):
+            return None
+        workload, pod_set = self.members.of_pod[pod.key]
+        if pod_set.pods[pod.key]:
+            return None
+        text = "Kueue has admitted only a part of its job" if workload.admitted_by else "Kueue has not admitted its job"
+        return Obstacle("kueue", text, waits_for=workload.key)
+
+    def as_admitted(self, pod: Pod) -> Pod:
+        return self.members.as_admitted(pod) if self.manages(pod) else pod
+
+    def next_due(self) -> int | None:
+        """When the next timeout or backoff ends."""
+        while self._timers:
+            time, key = self._timers[0]
+            if (workload := self.members.workloads.get(key)) is not None and workload.timer == time:
+                return time
+            heappop(self._timers)
+        return None
+
+    # --- reconcile ----------------------------------------------------------------------------------------------------
+
+    def reconcile(self) -> None:
+        self._evictions.clear()
+        is_rebuilt = self._is_stale
+        if is_rebuilt:
+            self._rebuild()
+        self._catch_up()
+        if is_rebuilt:
+            self._measure_dumped_queues()
+        while (time := self.next_due()) is not None and time <= self._core.now:
+            self._expire(self.members.workloads[heappop(self._timers)[1]])
+        queues = self.queues
+        # Parked Workloads return a second after a release, when the heads have long had their turn.
+        while (queues.to_judge or queues.to_wake) and not self.is_blocked:
+            if queues.to_judge:
+                self._run_cycles(min(queues.to_judge, key=lambda root: root.name))
+            else:
+                queues.wake()
+
+    @property
+    def is_blocked(self) -> bool:
+        """With blockAdmission, nothing is admitted while the pods of an admitted Workload are not ready."""
+        return self.config.blocks_admission and bool(self._starting)
+
+    def _catch_up(self) -> None:
+        members = self.members
+        while self._gone or members.changed:
+            gone, self._gone = self._gone, {}
+            for key in gone:
+                if key in members.of_pod and self._admission.pod(key) is None:
+                    members.leave(key)
+            changed, members.changed = members.changed, {}
+            for workload in changed:
+                self._update(workload)
+
+    def _update(self, workload: Workload) -> None:
+        # A dumped Workload may hold quota though neither its pods nor its pod sets are in the input.
+        if not workload.count and (workload.pod_sets or not workload.is_dumped):
+            self._remove(workload)
+            return
+        if not workload.admitted_by and not workload.admission and self._has_started(workload):
+            self._adopt(workload)
+        if workload.admitted_by:
+            self._update_admitted(workload)
+            return
+        self.queues.dequeue(workload)
+        workload.pod_sets = [pod_set for pod_set in workload.pod_sets if pod_set.count]
+        workload.is_dumped = workload.is_dumped or self._is_suspended_in_dump(workload)
+        self._enqueue(workload, was_judged=workload.is_dumped)
+
+    def _enqueue(self, workload: Workload, *, was_judged: bool = False) -> None:
+        if not self.refusal(workload):
+            workload.priority = self.catalog.priorities.get(workload.priority_class, workload.pod_priority)
+            self.queues.enqueue(workload, was_judged=was_judged)
+
+    def refusal(self, workload: Workload) -> str:
+        """Why a Workload that is not admitted is not in its line either, or ''."""
+        if not workload.is_active:
+            return "its Workload is deactivated"
+        if workload.timer is not None:
+            return "its pods were not ready in time, so it backs off"
+        if workload.priority_class and workload.priority_class not in self.catalog.priorities:
+            if not Facts(self._context.facts).is_dump:  # a dump often leaves the classes out
+                return f"the input has no WorkloadPriorityClass {workload.priority_class}"
+        return self.queues.route(workload)[1]
+
+    def _remove(self, workload: Workload) -> None:
+        self.queues.dequeue(workload)
+        self.queues.release(workload)
+        self._starting.pop(workload, None)
+        self.members.remove(workload)
+        self._admission.wake(workload.key)
+
+    # --- cycles -------------------------------------------------------------------------------------------------------
+
+    def _run_cycles(self, root: QuotaNode) -> None:
+        """Until no head of the tree moves."""
+        progress: dict[Workload, Progress] = {}
+        idle_cycles = 0
+        while (heads := self.queues.heads(root)) and idle_cycles <= len(self.catalog.flavors):
+            decisions = run_cycle(heads, self.assigner, progress, is_fair=bool(self.config.fair_strategies))
+            unplaced = (*decisions.failed, *decisions.skipped)
+            progress = {entry.workload: entry.progress for entry in unplaced if entry.progress}
+            has_moved = bool(decisions.admitted)
+            for entry in decisions.failed:
+                entry.queue.line.preemptor = None
+                if not entry.progress:
+                    has_moved |= self.queues.park(entry.workload)
+            for entry in decisions.admitted:
+                if not self.is_blocked:
+                    self._admit(entry)
+            for entry in decisions.preempting:
+                has_moved |= self._preempt(entry)
+            self._catch_up()
+            if self.is_blocked:
+                return
+            if not has_moved and not progress:
+                break
+            idle_cycles = 0 if has_moved else idle_cycles + 1
+        self.queues.to_judge.pop(root, None)
+
+    def _admit(self, entry: Assignment) -> None:
+        workload = entry.workload
+        self.queues.dequeue(workload)
+        self._admissions += 1
+        workload.admitted_by, workload.admission = entry.queue.name, self._admissions
+        workload.usage, workload.size, workload.is_dumped = entry.usage, workload.count, False
+        for pod_set, count, flavors in zip(workload.pod_sets, entry.counts, entry.flavors, strict=True):
+            pod_set.admitted, pod_set.flavors = count, flavors
+        self.queues.charge(workload)
+        self._let_pods_in(workload)
+        self._admission.retry_refused()  # a dump's suspension ends too
+
+    def _preempt(self, entry: Assignment) -> bool:
+        """False if this has become an endless loop, which then rests until something else changes."""
+        if any(self._evictions[victim.workload] >= EVICTIONS_IN_A_LOOP for victim in entry.victims):
+            return self.queues.park(entry.workload)
+        entry.queue.line.preemptor = entry.workload
+        for victim in entry.victims:
+            self._evictions[victim.workload] += 1
+            self._evict(victim.workload, EntityKey(entry.workload.name))
+        return True
+
+    # --- admitted Workloads -------------------------------------------------------------------------------------------
+
+    def _update_admitted(self, workload: Workload) -> None:
+        self.queues.charge(workload)
+        has_new_role = not workload.is_dumped and any(each.count and not each.admitted for each in workload.pod_sets)
+        has_grown = has_new_role or workload.count > workload.size > 0
+        if has_grown or (not workload.is_dumped and self.queues.is_drained(workload)):
+            self._evict(workload, _local_queue_key(workload))
+        elif workload.is_dumped:
+            for pod_set in workload.pod_sets:
+                pod_set.pods = dict.fromkeys(pod_set.pods, True)
+                for pod in self._pods(pod_set.pods):
+                    self.members.find_flavors(workload, pod_set, pod)
+            self._admission.wake(workload.key)
+        else:
+            self._drop_surplus(workload)
+            self._return_quota(workload)
+            self._let_pods_in(workload)
+
+    def _drop_surplus(self, workload: Workload) -> None:
+        """Partial admission has made the Job smaller. Once a pod has ended, it will not have its full size again."""
+        if workload.min_count and not workload.runs_surplus and workload.count < workload.size:
+            surplus = [key for each in workload.pod_sets for key, is_in in each.pods.items() if not is_in]
+            self._lifecycle.drop_unneeded(self._pods(surplus))
+            for key in surplus:
+                self.members.leave(key)
+
+    def _return_quota(self, workload: Workload) -> None:
+        queue = self.queues.all.get(workload.admitted_by)
+        has_shrunk = any(pod_set.count < pod_set.admitted for pod_set in workload.pod_sets)
+        if queue is not None and has_shrunk and returns_quota_by_pod(workload):
+            for pod_set in workload.pod_sets:
+                pod_set.admitted = min(pod_set.admitted, pod_set.count)
+            self.queues.lower_usage(workload, self._usage_of(workload, queue))
+
+    def _usage_of(self, workload: Workload, queue: Queue) -> Usage:
+        usage: Counter[FlavorResource] = Counter()
+        for pod_set in workload.pod_sets:
+            requests = self.assigner.requests_of(pod_set, queue)
+            for resource, flavor in pod_set.flavors.items():
+                usage[flavor, resource] += requests.get(resource, 0) * pod_set.admitted
+        return dict(+usage)
+
+    def _let_pods_in(self, workload: Workload) -> None:
+        for pod_set in workload.pod_sets:
+            outside = [key for key, is_in in pod_set.pods.items() if not is_in]
+            room = pod_set.admitted - (len(pod_set.pods) - len(outside))
+            for pod in self._pods(outside[:room]):
+                pod_set.pods[pod.key] = True
+                if not pod.node_name or pod.deleting:
+                    workload.unready[pod.key] = None
+                if _GATE in pod.scheduling_gates and pod.key not in self._admission.held:
+                    gates = tuple(gate for gate in pod.scheduling_gates if gate != _GATE)
+                    self._core.update(evolve(self.members.as_admitted(pod), scheduling_gates=gates))
+        self._admission.wake(workload.key)
+        self._watch_readiness(workload)
+
+    def _pods(self, keys: Iterable[str]) -> list[Pod]:
+        return [pod for pod in map(self._admission.pod, keys) if pod is not None]
+
+    def _evict(self, workload: Workload, by: EntityKey) -> None:
+        """Its quota returns at once, since a pod that is terminating is no longer active."""
+        admitted = [key for pod_set in workload.pod_sets for key, is_in in pod_set.pods.items() if is_in]
+        self.queues.release(workload)
+        self._starting.pop(workload, None)
+        workload.unready, workload.was_ready, workload.timer, workload.is_dumped = {}, False, None, False
+        for pod_set in workload.pod_sets:
+            pod_set.pods, pod_set.admitted, pod_set.flavors = dict.fromkeys(pod_set.pods, False), 0, {}
+        self.members.changed[workload] = None
+        self._lifecycle.suspend(self._pods(admitted), by)
+
+    # --- waitForPodsReady ---------------------------------------------------------------------------------------------
+
+    def _watch_readiness(self, workload: Workload) -> None:
+        """A pod that has a node counts as ready."""
+        if not workload.unready:
+            self._starting.pop(workload, None)
+            workload.was_ready, workload.timer = True, None
+        elif workload not in self._starting:
+            self._starting[workload] = None
+            if timeout := self.config.recovery_timeout if workload.was_ready else self.config.ready_timeout:
+                self._set_timer(workload, timeout)
+
+    def _set_timer(self, workload: Workload, delay: int) -> None:
+        workload.timer = self._core.now + delay
+        heappush(self._timers, (workload.timer, workload.key))
+
+    def _expire(self, workload: Workload) -> None:
+        config = self.config
+        workload.timer = None
+        self.members.changed[workload] = None
+        if workload.admitted_by:
+            self._evict(workload, _local_queue_key(workload))
+            workload.timeouts += 1
+            if not config.requeues_by_creation:
+                workload.timestamp = self._core.now
+            if config.backoff_limit is not None and workload.timeouts > config.backoff_limit:
+                workload.is_active = False
+            else:
+                self._set_timer(workload, min(config.backoff_base << (workload.timeouts - 1), config.backoff_max))
+        self._catch_up()
+
+    # --- what a cluster has decided -----------------------------------------------------------------------------------
+
+    def _is_suspended_in_dump(self, workload: Workload) -> bool:
+        holds = Facts(self._context.facts).holds
+        if workload.admission or not holds:
+            return False
+        return any(holds.get(workload_key(pod)) == SUSPENDED for pod in self._pods(workload.pod_keys()[:1]))
+
+    def _has_started(self, workload: Workload) -> bool:
+        pods = (self._core.pod(key) for key in workload.pod_keys())
+        return not workload.is_dumped and any(pod is not None and _GATE not in pod.scheduling_gates for pod in pods)
+
+    def _adopt(self, workload: Workload) -> None:
+        """Its pods exist, and the input has no Workload of it. It counts in the first flavors that suit them."""
+        self.queues.dequeue(workload)
+        queue, flavors = self.queues.route(workload)[0], self.catalog.flavors
+        workload.admitted_by = "?" if queue is None else queue.name
+        workload.priority = self.catalog.priorities.get(workload.priority_class, workload.pod_priority)
+        workload.admission, workload.is_dumped = workload.timestamp - 2**63, True
+        if queue is None:
+            return
+        for pod_set in workload.pod_sets:
+            pod_set.admitted = pod_set.count
+            for resource in self.assigner.requests_of(pod_set, queue):
+                names = queue.group_of[resource].flavors if resource in queue.group_of else ()
+                suiting = [name for name in names if name in flavors and not mismatch(flavors[name], pod_set.spec)]
+                if suiting:
+                    pod_set.flavors[resource] = suiting[0]
+        workload.usage = self._usage_of(workload, queue)
+
+    def _measure_dumped_queues(self) -> None:
+        """A dump of one namespace lacks the Workloads of the others, but each ClusterQueue reports its usage."""
+        table = self._context.facts.get(KUEUE_OBJECTS, {})
+        for name, queue in self.queues.all.items():
+            if name not in self.elsewhere:
+                reserved = dumps.reserved_in(json.loads(table.get(f"ClusterQueue/default/{name}", "{}")))
+                unseen = {key: amount - queue.used[key] for key, amount in reserved.items() if amount > queue.used[key]}
+                self.elsewhere[name] = unseen
+                queue.charge(unseen)
+
+    # --- fork and checkpoint ------------------------------------------------------------------------------------------
+
+    def export_state(self) -> State:
+        queues = self.queues
+        return {
+            "members": self.members.export_state(),
+            "elsewhere": detached(self.elsewhere),
+            "named_queues": self._named_queues.copy(),
+            "gone": self._gone.copy(),
+            "starting": [workload.key for workload in self._starting],
+            "admissions": self._admissions,
+            "is_stale": self._is_stale,
+            "parked": [each.key for each, queue in queues.line_of.items() if queue.line.is_parked(each)],
+            "preemptors": [queue.line.preemptor.key for queue in queues.all.values() if queue.line.preemptor],
+            "to_judge": [name for name, queue in queues.all.items() if queue.root in queues.to_judge],
+            "to_wake": [name for name, queue in queues.all.items() if queue.root in queues.to_wake],
+        }
+
+    def restore_state(self, state: State) -> None:
+        self.members.restore_state(state["members"])
+        workloads = self.members.workloads
+        self.elsewhere, self._named_queues, self._gone = state["elsewhere"], state["named_queues"], state["gone"]
+        self._starting = dict.fromkeys(workloads[key] for key in state["starting"])
+        self._admissions = state["admissions"]
+        self._timers = sorted((each.timer, key) for key, each in workloads.items() if each.timer is not None)
+        self._rebuild(judged=state["parked"])
+        self._is_stale = state["is_stale"]
+        queues = self.queues
+        for key in state["preemptors"]:
+            if (queue := queues.line_of.get(workloads[key])) is not None:
+                queue.line.preemptor = workloads[key]
+        queues.to_judge = {queue.root: None for name, queue in queues.all.items() if name in state["to_judge"]}
+        queues.to_wake = {queue.root: None for name, queue in queues.all.items() if name in state["to_wake"]}
+
+
+def _local_queue_key(workload: Workload) -> EntityKey:
+    """Who evicts a Workload that no other has preempted."""
+    return EntityKey(f"localqueue/{workload.namespace}/{workload.local_queue}")

@@ -1,0 +1,118 @@
+"""Reads what a cluster's Kueue has already decided. Any field of a dumped Workload may be missing."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
+
+from attrs import evolve
+
+from gangsched.host.kueue.pod_sets import requests_of
+from gangsched.host.kueue.workload import PodSet, Usage, Workload
+from gangsched.manifests import Decoder
+from gangsched.manifests.context import Context
+from gangsched.manifests.facts import dig, items_at, key_of, text_at
+from gangsched.manifests.fields import Raw
+from gangsched.manifests.kueue.objects import Flavor, FlavorResource, amount_in
+from gangsched_framework.errors import InputError
+from gangsched_framework.objects import Pod
+from gangsched_framework.pod_spec import PodSpec
+
+
+def owners_of(key: str, manifest: Raw) -> list[str]:
+    """The keys of the job, or of the pods, that the Workload ``key`` stands for."""
+    namespace = text_at(manifest, "metadata", "namespace")
+    references = items_at(manifest, "metadata", "ownerReferences")
+    owners = [key_of(text_at(each, "kind"), namespace, text_at(each, "name")) for each in references]
+    return [owner for owner in owners if owner.startswith("Pod/")] or owners or [key]
+
+
+def read_workload(context: Context, key: str, manifest: Raw, serial: int) -> Workload | None:
+    """None if it has finished."""
+    conditions = items_at(manifest, "status", "conditions")
+    holding = {text_at(each, "type"): each for each in conditions if each.get("status") == "True"}
+    if "Finished" in holding:
+        return None
+    created = _time(context, text_at(manifest, "metadata", "creationTimestamp"))
+    workload = Workload(key, key.split("/")[1], created, serial, is_dumped=True)
+    workload.local_queue = text_at(manifest, "spec", "queueName")
+    workload.priority = workload.pod_priority = _whole(dig(manifest, "spec", "priority"), 0)
+    workload.is_active = dig(manifest, "spec", "active") is not False
+    workload.pod_sets = list(_pod_sets(manifest))
+    workload.admitted_by = text_at(manifest, "status", "admission", "clusterQueue")
+    if workload.admitted_by:
+        reserved = _time(context, text_at(holding.get("QuotaReserved"), "lastTransitionTime")) or created
+        workload.admission = reserved - 2**63  # before every admission of the simulation
+        workload.usage, workload.size, workload.was_ready = _usage(manifest, workload), workload.count, True
+    return workload
+
+
+def _pod_sets(manifest: Raw) -> Iterable[PodSet]:
+    for raw in items_at(manifest, "spec", "podSets"):
+        template = {
+            "apiVersion": "v1",
+            "kind": "Pod",
+            "metadata": {"name": "pod"},
+            "spec": dig(raw, "template", "spec"),
+        }
+        with suppress(InputError):
+            (pod,) = Decoder(strict=False).decode(template)
+            assert isinstance(pod, Pod)
+            yield PodSet(text_at(raw, "name"), pod.spec, requests_of(pod.spec), declared=_whole(raw.get("count"), 1))
+
+
+def _usage(manifest: Raw, workload: Workload) -> Usage:
+    usage: Counter[FlavorResource] = Counter()
+    done = {text_at(each, "name"): each.get("count") for each in items_at(manifest, "status", "reclaimablePods")}
+    declared = {pod_set.role: pod_set for pod_set in workload.pod_sets}
+    for raw in items_at(manifest, "status", "admission", "podSetAssignments"):
+        name, flavors = text_at(raw, "name"), raw.get("flavors")
+        pod_set = declared.get(name)
+        count = _whole(raw.get("count"), pod_set.declared if pod_set else 1)
+        left = min(count, max(0, (pod_set.declared if pod_set else count) - _whole(done.get(name), 0)))
+        for resource, flavor in flavors.items() if isinstance(flavors, Mapping) and count > 0 else ():
+            whole = _amount(resource, dig(raw, "resourceUsage", resource))
+            if not whole and pod_set is not None:
+                whole = pod_set.requests.get(resource, 0) * count
+            usage[str(flavor), resource] += whole * left // count
+    return dict(usage)
+
+
+def reserved_in(queue: Raw) -> Usage:
+    """The usage that a dumped ClusterQueue reports."""
+    flavors = items_at(queue, "status", "flavorsReservation") or items_at(queue, "status", "flavorsUsage")
+    return {
+        (text_at(flavor, "name"), text_at(each, "name")): _amount(text_at(each, "name"), each.get("total"))
+        for flavor in flavors
+        for each in items_at(flavor, "resources")
+    }
+
+
+def is_in_flavor(spec: PodSpec, flavor: Flavor) -> bool:
+    return flavor.node_labels.items() <= (spec.node_selector or {}).items()
+
+
+def without_flavors(spec: PodSpec, flavors: Iterable[Flavor], own_keys: Iterable[str]) -> PodSpec:
+    """The spec as it was submitted. ``own_keys`` are those of the nodeSelector that the user wrote."""
+    added = {key for flavor in flavors for key in flavor.node_labels}.difference(own_keys)
+    if not added:
+        return spec
+    selector = {key: value for key, value in (spec.node_selector or {}).items() if key not in added}
+    return evolve(spec, node_selector=selector or None)
+
+
+def _amount(resource: str, quantity: object) -> int:
+    with suppress(InputError):
+        return amount_in(resource, quantity)
+    return 0
+
+
+def _whole(value: object, default: int) -> int:
+    return value if isinstance(value, int) else default
+
+
+def _time(context: Context, text: str) -> int:
+    with suppress(InputError):
+        return context.engine_time(text)
+    return 0

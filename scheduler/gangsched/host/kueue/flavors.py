@@ -1,0 +1,223 @@
+"""Judges one Workload: which flavors its pod sets get, at which size, and who must go for it (flavorassigner.go)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from enum import IntEnum
+from typing import NamedTuple
+
+from attrs import define, evolve, field
+
+from gangsched.documents.kueue_configuration import KueueConfig
+from gangsched.host.kueue.fair_sharing import fair_victims
+from gangsched.host.kueue.preemption import Preemptor, Victim, classic_victims, restore
+from gangsched.host.kueue.quota import Queue
+from gangsched.host.kueue.workload import PodSet, Usage, Workload
+from gangsched.manifests.kueue.objects import NEVER, Flavor, FlavorResource, ResourceGroup
+from gangsched_framework.pod_spec import NodeSelectorTerm, PodSpec, Requirement
+from gangsched_framework.resources import PODS
+from gangsched_plugins.common.selectors import NodeTerm
+from gangsched_plugins.common.tolerations import untolerated_hard_taint
+
+Progress = dict[tuple[int, str], int]
+"""Where a search goes on: by the index of the pod set and the first resource of the group, the index of a flavor."""
+
+
+class Mode(IntEnum):
+    """From worst to best."""
+
+    NO_FIT = 0
+    NO_VICTIMS = 1
+    PREEMPT = 2
+    RECLAIM = 3
+    FIT = 4
+
+
+class _Verdict(NamedTuple):
+    mode: Mode
+    reach: int = 0
+    """How far up the tree it borrows; 0 is not at all."""
+
+
+_NO_FIT = _Verdict(Mode.NO_FIT)
+
+
+@define(eq=False)
+class Assignment:
+    """``counts`` and ``flavors`` have an entry for each pod set. ``short`` is what needs an eviction."""
+
+    workload: Workload
+    queue: Queue
+    counts: Sequence[int]
+    flavors: list[dict[str, str]] = field(factory=list)
+    usage: Usage = field(factory=dict)
+    short: dict[FlavorResource, None] = field(factory=dict)
+    reach: int = 0
+    is_possible: bool = True
+    """False if some pod set has no flavor that fits or for which it may preempt."""
+    victims: Sequence[Victim] = ()
+    progress: Progress = field(factory=dict)
+
+    @property
+    def succeeds(self) -> bool:
+        return self.is_possible and (not self.short or bool(self.victims))
+
+
+class Assigner:
+    """Judges against the present usage, and leaves it as it was."""
+
+    def __init__(self, flavors: Mapping[str, Flavor], config: KueueConfig) -> None:
+        self._flavors, self._config = flavors, config
+
+    def judge(self, workload: Workload, queue: Queue, progress: Progress) -> Assignment:
+        """At its full size, or else at the largest that partial admission allows."""
+        full = self._at_size(workload, queue, [pod_set.count for pod_set in workload.pod_sets], progress)
+        if full.succeeds or not workload.min_count or len(workload.pod_sets) > 1:
+            return full
+        best = full
+        smallest, largest = workload.min_count, full.counts[0] - 1
+        while smallest <= largest:
+            size = (smallest + largest + 1) // 2
+            attempt = self._at_size(workload, queue, [size], progress)
+            if attempt.succeeds:
+                best, smallest = attempt, size + 1
+            else:
+                largest = size - 1
+        return best
+
+    def requests_of(self, pod_set: PodSet, queue: Queue) -> dict[str, int]:
+        """What one pod is charged."""
+        excluded = self._config.excluded_prefixes
+        requests = {name: amount for name, amount in pod_set.requests.items() if not name.startswith(excluded)}
+        if PODS in queue.group_of:
+            requests[PODS] = 1
+        return requests
+
+    def _at_size(self, workload: Workload, queue: Queue, counts: Sequence[int], progress: Progress) -> Assignment:
+        result = Assignment(workload, queue, counts)
+        for index, pod_set in enumerate(workload.pod_sets):
+            requests = self.requests_of(pod_set, queue)
+            flavors: dict[str, str] = {}
+            result.flavors.append(flavors)
+            for resource in requests:
+                if resource in flavors:
+                    continue
+                group = queue.group_of.get(resource)
+                covered = () if group is None else group.resources
+                amounts = {name: requests[name] * counts[index] for name in covered if name in requests}
+                if group is None or not self._assign_group(result, index, group, amounts, progress):
+                    result.is_possible = False
+                    return result
+        if result.short:
+            result.victims = self._victims(Preemptor(workload, queue, result.usage, result.short))
+        return result
+
+    def _assign_group(
+        self, result: Assignment, index: int, group: ResourceGroup, amounts: Mapping[str, int], progress: Progress
+    ) -> bool:
+        """Add the best flavor of the group to ``result``. False if there is none."""
+        queue, spec = result.queue, result.workload.pod_sets[index].spec
+        place = index, group.resources[0]
+        best_flavor, best = "", _NO_FIT
+        best_verdicts: dict[str, _Verdict] = {}
+        for position in range(progress.get(place, 0), len(group.flavors)):
+            flavor = group.flavors[position]
+            if mismatch(self._flavors[flavor], spec):
+                continue
+            verdicts = self._verdicts(result, flavor, amounts)
+            worst = min(verdicts.values(), key=lambda verdict: _merit(verdict, queue), default=_NO_FIT)
+            stops = _stops_search(worst, queue)
+            if stops or _merit(worst, queue) > _merit(best, queue):
+                best_flavor, best, best_verdicts = flavor, worst, verdicts
+            if stops:
+                if position + 1 < len(group.flavors):
+                    result.progress[place] = position + 1
+                break
+        for resource, verdict in best_verdicts.items():
+            key = best_flavor, resource
+            result.flavors[index][resource] = best_flavor
+            result.usage[key] = result.usage.get(key, 0) + amounts[resource]
+            result.reach = max(result.reach, verdict.reach)
+            if verdict.mode is not Mode.FIT:
+                result.short[key] = None
+        return bool(best_verdicts)
+
+    def _verdicts(self, result: Assignment, flavor: str, amounts: Mapping[str, int]) -> dict[str, _Verdict]:
+        """By resource, on top of what the earlier pod sets take. Empty if one of them cannot fit."""
+        verdicts = {}
+        for resource, amount in amounts.items():
+            key = flavor, resource
+            verdict = self._verdict(result.workload, result.queue, key, amount + result.usage.get(key, 0))
+            if verdict.mode is Mode.NO_FIT:
+                return {}
+            verdicts[resource] = verdict
+        return verdicts
+
+    def _verdict(self, workload: Workload, queue: Queue, key: FlavorResource, amount: int) -> _Verdict:
+        if amount > queue.capacity(key):
+            return _NO_FIT
+        reach, fits_below_root = queue.reach(key, amount)
+        if amount <= queue.free(key):
+            return _Verdict(Mode.FIT, reach)
+        reclaims_fairly = bool(self._config.fair_strategies) and queue.spec.reclaim != NEVER
+        if not (
+            amount <= queue.total[key] or fits_below_root or queue.spec.preempts_while_borrowing or reclaims_fairly
+        ):
+            return _NO_FIT
+        victims = self._victims(Preemptor(workload, queue, {key: amount}, (key,)))
+        if not victims:
+            return _Verdict(Mode.NO_VICTIMS, reach)
+        for victim in victims:
+            victim.release()
+        reach, _ = queue.reach(key, amount)
+        restore(victims)
+        return _Verdict(Mode.PREEMPT if any(victim.queue is queue for victim in victims) else Mode.RECLAIM, reach)
+
+    def _victims(self, preemptor: Preemptor) -> list[Victim]:
+        strategies = self._config.fair_strategies
+        return fair_victims(preemptor, strategies) if strategies else classic_victims(preemptor)
+
+
+def _merit(verdict: _Verdict, queue: Queue) -> tuple[int, int, int]:
+    """Higher is better (isPreferred)."""
+    usefulness = min(verdict.mode, Mode.PREEMPT)
+    if queue.spec.prefers_preemption:
+        return usefulness, -verdict.reach, verdict.mode
+    return usefulness, verdict.mode, -verdict.reach
+
+
+def _stops_search(verdict: _Verdict, queue: Queue) -> bool:
+    if verdict.mode < Mode.PREEMPT or (verdict.reach and not queue.spec.stops_at_borrowing):
+        return False
+    return verdict.mode is Mode.FIT or queue.spec.stops_at_preemption
+
+
+def mismatch(flavor: Flavor, spec: PodSpec) -> str:
+    """Why the flavor is ruled out for such pods, or ''. Only the flavor's own label keys count."""
+    if flavor.taints and (taint := untolerated_hard_taint(flavor.taints, (*spec.tolerations, *flavor.tolerations))):
+        return f"the pods do not tolerate its taint {taint.key}"
+    labels = flavor.node_labels
+    if not labels:
+        return ""
+    if any(labels.get(key, value) != value for key, value in (spec.node_selector or {}).items()):
+        return "its nodeLabels do not match the pods' nodeSelector"
+    terms = (spec.node_affinity.required if spec.node_affinity else None) or ()
+    own_lines = [tuple(line for line in term.match_expressions if line.key in labels) for term in terms]
+    if own_lines and not any(_all_hold(lines, labels) for lines in own_lines):
+        return "its nodeLabels do not match the pods' node affinity"
+    return ""
+
+
+def _all_hold(lines: tuple[Requirement, ...], labels: Mapping[str, str]) -> bool:
+    term = NodeTerm(NodeSelectorTerm(lines))
+    return not term.errors and all(test(labels) for test in term.tests)
+
+
+def with_flavors(spec: PodSpec, flavors: Iterable[Flavor]) -> PodSpec:
+    """The spec of an admitted pod."""
+    for flavor in flavors:
+        if flavor.node_labels:
+            spec = evolve(spec, node_selector={**(spec.node_selector or {}), **flavor.node_labels})
+        if flavor.tolerations:
+            spec = evolve(spec, tolerations=tuple(dict.fromkeys((*spec.tolerations, *flavor.tolerations))))
+    return spec

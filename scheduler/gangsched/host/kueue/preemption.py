@@ -1,0 +1,155 @@
+"""Finds the Workloads that must go for another to fit: what both algorithms share, and the classic one."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator
+from typing import NamedTuple
+
+from attrs import frozen
+
+from gangsched.host.kueue.quota import Queue, QuotaNode
+from gangsched.host.kueue.workload import Usage, Workload
+from gangsched.manifests.kueue.objects import ANY, LOWER_OR_NEWER, NEVER, FlavorResource
+
+
+class Victim(NamedTuple):
+    workload: Workload
+    queue: Queue
+
+    def release(self) -> None:
+        self.queue.charge(self.workload.usage, -1)
+
+    def restore(self) -> None:
+        self.queue.charge(self.workload.usage)
+
+
+@frozen
+class Preemptor:
+    """A Workload that wants ``usage`` in its queue, and lacks it for the pairs in ``short``."""
+
+    workload: Workload
+    queue: Queue
+    usage: Usage
+    short: Collection[FlavorResource]
+
+    def candidates_in(self, queue: Queue) -> list[Victim]:
+        """The Workloads there that use something that is short, and that the policy lets it evict."""
+        policy = self.queue.spec.within_queue if queue is self.queue else self.queue.spec.reclaim
+        if policy == NEVER:
+            return []
+        allowed = (other for other in queue.admitted if may_evict(policy, self.workload, other))
+        return [Victim(other, queue) for other in allowed if not other.usage.keys().isdisjoint(self.short)]
+
+    def order(self, victim: Victim) -> tuple[bool, int, int]:
+        """Other queues come first, then low priorities, then late admissions."""
+        return victim.queue is self.queue, victim.workload.priority, -victim.workload.admission
+
+    def fits(self, *, may_borrow: bool) -> bool:
+        return (may_borrow or self.queue.holds(self.usage)) and self.queue.fits(self.usage)
+
+    def fewest_of(self, released: list[Victim], *, may_borrow: bool) -> list[Victim]:
+        """Spare those that it fits without, last first. Afterwards all hold their quota again."""
+        needed = released[-1:]
+        for victim in reversed(released[:-1]):
+            victim.restore()
+            if not self.fits(may_borrow=may_borrow):
+                victim.release()
+                needed.append(victim)
+        restore(needed)
+        return needed[::-1]
+
+
+def may_evict(policy: str, preemptor: Workload, other: Workload) -> bool:
+    if policy == LOWER_OR_NEWER:
+        return preemptor.rank < other.rank
+    return policy == ANY or (policy != NEVER and preemptor.priority > other.priority)
+
+
+def restore(victims: Iterable[Victim]) -> None:
+    for victim in victims:
+        victim.restore()
+
+
+class _Candidate(NamedTuple):
+    victim: Victim
+    common: QuotaNode
+    """The lowest node above both the victim and the preemptor."""
+    is_outside: bool
+    """Whether it is outside a subtree whose own quota holds the request."""
+    yields_to_borrower: bool
+
+
+def classic_victims(preemptor: Preemptor) -> list[Victim]:
+    """Empty if all that it may evict would not make room (classicalPreemptions)."""
+    queue = preemptor.queue
+    own = [_Candidate(victim, queue, False, True) for victim in preemptor.candidates_in(queue)]
+    others = list(_in_other_queues(preemptor, has_own=bool(own)))
+    if not own and not others:
+        return []
+    candidates = sorted((*others, *own), key=lambda each: (not each.is_outside, preemptor.order(each.victim)))
+    for may_borrow in _attempts(preemptor, others):
+        released = []
+        for candidate in candidates:
+            if _is_still_candidate(preemptor, candidate, may_borrow=may_borrow):
+                candidate.victim.release()
+                released.append(candidate.victim)
+                if preemptor.fits(may_borrow=may_borrow):
+                    return preemptor.fewest_of(released, may_borrow=may_borrow)
+        restore(released)
+    return []
+
+
+def _attempts(preemptor: Preemptor, others: list[_Candidate]) -> tuple[bool, ...]:
+    """Whether the preemptor may end up borrowing, for each attempt in turn."""
+    queue = preemptor.queue
+    if not others:
+        return (True,)
+    if queue.spec.preempts_while_borrowing:
+        return True, False
+    if any(queue.used[key] >= queue.total[key] for key in preemptor.short):
+        return (True,)
+    return (True, False) if any(each.is_outside for each in others) else (False, True)
+
+
+def _in_other_queues(preemptor: Preemptor, *, has_own: bool) -> Iterator[_Candidate]:
+    spec = preemptor.queue.spec
+    if spec.reclaim == NEVER:
+        return
+    request = preemptor.usage
+    is_outside = False
+    for node in preemptor.queue.path():
+        if node.parent is None:
+            return
+        is_outside = is_outside or node.holds(request)
+        request = {key: max(0, amount - node.unused_kept(key)) for key, amount in request.items()}
+        if not (is_outside or has_own or spec.preempts_while_borrowing):
+            continue  # it would still borrow, and so may evict none of these
+        for queue in _borrowing_below(node.parent, preemptor.short, but=node):
+            for victim in preemptor.candidates_in(queue):
+                yields = is_outside or _yields_to_borrower(preemptor, victim.workload)
+                yield _Candidate(victim, node.parent, is_outside, yields)
+
+
+def _borrowing_below(cohort: QuotaNode, short: Collection[FlavorResource], but: QuotaNode) -> Iterator[Queue]:
+    for child in cohort.borrowers:
+        if child is not but and child.borrows(short):
+            yield from [child] if isinstance(child, Queue) else _borrowing_below(child, short, but)
+
+
+def _yields_to_borrower(preemptor: Preemptor, other: Workload) -> bool:
+    spec = preemptor.queue.spec
+    if not spec.preempts_while_borrowing or other.priority >= preemptor.workload.priority:
+        return False
+    return spec.max_priority_threshold is None or other.priority <= spec.max_priority_threshold
+
+
+def _is_still_candidate(preemptor: Preemptor, candidate: _Candidate, *, may_borrow: bool) -> bool:
+    """A queue that the earlier victims have brought back within its quota loses nothing more."""
+    if may_borrow and not candidate.yields_to_borrower:
+        return False
+    for node in candidate.victim.queue.path():
+        if node is candidate.common:
+            break
+        if not node.borrows(preemptor.short):
+            return False
+    return True

@@ -1,0 +1,143 @@
+"""The ClusterQueues of an engine: who waits in each, who holds its quota, and which trees have a cycle to run."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+
+from gangsched.documents.columns import listed
+from gangsched.host.kueue.catalog import Catalog
+from gangsched.host.kueue.quota import Queue, QuotaNode, build_trees
+from gangsched.host.kueue.workload import Usage, Workload
+from gangsched.manifests.kueue.objects import HOLD_AND_DRAIN, LocalQueue
+from gangsched_framework.objects import Namespace
+
+
+class Queues:
+    """It is built anew when one of Kueue's objects changes. With ``by_name``, namespaces do not matter."""
+
+    def __init__(self, catalog: Catalog, namespaces: Mapping[str, Namespace], *, by_name: bool = False) -> None:
+        self._catalog, self._namespaces, self._by_name = catalog, namespaces, by_name
+        self.all = build_trees(catalog.cluster_queues.values(), catalog.cohorts)
+        self.line_of: dict[Workload, Queue] = {}
+        self.to_judge: dict[QuotaNode, None] = {}
+        """The roots of the trees in which a head may be admitted now."""
+        self.to_wake: dict[QuotaNode, None] = {}
+        """The roots of the trees to which quota has returned."""
+        self._open: dict[QuotaNode, dict[Queue, None]] = {}  # by root: the queues that may have a head
+        self._parked: dict[QuotaNode, dict[Queue, None]] = {}  # by root: the queues that have parked a Workload
+        self._routes: dict[tuple[str, str], tuple[Queue | None, str]] = {}
+
+    # --- where a Workload belongs -------------------------------------------------------------------------------------
+
+    def local_queue_of(self, workload: Workload) -> LocalQueue | None:
+        """The jobs of a table have no namespace of their own, so they may name any LocalQueue or ClusterQueue."""
+        name, local_queues = workload.local_queue, self._catalog.local_queues
+        local = local_queues.get((workload.namespace, name))
+        if local is None and self._by_name:
+            local = next((each for key, each in sorted(local_queues.items()) if key[1] == name), None)
+            return local or (LocalQueue(name, "") if name in self.all else None)
+        return local
+
+    def route(self, workload: Workload) -> tuple[Queue | None, str]:
+        """Its ClusterQueue, and why it cannot wait there, or ''."""
+        key = workload.namespace, workload.local_queue
+        if key not in self._routes:
+            local = self.local_queue_of(workload)
+            queue = None if local is None else self.all.get(local.cluster_queue)
+            self._routes[key] = queue, self._refusal(workload, local, queue)
+        return self._routes[key]
+
+    def _refusal(self, workload: Workload, local: LocalQueue | None, queue: Queue | None) -> str:
+        if local is None:
+            in_namespace = (name for namespace, name in self._catalog.local_queues if namespace == workload.namespace)
+            return _absent("LocalQueue", workload.local_queue, in_namespace)
+        if local.stop_policy:
+            return f"LocalQueue {workload.local_queue} admits nothing: its stopPolicy is {local.stop_policy}"
+        if queue is None:
+            return _absent("ClusterQueue", local.cluster_queue, self.all)
+        if queue.spec.stop_policy:
+            return f"ClusterQueue {queue.name} admits nothing: its stopPolicy is {queue.spec.stop_policy}"
+        if flavor := self._catalog.missing_flavor(queue.spec):
+            return f"ClusterQueue {queue.name} is inactive: {_absent('ResourceFlavor', flavor, self._catalog.flavors)}"
+        if self._by_name:
+            return ""
+        if queue.spec.namespaces is None:
+            return f"ClusterQueue {queue.name} has no namespaceSelector, so it admits no namespace; {{}} admits all"
+        namespace = self._namespaces.get(workload.namespace)
+        labels = {**(namespace.labels if namespace else {}), "kubernetes.io/metadata.name": workload.namespace}
+        if not queue.spec.namespaces.matches(labels):
+            return f"the namespaceSelector of ClusterQueue {queue.name} does not match namespace {workload.namespace}"
+        return ""
+
+    def is_drained(self, workload: Workload) -> bool:
+        local, queue = self.local_queue_of(workload), self.all.get(workload.admitted_by)
+        return HOLD_AND_DRAIN in (local and local.stop_policy, queue and queue.spec.stop_policy)
+
+    # --- lines --------------------------------------------------------------------------------------------------------
+
+    def enqueue(self, workload: Workload, *, was_judged: bool = False) -> None:
+        """``was_judged``: it has failed already, and waits for quota to return."""
+        queue, refusal = self.route(workload)
+        if queue is None or refusal:
+            return
+        queue.line.add(workload)
+        self.line_of[workload] = queue
+        self._open.setdefault(queue.root, {})[queue] = None
+        if was_judged:
+            self.park(workload)
+        else:
+            self.to_judge[queue.root] = None
+
+    def dequeue(self, workload: Workload) -> None:
+        if (queue := self.line_of.pop(workload, None)) is not None:
+            queue.line.remove(workload)
+            if queue.spec.is_strict:  # it may have blocked others
+                self.to_judge[queue.root] = None
+
+    def park(self, workload: Workload) -> bool:
+        """False under StrictFIFO, where it stays in the way."""
+        queue = self.line_of[workload]
+        if not queue.spec.is_strict:
+            queue.line.park(workload)
+            self._parked.setdefault(queue.root, {})[queue] = None
+        return not queue.spec.is_strict
+
+    def wake(self) -> None:
+        for root in self.to_wake:
+            for queue in self._parked.pop(root, ()):
+                queue.line.wake()
+                self._open.setdefault(root, {})[queue] = None
+                self.to_judge[root] = None
+        self.to_wake = {}
+
+    def heads(self, root: QuotaNode) -> dict[Queue, Workload]:
+        heads = {queue: head for queue in self._open.get(root, ()) if (head := queue.line.head()) is not None}
+        self._open[root] = dict.fromkeys(heads)
+        return heads
+
+    # --- quota --------------------------------------------------------------------------------------------------------
+
+    def charge(self, workload: Workload) -> None:
+        if (queue := self.all.get(workload.admitted_by)) is not None and workload not in queue.admitted:
+            queue.admitted[workload] = None
+            queue.charge(workload.usage)
+
+    def lower_usage(self, workload: Workload, usage: Usage) -> None:
+        """An empty ``usage`` is not the end of an admission; ``release`` is."""
+        if (queue := self.all.get(workload.admitted_by)) is not None and workload in queue.admitted:
+            queue.charge(workload.usage, -1)
+            queue.charge(usage)
+            self.to_judge[queue.root] = self.to_wake[queue.root] = None
+        workload.usage = usage
+
+    def release(self, workload: Workload) -> None:
+        self.lower_usage(workload, {})
+        if (queue := self.all.get(workload.admitted_by)) is not None:
+            queue.admitted.pop(workload, None)
+        workload.admitted_by = ""
+
+
+def _absent(kind: str, name: str, others: Iterable[str]) -> str:
+    known = listed(others)
+    where = "its namespace" if kind == "LocalQueue" else "the input"
+    return f"{where} has no {kind} {name}" + (f", only {known}" if known else "")

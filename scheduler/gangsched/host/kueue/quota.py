@@ -1,0 +1,168 @@
+"""Trees of Cohorts and ClusterQueues, and the quota that is free at each place in them (resource_node.go)."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager
+
+from gangsched.host.kueue.line import Line
+from gangsched.host.kueue.workload import Usage, Workload
+from gangsched.manifests.kueue.objects import ClusterQueue, Cohort, FlavorResource
+
+
+class QuotaNode:
+    """A Cohort, or as ``Queue`` a ClusterQueue. Every amount is for one flavor and resource."""
+
+    def __init__(self, spec: Cohort) -> None:
+        self.name, self.weight, self.quotas = spec.name, spec.weight, spec.quotas
+        self.parent: QuotaNode | None = None
+        self.root = self
+        self.children: list[QuotaNode] = []
+        self.height = 0
+        self.total: defaultdict[FlavorResource, int] = defaultdict(int)
+        """Its nominal quota, and what its children lend."""
+        self.kept: defaultdict[FlavorResource, int] = defaultdict(int)
+        """The part of the total that it does not lend."""
+        self.used: defaultdict[FlavorResource, int] = defaultdict(int)
+        """A Cohort counts only what its children use beyond their kept parts."""
+        self.ceiling: dict[FlavorResource, int] = {}
+        """The total and the borrowingLimit, where there is one."""
+        self.borrowers: dict[QuotaNode, None] = {}
+        """The children that use more than their total of something."""
+        self._capacity: dict[FlavorResource, int] = {}
+        self._lendable: Counter[str] | None = None
+
+    def path(self) -> Iterator[QuotaNode]:
+        """This node, and the Cohorts above it."""
+        node: QuotaNode | None = self
+        while node is not None:
+            yield node
+            node = node.parent
+
+    def queues(self) -> Iterator[Queue]:
+        for child in self.children:
+            yield from child.queues()
+
+    def unused_kept(self, key: FlavorResource) -> int:
+        return max(0, self.kept[key] - self.used[key])
+
+    def free(self, key: FlavorResource) -> int:
+        """What it can get now without an eviction. Negative after a quota was lowered."""
+        if self.parent is None:
+            return self.total[key] - self.used[key]
+        free = self.unused_kept(key) + self.parent.free(key)
+        return min(free, self.ceiling[key] - self.used[key]) if key in self.ceiling else free
+
+    def capacity(self, key: FlavorResource) -> int:
+        """What it could get in an empty tree."""
+        if key not in self._capacity:
+            most = self.total[key] if self.parent is None else self.kept[key] + self.parent.capacity(key)
+            self._capacity[key] = min(most, self.ceiling.get(key, most))
+        return self._capacity[key]
+
+    def lendable(self) -> Mapping[str, int]:
+        """The capacity of each resource, over all flavors of the tree."""
+        if self._lendable is None:
+            self._lendable = Counter()
+            for key in list(self.root.total):
+                self._lendable[key[1]] += self.capacity(key)
+        return self._lendable
+
+    def borrows(self, keys: Iterable[FlavorResource]) -> bool:
+        return any(self.used[key] > self.total[key] for key in keys)
+
+    def holds(self, usage: Usage) -> bool:
+        """Whether its own total has room for ``usage``, so that it need not borrow."""
+        return all(self.used[key] + amount <= self.total[key] for key, amount in usage.items())
+
+    def fits(self, usage: Usage) -> bool:
+        return all(amount <= self.free(key) for key, amount in usage.items())
+
+    def reach(self, key: FlavorResource, amount: int) -> tuple[int, bool]:
+        """The height of the lowest subtree whose own quota holds the amount, and whether that is below the root."""
+        for node in self.path():
+            if node.used[key] + amount <= node.total[key]:
+                return node.height, node.parent is not None
+            amount -= node.unused_kept(key)
+        return self.root.height, False
+
+    def charge(self, usage: Usage, sign: int = 1) -> None:
+        for key, amount in usage.items():
+            self._charge(key, sign * amount)
+
+    def _charge(self, key: FlavorResource, amount: int) -> None:
+        before = self.used[key]
+        after = self.used[key] = before + amount
+        if self.parent is None:
+            return
+        if after > self.total[key]:
+            self.parent.borrowers[self] = None
+        elif before > self.total[key] and not self.borrows(self.used):
+            del self.parent.borrowers[self]
+        kept = self.kept[key]
+        self.parent._charge(key, max(0, after - kept) - max(0, before - kept))
+
+    @contextmanager
+    def charged(self, usage: Usage, sign: int = 1) -> Iterator[None]:
+        self.charge(usage, sign)
+        try:
+            yield
+        finally:
+            self.charge(usage, -sign)
+
+    def add_up(self, root: QuotaNode) -> None:
+        """Work out the totals of this subtree, once it has all its children."""
+        self.root = root
+        self.total.update({key: quota.nominal for key, quota in self.quotas.items()})
+        for child in self.children:
+            child.add_up(root)
+            self.height = max(self.height, child.height + 1)
+            for key, total in child.total.items():
+                self.total[key] += total - child.kept[key]
+        for key, quota in self.quotas.items():
+            if quota.lending_limit is not None:
+                self.kept[key] = max(0, self.total[key] - quota.lending_limit)
+            if quota.borrowing_limit is not None:
+                self.ceiling[key] = self.total[key] + quota.borrowing_limit
+
+
+class Queue(QuotaNode):
+    """A ClusterQueue with its Workloads."""
+
+    def __init__(self, spec: ClusterQueue) -> None:
+        super().__init__(spec)
+        self.spec = spec
+        self.line = Line()
+        self.admitted: dict[Workload, None] = {}
+        self.group_of = {resource: group for group in spec.groups for resource in group.resources}
+
+    def queues(self) -> Iterator[Queue]:
+        yield self
+
+
+def build_trees(queues: Iterable[ClusterQueue], cohorts: Mapping[str, Cohort]) -> dict[str, Queue]:
+    """The queues by name, in name order, each in its tree. A Cohort that is named need not exist."""
+    built = {spec.name: Queue(spec) for spec in sorted(queues, key=lambda spec: spec.name)}
+    inner: dict[str, QuotaNode] = {}
+
+    def link(node: QuotaNode, parent: str) -> None:
+        if parent:
+            node.parent = cohort_node(parent)
+            node.parent.children.append(node)
+
+    def cohort_node(name: str) -> QuotaNode:
+        if name not in inner:
+            spec = cohorts.get(name) or Cohort(name)
+            inner[name] = QuotaNode(spec)
+            link(inner[name], spec.parent)
+        return inner[name]
+
+    for name in sorted(cohorts):
+        cohort_node(name)
+    for queue in built.values():
+        link(queue, queue.spec.parent)
+    for node in (*inner.values(), *built.values()):
+        if node.parent is None:
+            node.add_up(node)
+    return built

@@ -1,0 +1,102 @@
+"""Kueue's Workload: the pods that are admitted and evicted together."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Mapping
+
+from attrs import define, field
+
+from gangsched.manifests.kueue.objects import FlavorResource
+from gangsched_framework.pod_spec import PodSpec
+
+Usage = dict[FlavorResource, int]
+
+
+@define(eq=False)
+class PodSet:
+    """The pods of one role. They have equal requests, and get the same flavors."""
+
+    role: str
+    spec: PodSpec
+    requests: Mapping[str, int]
+    """Those of one pod."""
+    pods: dict[str, bool] = field(factory=dict)
+    """Whether each pod, by its key, is within the admitted count."""
+    declared: int = 0
+    """The count of a dumped Workload whose pods are not in the input."""
+    admitted: int = 0
+    """The count that holds quota."""
+    flavors: dict[str, str] = field(factory=dict)
+    """By resource, while it is admitted."""
+
+    @property
+    def count(self) -> int:
+        return len(self.pods) or self.declared
+
+
+@define(eq=False)
+class Workload:
+    """``key`` is ``Kind/namespace/name`` of the job, or of the pod if that is admitted alone. Times are nanoseconds."""
+
+    key: str
+    namespace: str
+    timestamp: int
+    """Its age in the line."""
+    serial: int
+    """The order of arrival, which breaks ties."""
+    owner: str = ""
+    """The key of the manifest that carries Kueue's labels."""
+    local_queue: str = ""
+    priority_class: str = ""
+    pod_priority: int = 0
+    priority: int = 0
+    min_count: int = 0
+    """The smallest size for a partial admission, or 0."""
+    runs_surplus: bool = False
+    """Whether the pods that a partial admission has left out run later, as others succeed."""
+    pod_sets: list[PodSet] = field(factory=list)
+
+    admitted_by: str = ""
+    """The ClusterQueue in which it holds quota, or ''."""
+    admission: int = 0
+    """The order of the admissions."""
+    size: int = 0
+    """How many pods it had when it was admitted."""
+    usage: Usage = field(factory=dict)
+    unready: dict[str, None] = field(factory=dict)
+    """The admitted pods that have no node."""
+    was_ready: bool = False
+    timer: int | None = None
+    """While it is admitted, the end of the wait for its pods. Otherwise the end of its backoff."""
+    timeouts: int = 0
+    is_active: bool = True
+
+    is_dumped: bool = False
+    """Whether its present state is the one that a cluster has given it."""
+
+    @property
+    def name(self) -> str:
+        """As users write it: ``kind/namespace/name``."""
+        return self.key.lower()
+
+    @property
+    def rank(self) -> tuple[int, int, int]:
+        """Lower comes first in a line."""
+        return -self.priority, self.timestamp, self.serial
+
+    @property
+    def count(self) -> int:
+        return sum(pod_set.count for pod_set in self.pod_sets)
+
+    def pod_keys(self) -> list[str]:
+        return [key for pod_set in self.pod_sets for key in pod_set.pods]
+
+    def shape(self) -> Hashable:
+        """Workloads of one shape in one ClusterQueue get the same verdict."""
+        return self.priority, self.min_count, *map(_shape_of, self.pod_sets)
+
+
+def _shape_of(pod_set: PodSet) -> Hashable:
+    spec = pod_set.spec
+    selector = tuple(spec.node_selector.items()) if spec.node_selector else ()
+    return pod_set.count, tuple(pod_set.requests.items()), selector, spec.node_affinity, spec.tolerations

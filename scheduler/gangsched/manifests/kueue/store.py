@@ -1,0 +1,147 @@
+"""Checks Kueue's manifests and keeps them in a decoder's tables, from where an engine's host takes them.
+
+They never become objects of the scheduler, which knows nothing of Kueue.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Iterator, Mapping
+from typing import Any
+
+from gangsched.documents.errors import invalid, printable
+from gangsched.documents.kueue_configuration import CONFIG_API, is_kueue_configuration, read_kueue_configuration
+from gangsched.documents.strict_yaml import parse
+from gangsched.manifests.context import KUEUE_IN_USE, Context
+from gangsched.manifests.facts import Tables, dig, key_of_manifest, text_at
+from gangsched.manifests.fields import Raw, need
+from gangsched.manifests.kueue import objects
+from gangsched.manifests.marks import KUEUE_OBJECTS
+from gangsched.manifests.metadata import Scope, read_metadata
+from gangsched_framework.errors import InputError, path_text
+
+CHANGES = "kueue changes"
+"""The table of the keys in ``KUEUE_OBJECTS`` that the host has not seen since they changed."""
+CONFIGURATION = "Configuration"
+"""The key of the one Configuration."""
+
+_APIS = ("kueue.x-k8s.io/v1beta2", "kueue.x-k8s.io/v1beta1", "kueue.x-k8s.io/v1alpha1")
+READERS: Mapping[str, Callable[[str, Raw], Any]] = {
+    "ResourceFlavor": objects.read_flavor,
+    "ClusterQueue": objects.read_cluster_queue,
+    "Cohort": objects.read_cohort,
+    "LocalQueue": objects.read_local_queue,
+}
+_NAMESPACED = ("LocalQueue", "Workload")
+_KINDS = (*READERS, "WorkloadPriorityClass", "Workload")
+
+
+def is_of_kueue(manifest: Raw) -> bool:
+    """Whether ``keep`` reads the manifest."""
+    if manifest.get("kind") == "ConfigMap":
+        return bool(_configuration_text(manifest))
+    return is_kueue_configuration(manifest) or (manifest.get("apiVersion") in _APIS and manifest.get("kind") in _KINDS)
+
+
+def keep(context: Context, manifest: Raw) -> None:
+    """Raises InputError for a user's invalid object. One that a cluster holds is left out, with a warning."""
+    try:
+        if _key(manifest) == CONFIGURATION:
+            _keep_configuration(context, manifest)
+        else:
+            _keep_object(context, manifest)
+    except InputError as error:
+        if not context.from_server:
+            raise
+        context.warn_once(f"invalid {_key(manifest)}", f"{path_text(error.path)}: {error.message}; it is left out")
+
+
+def forget(tables: Tables, manifest: Raw) -> None:
+    forget_key(tables, _key(manifest))
+
+
+def forget_key(tables: Tables, key: str) -> None:
+    if tables.get(KUEUE_OBJECTS, {}).pop(key, None) is not None:
+        tables.setdefault(CHANGES, {})[key] = ""
+
+
+def _key(manifest: Raw) -> str:
+    """``Kind/namespace/name``. An object of the whole cluster stands under ``default``."""
+    kind = manifest.get("kind")
+    if kind not in _KINDS:
+        return CONFIGURATION
+    return (
+        key_of_manifest(manifest) if kind in _NAMESPACED else f"{kind}/default/{text_at(manifest, 'metadata', 'name')}"
+    )
+
+
+def _store(context: Context, manifest: Raw, content: Raw) -> None:
+    text = json.dumps(content, default=str, skipkeys=True)
+    table = context.facts.setdefault(KUEUE_OBJECTS, {})
+    if table.get(_key(manifest)) != text:
+        table[_key(manifest)] = text
+        context.facts.setdefault(CHANGES, {})[_key(manifest)] = ""
+
+
+def _keep_object(context: Context, manifest: Raw) -> None:
+    kind = manifest["kind"]
+    context.may_be_newer = True
+    meta = read_metadata(context, Scope(kind, kind in _NAMESPACED), manifest, 0, None)
+    context.label = f"{kind}/{meta.name}"
+    if kind != "Workload":
+        context.check(f"Kueue{kind}", manifest)
+    if kind == "WorkloadPriorityClass":
+        need(manifest, "value", "a priority")
+    elif kind in READERS:
+        try:
+            _check_spec(context, kind, meta.name, manifest.get("spec") or {})
+        except InputError as error:
+            raise error.under("spec") from None
+    # A user who may list only one namespace gets LocalQueues without the ClusterQueues that they name.
+    if kind == "ClusterQueue" or (kind in READERS and not context.from_server):
+        context.facts.setdefault(KUEUE_IN_USE, {})
+    metadata = {name: value for name, value in manifest["metadata"].items() if name != "managedFields"}
+    _store(context, manifest, {**manifest, "metadata": metadata})
+
+
+def _check_spec(context: Context, kind: str, name: str, spec: Raw) -> None:
+    read = READERS[kind](name, spec)
+    if kind == "ClusterQueue":
+        objects.check_lending_limits(read)
+    elif kind == "Cohort":
+        _refuse_cycle(context, read)
+    for text in getattr(read, "not_modelled", ()):
+        context.warn_once(text, text)
+
+
+def _refuse_cycle(context: Context, cohort: objects.Cohort) -> None:
+    """The cohorts that are kept form no cycle, so a new one must pass through this cohort."""
+    path = [cohort.name]
+    parent = cohort.parent
+    while parent:
+        path.append(parent)
+        if parent == cohort.name:
+            raise invalid(
+                f"the Cohorts form a cycle: {' -> '.join(map(printable, path))}; remove one link", "parentName"
+            )
+        stored = json.loads(context.facts.get(KUEUE_OBJECTS, {}).get(f"Cohort/default/{parent}", "{}"))
+        parent = objects.read_cohort(parent, stored.get("spec") or {}).parent
+
+
+def _keep_configuration(context: Context, manifest: Raw) -> None:
+    context.label = f"{manifest.get('kind')}/{text_at(manifest, 'metadata', 'name')}".rstrip("/")
+    for document in _configurations(manifest):
+        for field in read_kueue_configuration(document).not_modelled:
+            context.warn_once(f"kueue {field}", f"{field}: is not modelled and decides nothing here")
+        _store(context, manifest, document)
+
+
+def _configurations(manifest: Raw) -> Iterator[Raw]:
+    documents = parse(text, "the ConfigMap's data") if (text := _configuration_text(manifest)) else [manifest]
+    return filter(is_kueue_configuration, documents)
+
+
+def _configuration_text(manifest: Raw) -> str:
+    data = dig(manifest, "data")
+    values = data.values() if isinstance(data, Mapping) else ()
+    return next((text for text in values if isinstance(text, str) and CONFIG_API in text), "")

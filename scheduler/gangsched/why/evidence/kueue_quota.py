@@ -1,0 +1,153 @@
+"""Reads from Kueue's quota tree why a Workload waits: a limit, the head of its line, or those that hold the quota."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from attrs import frozen
+
+from gangsched.host.kueue.flavors import mismatch
+from gangsched.why.wording import amount, listed, number
+
+if TYPE_CHECKING:
+    from gangsched.host.kueue.controller import Kueue
+    from gangsched.host.kueue.quota import Queue
+    from gangsched.host.kueue.workload import PodSet, Workload
+    from gangsched.manifests.kueue.objects import FlavorResource
+
+
+@frozen
+class Wait:
+    """``text`` is a clause. ``is_final``: it holds whichever other jobs end. ``ahead`` must be admitted first."""
+
+    text: str
+    is_final: bool = False
+    ahead: tuple[Workload, ...] = ()
+    holders: tuple[Workload, ...] = ()
+
+
+def wait_of(kueue: Kueue, workload: Workload) -> Wait | None:
+    """None if it is admitted, or if the quota tree shows no reason."""
+    if workload.admitted_by:
+        return None
+    queue = kueue.queues.route(workload)[0]
+    if (refusal := kueue.refusal(workload)) or queue is None:
+        return Wait(refusal, is_final=workload.timer is None)
+    if text := _beyond_limits(kueue, workload, queue):
+        return Wait(text, is_final=True)
+    line = list(queue.line)
+    if queue.spec.is_strict and workload in line[1:]:
+        text = f"ClusterQueue {queue.name} is StrictFIFO, so it waits behind {line[0].name} even if its quota is free"
+        return Wait(text, ahead=tuple(line[: line.index(workload)]), holders=_holders(kueue, line[0], queue))
+    if not kueue.assigner.judge(workload, queue, {}).succeeds:
+        return _for_quota(kueue, workload, queue)
+    if kueue.is_blocked:
+        return Wait("waitForPodsReady.blockAdmission holds it until the pods of the admitted jobs are ready")
+    strict = (each for each in queue.root.queues() if each.spec.is_strict and each is not queue)
+    if heads := tuple(head for each in strict if (head := each.line.head()) is not None):
+        return Wait(
+            f"the free quota is kept for {listed(head.name for head in heads)} of a StrictFIFO queue", ahead=heads
+        )
+    return None
+
+
+def _flavors_for(kueue: Kueue, pod_set: PodSet, queue: Queue, resource: str) -> list[str]:
+    names = queue.group_of[resource].flavors if resource in queue.group_of else ()
+    flavors = kueue.catalog.flavors
+    return [name for name in names if name in flavors and not mismatch(flavors[name], pod_set.spec)]
+
+
+def _beyond_limits(kueue: Kueue, workload: Workload, queue: Queue) -> str:
+    """Why it would not be admitted even in an empty tree, or ''."""
+    total: dict[str, int] = {}
+    uncovered: dict[str, None] = {}
+    for pod_set in workload.pod_sets:
+        count = min(pod_set.count, workload.min_count or pod_set.count)
+        for resource, each in kueue.assigner.requests_of(pod_set, queue).items():
+            if resource not in queue.group_of:
+                uncovered[resource] = None
+                continue
+            names = queue.group_of[resource].flavors
+            usable = _flavors_for(kueue, pod_set, queue, resource)
+            if not usable:
+                why = mismatch(kueue.catalog.flavors[names[0]], pod_set.spec)
+                return f"no flavor of ClusterQueue {queue.name} suits its pods; for flavor {names[0]}, {why}"
+            total[resource] = total.get(resource, 0) + each * count
+            largest = max(((name, resource) for name in usable), key=queue.capacity)
+            if total[resource] > sum(queue.capacity((name, resource)) for name in names):
+                whole = f"the whole quota of ClusterQueue {queue.name}{_borrowing_limit(queue, largest)}"
+                return f"it needs {amount(resource, total[resource])}, more than {whole}"
+            if each * count > queue.capacity(largest):
+                needs = amount(resource, each * count)
+                return f"it needs {needs} of one flavor, and ClusterQueue {queue.name} has none so large that suits it"
+    return (
+        f"ClusterQueue {queue.name} has no quota for {listed(uncovered)}, which the job requests" if uncovered else ""
+    )
+
+
+def _borrowing_limit(queue: Queue, key: FlavorResource) -> str:
+    if queue.parent is None:
+        return ""
+    text = f" and all that it may borrow ({number(key[1], queue.capacity(key))} in all)"
+    if capped := next((node for node in queue.path() if node.ceiling.get(key) == node.capacity(key)), None):
+        return f"{text}; the borrowingLimit of {capped.name} decides that"
+    others = (node for each in queue.root.queues() for node in each.path() if node not in queue.path())
+    keepers = listed(dict.fromkeys(node.name for node in others if node.kept[key]))
+    return f"{text}; the lendingLimit of {keepers} keeps the rest" if keepers else text
+
+
+def _short(kueue: Kueue, workload: Workload, queue: Queue) -> dict[FlavorResource, int]:
+    """What it needs, for the pairs of which less is free."""
+    needs: dict[FlavorResource, int] = {}
+    for pod_set in workload.pod_sets:
+        for resource, each in kueue.assigner.requests_of(pod_set, queue).items():
+            for flavor in _flavors_for(kueue, pod_set, queue, resource):
+                needs[flavor, resource] = needs.get((flavor, resource), 0) + each * pod_set.count
+    return {key: value for key, value in needs.items() if value > queue.free(key)}
+
+
+def _holders(kueue: Kueue, workload: Workload, queue: Queue) -> tuple[Workload, ...]:
+    """Who uses what it lacks: in its own queue, then borrowers, then lenders that use their own; the largest first."""
+    short = _short(kueue, workload, queue)
+    users = [(each, user) for each in queue.root.queues() for user in each.admitted if short.keys() & user.usage.keys()]
+
+    def order(pair: tuple[Queue, Workload]) -> tuple[bool, bool, int]:
+        its_queue, user = pair
+        return its_queue is not queue, not its_queue.borrows(short), -sum(user.usage.get(key, 0) for key in short)
+
+    return tuple(user for _, user in sorted(users, key=order))
+
+
+def _for_quota(kueue: Kueue, workload: Workload, queue: Queue) -> Wait:
+    short, holders = _short(kueue, workload, queue), _holders(kueue, workload, queue)
+    text = f"ClusterQueue {queue.name} has too little free quota"
+    if not short:
+        return Wait(text)
+    key = max(short, key=lambda key: short[key] <= queue.capacity(key))
+    free = number(key[1], max(0, queue.free(key)))
+    text = f"it needs {amount(key[1], short[key])}, and ClusterQueue {queue.name} has {free} free"
+    queues = kueue.queues.all
+    borrowers = [each for each in holders if each.admitted_by != queue.name and queues[each.admitted_by].borrows([key])]
+    if borrowers and queue.holds({key: short[key]}):
+        text += f"; its own quota is borrowed by {listed(each.name for each in borrowers)}"
+        text += f", and reclaimWithinCohort is {queue.spec.reclaim}"
+    elif holders:
+        text += f"; its quota is held by {listed(each.name for each in holders)}"
+    return Wait(text, holders=holders)
+
+
+def quota_line(workload: Workload, queue: Queue) -> str:
+    """The quota and usage of the ClusterQueue, for the resources that the job requests."""
+    needs: dict[str, int] = {}
+    for pod_set in workload.pod_sets:
+        for resource, each in pod_set.requests.items():
+            needs[resource] = needs.get(resource, 0) + each * pod_set.count
+    texts = [
+        f"{resource} in flavor {flavor} has a quota of {number(resource, quota.nominal)}"
+        f" with {number(resource, queue.used[flavor, resource])} in use"
+        + (f" (the job needs {number(resource, needs[resource])})" if needs else "")
+        for (flavor, resource), quota in queue.quotas.items()
+        if resource in needs or not needs
+    ]
+    line = f"Kueue's ClusterQueue {queue.name}: {listed(texts, 4) or 'no quota covers its requests'}."
+    return line if queue.parent is None else f"{line} It may borrow in cohort {queue.parent.name}."

@@ -1,0 +1,58 @@
+"""Short ways to write Kueue's objects and the Jobs that use them."""
+
+GPU = "nvidia.com/gpu"
+API = "kueue.x-k8s.io/v1beta2"
+
+
+def kueue(kind, name, **spec):
+    return {"apiVersion": API, "kind": kind, "metadata": {"name": name}, "spec": spec}
+
+
+def configuration(**fields):
+    return {"apiVersion": f"config.{API}", "kind": "Configuration", **fields}
+
+
+def node(name="n", gpus=64, pool="a"):
+    status = {"allocatable": {"cpu": "256", "memory": "1Ti", "pods": "500", GPU: str(gpus)}}
+    return {"apiVersion": "v1", "kind": "Node", "metadata": {"name": name, "labels": {"pool": pool}}, "status": status}
+
+
+def flavor(name="a"):
+    return kueue("ResourceFlavor", name, nodeLabels={"pool": name})
+
+
+def groups(quotas, **limits):
+    flavors = [{"name": name, "resources": [{"name": GPU, "nominalQuota": n, **limits}]} for name, n in quotas.items()]
+    return [{"coveredResources": [GPU], "flavors": flavors}]
+
+
+def queue(name, quotas, limits=None, **spec):
+    """A ClusterQueue and its LocalQueue. ``quotas`` is the GPUs of flavor a, or those of each flavor."""
+    by_flavor = quotas if isinstance(quotas, dict) else {"a": quotas}
+    spec = {"namespaceSelector": {}, "resourceGroups": groups(by_flavor, **limits or {}), **spec}
+    return [kueue("ClusterQueue", name, **spec), kueue("LocalQueue", name, clusterQueue=name)]
+
+
+def priority_class(value):
+    return {"apiVersion": API, "kind": "WorkloadPriorityClass", "metadata": {"name": f"p{value}"}, "value": value}
+
+
+def template(gpus=1, seconds=None):
+    container = {"name": "main", "image": "train", "resources": {"limits": {GPU: gpus}}}
+    annotations = {} if seconds is None else {"gangsched.dev/duration": f"{seconds}s"}
+    return {"metadata": {"annotations": annotations}, "spec": {"restartPolicy": "Never", "containers": [container]}}
+
+
+def queued(api, kind, name, to, **spec):
+    metadata = {"name": name, "labels": {"kueue.x-k8s.io/queue-name": to}, "annotations": {}}
+    return {"apiVersion": api, "kind": kind, "metadata": metadata, "spec": spec}
+
+
+def job(name, to, pods=1, gpus=1, *, priority=None, minimum=None, seconds=None, **spec):
+    spec = {"parallelism": pods, "completions": pods, "template": template(gpus, seconds), **spec}
+    manifest = queued("batch/v1", "Job", name, to, **spec)
+    if priority is not None:
+        manifest["metadata"]["labels"]["kueue.x-k8s.io/priority-class"] = f"p{priority}"
+    if minimum is not None:
+        manifest["metadata"]["annotations"]["kueue.x-k8s.io/job-min-parallelism"] = str(minimum)
+    return manifest

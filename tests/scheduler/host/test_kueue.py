@@ -1,0 +1,162 @@
+"""Kueue's admission, through an Engine and a replay."""
+
+import json
+import runpy
+from collections import Counter
+from pathlib import Path
+
+import pytest
+
+from gangsched import Engine, GangschedError, replay_trace
+from gangsched.manifests import read_files
+from tests.kueue_manifests import configuration, flavor, job, kueue, node, priority_class, queue, queued, template
+
+SECOND = 10**9
+RECLAIMS = {"cohortName": "c", "preemption": {"reclaimWithinCohort": "Any"}}
+EXAMPLE = Path(__file__).parents[3] / "examples" / "kueue"
+
+
+def after(engine, *objects):
+    """The bound pods of each job, once the objects are applied."""
+    engine.apply(*objects)
+    engine.run_ready()
+    return Counter(pod.workload[1] for view in engine.cluster.nodes.values() for pod in view.pods)
+
+
+def cluster(*objects, gpus=64, **options):
+    engine = Engine(**options)
+    engine.apply(node(gpus=gpus), flavor(), *objects)
+    return engine
+
+
+@pytest.mark.parametrize(("strategy", "bound"), [("BestEffortFIFO", {"a": 3, "c": 1}), ("StrictFIFO", {"a": 3})])
+def test_only_a_strict_head_blocks_the_line(strategy, bound):
+    engine = cluster(queue("x", 4, queueingStrategy=strategy))
+    assert after(engine, job("a", "x", 3), job("b", "x", 2), job("c", "x")) == bound
+
+
+def test_a_lender_reclaims_and_the_victim_uses_up_no_retry():
+    engine = cluster(queue("x", 2, **RECLAIMS), queue("y", 2, **RECLAIMS))
+    assert after(engine, job("big", "x", 4, backoffLimit=0)) == {"big": 4}
+    assert after(engine, job("own", "y", 2)) == {"own": 2}
+    assert set(engine.evicted.values()) == {"job/default/own"}
+    engine.finish("own")
+    assert after(engine) == {"big": 4}
+
+
+def test_an_evicted_job_may_get_another_flavor():
+    queues = queue("x", {"a": 0, "b": 2}, **RECLAIMS), queue("y", 2, **RECLAIMS)
+    engine = cluster(node("m", pool="b"), flavor("b"), *queues)
+    after(engine, job("j", "x", 2))
+    assert set(engine.bindings.values()) == {"n"}
+    after(engine, job("own", "y", 2))
+    assert {node for key, node in engine.bindings.items() if "/j-" in key} == {"m"}
+
+
+def test_each_pod_set_gets_its_own_flavor():
+    roles = {"Master": {"template": template(2)}, "Worker": {"replicas": 2, "template": template(2)}}
+    engine = cluster(node("m", pool="b"), flavor("b"), queue("x", {"a": 4, "b": 4}))
+    after(engine, queued("kubeflow.org/v1", "PyTorchJob", "t", "x", pytorchReplicaSpecs=roles))
+    assert engine.bindings == {"default/t-master-0": "n", "default/t-worker-0": "m", "default/t-worker-1": "m"}
+
+
+def test_a_deployment_is_admitted_pod_by_pod_and_a_leader_worker_set_by_group():
+    pod = {"metadata": {"labels": {"app": "d"}}, "spec": {"containers": template()["spec"]["containers"]}}
+    web = queued("apps/v1", "Deployment", "d", "x", replicas=5, selector={"matchLabels": {"app": "d"}}, template=pod)
+    spec = {"replicas": 2, "leaderWorkerTemplate": {"size": 2, "workerTemplate": pod}}
+    serving = queued("leaderworkerset.x-k8s.io/v1", "LeaderWorkerSet", "l", "y", **spec)
+    assert after(cluster(queue("x", 3), queue("y", 3)), web, serving) == {"d": 3, "l": 2}
+
+
+def test_a_job_keeps_its_quota_between_completions():
+    engine = cluster(queue("x", 1), priority_class(9), finish_by_duration=True)
+    after(engine, job("long", "x", completions=2, seconds=10))
+    after(engine, job("urgent", "x", priority=9))
+    engine.run_until(15 * SECOND)
+    assert after(engine) == {"long": 1}
+    engine.run_until(20 * SECOND)
+    assert after(engine) == {"urgent": 1}
+
+
+def test_a_job_that_grows_is_admitted_anew():
+    engine = cluster(queue("x", 3))
+    assert after(engine, job("j", "x", 2, completions=None)) == {"j": 2}
+    assert after(engine, job("j", "x", 4, completions=None)) == {}
+
+
+def test_a_job_that_is_not_ready_in_time_backs_off():
+    ready = {"timeout": "20s", "requeuingStrategy": {"backoffBaseSeconds": 600}}
+    engine = cluster(queue("x", 6), gpus=4, config=configuration(waitForPodsReady=ready))
+    assert after(engine, job("wide", "x", 2, 3), job("small", "x", 1, 2)) == {"wide": 1}
+    engine.run_until(20 * SECOND)
+    assert after(engine) == {"small": 1}
+    assert engine.next_due() == 620 * SECOND
+
+
+def test_endless_timeouts_end_a_run_as_a_loop():
+    engine = cluster(queue("x", 8), job("wide", "x", 1, 8), gpus=4, finish_by_duration=True)
+    engine.run()
+    assert "job/default/wide" in engine.eviction_loop.jobs
+
+
+def test_a_config_map_may_hold_the_configuration(tmp_path):
+    text = json.dumps(configuration(waitForPodsReady={"timeout": "7s"}))
+    config_map = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "k"}, "data": {"config.yaml": text}}
+    (tmp_path / "k.json").write_text(json.dumps(config_map))
+    for engine in cluster(config_map, queue("x", 1)), cluster(queue("x", 1), config=tmp_path / "k.json"):
+        engine.apply(job("j", "x"))
+        assert engine.lifecycle.next_due() == 7 * SECOND
+
+
+@pytest.mark.parametrize(
+    ("objects", "words"),
+    [
+        ([kueue("Cohort", "a", parentName="b"), kueue("Cohort", "b", parentName="a")], "cycle: b -> a -> b"),
+        (queue("x", "lots"), "nominalQuota"),
+        (queue("x", 2, {"lendingLimit": 3}, cohortName="c"), "at most the nominalQuota"),
+        (queue("x", 2, {"borrowingLimt": 3}, cohortName="c"), "borrowingLimit"),
+        ([configuration(waitForPodsReady={"timeout": "soon"})], "a duration"),
+    ],
+)
+def test_an_invalid_object_is_an_error_unless_a_cluster_holds_it(objects, words):
+    with pytest.raises(GangschedError, match=words):
+        Engine().apply(objects)
+    engine = Engine()
+    engine.apply([{**each, "metadata": {**each.get("metadata", {}), "resourceVersion": "1"}} for each in objects])
+    assert engine.warnings
+
+
+def test_without_kueues_objects_a_job_is_read_as_admitted():
+    engine = Engine()
+    assert after(engine, node(), job("j", "x", suspend=True)) == {"j": 1}
+    assert "read as admitted" in engine.warnings[0]
+
+
+def test_a_host_of_ones_own_gets_none_of_kueues_objects():
+    assert [type(each).__name__ for each in read_files([str(EXAMPLE / "cluster.yaml")]).objects] == ["Node"]
+
+
+def test_why_forecasts_the_admission():
+    answer = cluster(queue("x", 2), job("a", "x", 2, seconds=60), job("b", "x", 2)).why("b")
+    assert (answer.cause, answer.forecast.starts_in_seconds) == ("queue", 60)
+    assert answer.remedies[0].text == "wait for job/default/a to end"
+
+
+@pytest.mark.parametrize(
+    ("queues", "starts"),
+    [
+        (None, [0, 110, 10]),
+        ([flavor(), *queue("x", 4), *queue("y", 4)], [0, 1000, 10]),
+    ],
+)
+def test_the_policy_admits_the_jobs_of_a_table(queues, starts):
+    rows = [("x", 0, 1000), ("x", 1, 1000), ("y", 10, 100)]
+    table = [{"queue": to, "submit": at, "duration": long, "gpus": 4} for to, at, long in rows]
+    replay = replay_trace(table, [node(gpus=8)], policy="kueue", queues=queues, quiet=True)
+    last_starts = {row["job"]: row["bound"] for row in replay.pods}
+    assert [last_starts[name] for name in sorted(last_starts)] == starts
+
+
+def test_the_example(capsys):
+    runpy.run_path(str(EXAMPLE / "borrow_and_reclaim.py"))
+    assert capsys.readouterr().out.count("sweep-2 is waiting") == 1
