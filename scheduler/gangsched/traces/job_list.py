@@ -33,6 +33,7 @@ from gangsched_framework.objects import Pod, PodGroup
 _BEGINNINGS = ("{", "#", "---", "apiVersion:", "items:", "kind:", "metadata:")
 _ITEMS = re.compile(r'^items:|"items"\s*:\s*\[', re.MULTILINE)
 _API_VERSION = re.compile(r'^[- ]*apiVersion:|"apiVersion"\s*:', re.MULTILINE)
+_KIND_LIST = re.compile(r'^kind: List$|"kind"\s*:\s*"List"', re.MULTILINE)
 _SHORTEST_RUN = SECOND // 2
 """Times in a list are whole seconds, so a pod may seem to end as it starts."""
 _CANNOT_SHOW = (
@@ -47,7 +48,7 @@ def is_job_list(text: TraceText) -> bool:
     if '"gangsched_trace"' in text.beginning or not text.beginning.startswith(_BEGINNINGS):
         return False
     head = text.head(10)
-    return bool(_ITEMS.search(head) and _API_VERSION.search(head))
+    return bool(_KIND_LIST.search(head) or (_ITEMS.search(head) and _API_VERSION.search(head)))
 
 
 class _Step(NamedTuple):
@@ -71,7 +72,8 @@ class JobList:
             self._arrivals = self._arrival_times()
             work = [self._arrivals[_uid(pod)] for pod in self._pods if not _is_service(pod)]
             if not work:
-                raise found("a list without any pod of a job", "the output of kubectl get jobs,pods -A -o json")
+                expected = "the output of kubectl get jobs,pods -A -o json; give a list of nodes to --nodes"
+                raise found("a Kubernetes List without any pod of a job", expected)
         except InputError as problem:
             raise self._complaints.at(0, problem) from None
         self._zero = min(work)

@@ -72,6 +72,12 @@ def test_finished_jobs_arrive_when_they_were_created_and_run_as_long_as_they_did
     assert services.startswith("pods of services and DaemonSets are left out")
 
 
+def test_the_keys_may_come_in_another_order(tmp_path):
+    items = [dict(reversed(item.items())) for item in ITEMS]
+    (tmp_path / "list").write_text(json.dumps({"kind": "List", "items": items, "apiVersion": "v1"}, indent=2))
+    assert len(replay_trace(tmp_path / "list", "2x8gpu").jobs) == 3
+
+
 def test_volcano_takes_the_minimum_from_the_job(tmp_path):
     gang = job("a", 0, {"scheduling.volcano.sh/group-min-member": "2"}, parallelism=2)
     (row,) = replayed(tmp_path, [gang, pod("a-1", 0, 3, 9), pod("a-2", 0, 4, 9)], policy="volcano").jobs
