@@ -93,7 +93,7 @@ def warnings(result: ReplayResult, records: Records) -> Iterator[str]:
 def recorded(options: ReplayOptions) -> dict[str, Any]:
     """Those of these options that are set, as run.json holds them."""
     given = options.keywords()
-    values = {name: given[name] for name in ("gangs", "topology") if name in given}
+    values: dict[str, Any] = {name: given[name] for name in ("gangs", "topology") if name in given}
     times = (name for name in ("mtbf", "repair", "checkpoint") if name in given)
     values |= {name: seconds(nanoseconds(given[name], name)) for name in times}
     if factors := slowdowns(options.slowdown):
