@@ -514,7 +514,7 @@ class Engine:
     def explain(self, pod: str | Pod) -> Explanation:
         """Every node's verdict and scores for a pod now, and why it waits; changes nothing.
 
-        ``pod``: object, ``namespace/name``, or a name in ``default``. Raises GangschedError when it is not known, and
+        ``pod``: object, ``[pod/][namespace/]name``. Raises GangschedError when it is not known, and
         while a cycle of the core is open. It calls your plugins, so ask a fork if they count calls or draw numbers.
         """
         if not isinstance(pod, str | Pod):

@@ -58,6 +58,7 @@ def explain(what: str, no_run: bool, output: str, **given: Any) -> None:
         warn(given_cluster.caveats.of_volumes(list(given_cluster.pods.values())))
         without_unread_volumes(engine)
     reports = [] if no_run else engine.run()
+    warn(engine.surprises)
     if subject.kind != POD:
         tree = view_tree(engine, reports, subject)
         print_text(tree.text()) if output == "table" else print_document(tree.document(), output)

@@ -7,6 +7,7 @@ from typing import Any
 import click
 
 from gangsched.cli.cluster_options import ClusterOptions, cluster_options
+from gangsched.cli.inputs import warn
 from gangsched.cli.options import (
     Words,
 )
@@ -47,6 +48,7 @@ def top(what: str, no_run: bool, output: str, **given: Any) -> None:
     options.load(engine)
     if not no_run:
         engine.run()
+        warn(engine.surprises)
     if output == "metrics":
         print_text(metrics_text(engine.shares).removesuffix("\n"))
         return

@@ -42,11 +42,13 @@ def find(core: Scheduler, workloads: Workloads, held: Mapping[str, Pod], text: s
 
 
 def named_pod(core: Scheduler, held: Mapping[str, Pod], name: str) -> Pod:
-    """The created or held pod ``[NAMESPACE/]NAME``. Raises GangschedError if there is none."""
-    key = name if "/" in name else f"default/{name}"
-    if (pod := core.pod(key) or held.get(key)) is None:
-        raise GangschedError(f"pod {key} is not known{did_you_mean(key, sorted(core.world.pods))}")
-    return pod
+    """The created or held pod ``[pod/][NAMESPACE/]NAME``. Raises GangschedError if there is none."""
+    keys = [f"{each.namespace or 'default'}/{each.name}" for each in readings(name) if allows_kind(each, "pod")]
+    for key in reversed(keys):  # a namespace that is called "pod" comes before the kind
+        if (pod := core.pod(key) or held.get(key)) is not None:
+            return pod
+    key = keys[0] if keys else name
+    raise GangschedError(f"pod {key} is not known{did_you_mean(key, sorted(core.world.pods))}")
 
 
 def suggestion(core: Scheduler, workloads: Workloads, text: str) -> str:

@@ -156,9 +156,13 @@ class Decoder:
             try:
                 objects = self._object(kind, manifest, now, current)
             except InputError as error:
+                context.label = label_of(manifest)
+                if kind.shape == "DaemonSet" and not context.from_server:
+                    # 0.2.0 skipped every DaemonSet, so an input that it read must not be refused for one.
+                    context.warn_once(f"invalid {context.label}", f"the object is skipped: {error}")
+                    return []
                 if not context.from_server:
                     raise
-                context.label = label_of(manifest)
                 return read_odd(context, kind, manifest, error, partial(self._object, kind, now=now, current=current))
             # A dump's pods are read before its Workloads, so their gangs come with the Workload.
             if GROUP_WORKLOADS in context.facts and not context.from_server:

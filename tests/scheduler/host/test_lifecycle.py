@@ -309,6 +309,21 @@ def test_a_dumped_daemon_set_adds_pods_only_to_new_nodes():
     assert places(engine) == {"logs-x": "a", "logs-new": "new"}
 
 
+def test_a_daemon_set_with_an_unknown_priority_class_is_skipped_with_a_warning():
+    agent = app("DaemonSet", "agent", template(0, cpu=2))
+    agent["spec"]["template"]["spec"]["priorityClassName"] = "missing"
+    engine = ran(node("a"), agent, pod("all", 0, cpu=31))
+    assert places(engine) == {"all": "a"}
+    [warning] = engine.warnings
+    assert all(text in warning for text in ("DaemonSet/agent", "is skipped", "missing"))
+
+
+@pytest.mark.parametrize("name", ["p", "default/p", "pod/p", "po/default/p"])
+def test_explain_takes_the_names_that_why_takes(name):
+    engine = ran(node("a"), pod("p", 0, cpu=99))
+    assert engine.explain(name).pod == engine.explain(engine.core.pod("default/p")).pod
+
+
 def test_a_replay_runs_daemon_sets_and_only_warns_of_an_invalid_one(tmp_path, capsys):
     invalid = obj("apps/v1", "DaemonSet", "bad", spec={"template": 3})
     events = [add(0, node("a")), add(0, LOGS), add(0, invalid), add(1, pod("all", 0, cpu=31))]
