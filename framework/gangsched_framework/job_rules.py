@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Mapping
 
-from gangsched_framework.objects import DEFAULT_QUEUE, KUBE_GROUP_API, POD_GROUP, QUEUE_NAME, Group, Pod, PriorityClass
+from gangsched_framework.objects import DEFAULT_QUEUE, POD_GROUP, QUEUE_NAME, Group, Pod, PriorityClass
 from gangsched_framework.state.readiness import VOLCANO_GROUP_API
 from gangsched_framework.task_minimums import missing_by_task
 
@@ -29,7 +29,7 @@ def queue_of(head: Group | Pod, session_pod: Pod | None = None) -> str:
 
 def follows_its_pods(group: Group) -> bool:
     """Whether the group's priority depends on its pods. Only Kubernetes' own groups must agree with their pods."""
-    return group.api_group != KUBE_GROUP_API
+    return not group.requires_equal_priority
 
 
 def priority_with_pods(group: Group, highest_of_pods: int) -> int:

@@ -259,7 +259,7 @@ class _Group:
     generation: int = 1
     conditions: tuple[Condition, ...] = ()
     api_group: str = KUBE_GROUP_API
-    """The manifest's API group. Only ``scheduling.k8s.io`` requires a group and its pods to have the same priority."""
+    """The manifest's API group, without its version."""
     min_resources: Mapping[str, int] | None = None
     """Volcano's ``minResources`` in nano-units, or None if it is not set."""
     min_task_member: Mapping[str, int] = {}
@@ -271,6 +271,8 @@ class _Group:
     network_topology: NetworkTopology | None = None
     sub_groups: tuple[SubGroupPolicy, ...] = ()
     """Volcano's ``subGroupPolicy``."""
+    before_1_37: bool = False
+    """Whether it is a group of Kubernetes 1.35 or 1.36."""
     key: EntityKey = field(
         init=False,
         repr=False,
@@ -287,6 +289,11 @@ class _Group:
     def gang(self) -> bool:
         """Whether the policy is ``gang`` (else ``basic``)."""
         return self.minimum is not None
+
+    @property
+    def requires_equal_priority(self) -> bool:
+        """Whether its pods must have its priority. Only Kubernetes' own groups require that, since 1.37."""
+        return self.api_group == KUBE_GROUP_API and not self.before_1_37
 
     @property
     def parent_key(self) -> EntityKey | None:
@@ -325,6 +332,7 @@ class _Group:
         copy.phase = self.phase
         copy.network_topology = self.network_topology
         copy.sub_groups = self.sub_groups
+        copy.before_1_37 = self.before_1_37
         copy.workload = self.workload
         copy.key = self.key
         copy.required = self.required

@@ -8,7 +8,6 @@ from collections.abc import Sequence
 from gangsched_framework.handle import Handle, PluginRunner
 from gangsched_framework.infos import PoppedPodGroupInfo
 from gangsched_framework.interface import PodGroupPostFilterResult, RootAttempt, SchedulingFunction
-from gangsched_framework.objects import KUBE_GROUP_API
 from gangsched_framework.status import Code, Status, error, unresolvable, unschedulable
 from gangsched_plugins.default_preemption.disruption import compile_budgets
 from gangsched_plugins.default_preemption.guard import NOT_CACHED, VictimRules
@@ -110,7 +109,7 @@ class GroupPreemption:
         group = self._root.tree.group
         by_group = group.preemption_policy == "Never"
         by_pods = any(info.pod.preemption_policy == "Never" for info in self._root.members())
-        if group.api_group != KUBE_GROUP_API:  # only a native group must agree with its pods
+        if not group.requires_equal_priority:  # only a native group must agree with its pods
             return by_group or by_pods
         return by_group if self._policy_gate else by_pods
 

@@ -21,7 +21,6 @@ from gangsched.manifests.pods import UNREADABLE_GROUP
 from gangsched_framework.errors import GangschedError, GangschedWarning, PluginError
 from gangsched_framework.job_rules import follows_its_pods, priority_with_pods
 from gangsched_framework.objects import (
-    KUBE_GROUP_API,
     ClusterObject,
     CompositePodGroup,
     Condition,
@@ -34,7 +33,7 @@ from gangsched_framework.objects import (
 )
 
 _COMPACT_AFTER = 1000
-_FIXED = attrgetter("priority", "gang", "preemption_policy", "api_group")
+_FIXED = attrgetter("priority", "gang", "preemption_policy", "api_group", "before_1_37")
 FOREIGN_GANG_KEYS = (
     "gang.scheduling.koordinator.sh/name",
     "pod-group.scheduling.sigs.k8s.io/name",
@@ -124,7 +123,7 @@ class Cache:
     def _reprioritize(self, named: PriorityClass) -> None:
         """Each resource has its own watch, so a group may be seen before the class that it names."""
         for group in list(self.gangs.groups.values()):
-            if group.api_group != KUBE_GROUP_API and group.priority_class_name == named.name:
+            if follows_its_pods(group) and group.priority_class_name == named.name:
                 self.objects[key_of(group.key)] = new = evolve(group, priority=named.value)
                 self._replaced(group, new)
                 self._deliver(new)
@@ -255,7 +254,7 @@ class Cache:
             if follows_its_pods(obj) and (highest := self._priorities.get(obj.key)) is not None:
                 obj = evolve(obj, priority=priority_with_pods(obj, highest))
             named = self.objects.get(Key("PriorityClass", obj.priority_class_name))
-            if obj.api_group != KUBE_GROUP_API and named is not None:  # no admission plugin copies it to these groups
+            if follows_its_pods(obj) and named is not None:  # no admission plugin copies it to these groups
                 obj = evolve(obj, preemption_policy=named.preemption_policy)
             known = self.engine.core.known(obj)
             if isinstance(known, PodGroup) and _FIXED(known) != _FIXED(obj):
@@ -287,7 +286,7 @@ class Cache:
                     self.engine.core.delete(known)
         if pod.group_key and pod.priority > self._priorities.get(pod.group_key, pod.priority - 1):
             self._priorities[pod.group_key] = pod.priority
-            if (group := self.objects.get(key_of(pod.group_key))) and group.api_group != KUBE_GROUP_API:
+            if (group := self.objects.get(key_of(pod.group_key))) and follows_its_pods(group):
                 self._deliver(group)
         try:
             self.engine.core.update(pod)

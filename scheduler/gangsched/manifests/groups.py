@@ -46,7 +46,7 @@ def spec_from_v1alpha2(spec: Raw) -> Raw:
 
 def with_meaning_of(version: GroupVersion, group: PodGroup, spec: Raw) -> PodGroup:
     """A group that was read by the rules of 1.37, with the priority rule and the condition of its own release."""
-    if version.api_group == group.api_group:
+    if not version.before_1_37:
         return group
     # The default class does not apply: unless an alpha gate is on, such a group has no priority, and its pods decide.
     has_priority = spec.get("priority") is not None or bool(spec.get("priorityClassName"))
@@ -54,7 +54,7 @@ def with_meaning_of(version: GroupVersion, group: PodGroup, spec: Raw) -> PodGro
         evolve(each, type=ENGINE_CONDITION) if each.type == version.condition else each for each in group.conditions
     )
     priority = group.priority if has_priority else None
-    return evolve(group, api_group=version.api_group, priority=priority, conditions=conditions)
+    return evolve(group, before_1_37=True, priority=priority, conditions=conditions)
 
 
 def read_coscheduling_pod_group(context: Context, manifest: Raw, meta: Metadata) -> PodGroup:

@@ -12,9 +12,6 @@ from gangsched_framework.objects import KUBE_GROUP_API
 ENGINE_CONDITION = "PodGroupInitiallyScheduled"
 """The engine's name for the condition that says whether a PodGroup has been scheduled."""
 
-EARLY_KUBE_GROUP_API = f"{KUBE_GROUP_API}/v1alpha2"
-"""The ``api_group`` of the groups of 1.35 and 1.36. Under ``KUBE_GROUP_API`` pods must have their group's priority."""
-
 
 @frozen
 class GroupVersion:
@@ -24,8 +21,8 @@ class GroupVersion:
     release: str
     kinds: tuple[str, ...]
     """Without PodGroup, a Workload holds the gangs itself, and pods join one by ``spec.workloadRef``."""
-    api_group: str = KUBE_GROUP_API
-    """What its groups carry. This selects the priority rule."""
+    before_1_37: bool = False
+    """Since 1.37, pods must have their group's priority."""
     condition: str = ENGINE_CONDITION
     group_shape: str = "PodGroup"
 
@@ -36,9 +33,14 @@ class GroupVersion:
 
 _ALL_KINDS = ("Workload", "PodGroup", "CompositePodGroup")
 
-V1ALPHA1 = GroupVersion("v1alpha1", "1.35", ("Workload",), EARLY_KUBE_GROUP_API, condition="")
+V1ALPHA1 = GroupVersion("v1alpha1", "1.35", ("Workload",), before_1_37=True, condition="")
 V1ALPHA2 = GroupVersion(
-    "v1alpha2", "1.36", ("Workload", "PodGroup"), EARLY_KUBE_GROUP_API, "PodGroupScheduled", "PodGroupV1alpha2"
+    "v1alpha2",
+    "1.36",
+    ("Workload", "PodGroup"),
+    before_1_37=True,
+    condition="PodGroupScheduled",
+    group_shape="PodGroupV1alpha2",
 )
 V1BETA1 = GroupVersion("v1beta1", "1.37", _ALL_KINDS)
 

@@ -114,6 +114,23 @@ def test_only_since_1_37_must_pods_have_the_priority_of_their_group(version, bou
     assert len(run([URGENT, group, *pods]).bindings) == bound
 
 
+def test_a_group_of_1_36_keeps_its_api_group_and_its_rule_also_in_a_checkpoint(tmp_path):
+    group = manifest(f"{API}/v1alpha2", "PodGroup", "g", spec={"schedulingPolicy": gang(2)})
+    assert Decoder().decode(group)[0].api_group == API
+    run([URGENT, group, pod("a", group="g")]).save(tmp_path / "saved.json")
+    engine = Engine.load(tmp_path / "saved.json")
+    engine.apply(pod("b", group="g", priorityClassName="urgent"))
+    engine.run_ready()
+    assert len(engine.bindings) == 2
+
+
+def test_the_minimum_of_a_group_of_1_36_is_lowered_by_its_own_field():
+    group = manifest(f"{API}/v1alpha2", "PodGroup", "g", spec={"schedulingPolicy": gang(3)})
+    answer = run([group, *(pod(name, cpu=4, group="g") for name in "abc")]).why("podgroup/g")
+    patches = [patch for remedy in answer.remedies for _, patch in remedy.change.patch]
+    assert patches == [{"spec": {"schedulingPolicy": gang(2)}}]
+
+
 def test_the_condition_of_1_36_is_read_under_the_engines_name():
     status = {"conditions": [{"type": "PodGroupScheduled", "status": "True"}]}
     group = manifest(f"{API}/v1alpha2", "PodGroup", "g", spec={"schedulingPolicy": gang(2)}, status=status)

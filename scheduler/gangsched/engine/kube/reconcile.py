@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from gangsched_framework.infos import PodGroupInfo
-from gangsched_framework.objects import KUBE_GROUP_API, Group, Pod
+from gangsched_framework.objects import Group, Pod
 from gangsched_framework.state.hierarchy import Forest
 
 
@@ -69,7 +69,7 @@ def validate(
                 "all pods in a single pod group should have the same .spec.schedulerName set, got: "
                 f'"{pod.scheduler_name}" and "{first}"'
             )
-        if root.api_group != KUBE_GROUP_API:
+        if not root.requires_equal_priority:
             continue  # Volcano and coscheduling let each pod have its own priority class
         if pod.priority != priority:
             raise TreeError(
