@@ -113,7 +113,9 @@ def test_every_output_equals_the_engines(seed, tmp_path, monkeypatch):
     if draw.random() < 0.3:  # as in the formats that record a window of time, some jobs never end
         read = JobReader.read
         monkeypatch.setattr(
-            JobReader, "read", lambda own: [job if job.row % 7 else evolve(job, duration=None) for job in read(own)]
+            JobReader,
+            "read",
+            lambda *given: [job if job.row % 7 else evolve(job, duration=None) for job in read(*given)],
         )
     monkeypatch.setattr(os, "fsync", lambda _: None)
     monkeypatch.setattr(share_log, "MOST_SAMPLES", draw.choice([8, 2000]))
