@@ -2,7 +2,7 @@
 
     python benchmarks/replay_gangs.py [--rounds 3] [--chart docs/waiting.svg]
 
-The goals: ``--gangs none`` costs at most 4 times the replay with gangs, and the README's three runs at most twice
+The goals: ``--gangs none`` costs at most 4 times the replay with gangs, and the README's four runs at most twice
 what kube, volcano, drf and easy cost.
 """
 
@@ -18,7 +18,7 @@ from gangsched.experiments import charts
 from gangsched.experiments.run import Run
 
 TRACE = Path(__file__).resolve().parents[1] / "examples" / "philly-10-days.csv.gz"
-OF_README = ("kube", "kube+gangs=none", "volcano")
+OF_README = ("kube", "kube+gangs=none", "volcano", "kueue")
 PRESETS = ("kube", "volcano", "drf", "easy")
 
 
