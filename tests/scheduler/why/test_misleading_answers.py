@@ -315,4 +315,5 @@ def test_a_misspelt_local_queue_is_named():
     local = obj(KUEUE, "LocalQueue", "team", spec={"clusterQueue": "all"})
     labelled = plain()
     labelled["metadata"]["labels"] = {"kueue.x-k8s.io/queue-name": "taem"}
-    assert loaded(node("n"), local, labelled).why("j").details[0] == "Its namespace has no LocalQueue taem, only team."
+    summary = loaded(node("n"), local, labelled).why("j").summary
+    assert summary == "Kueue has not admitted its job: its namespace has no LocalQueue taem, only team."
