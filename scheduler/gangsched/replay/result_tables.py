@@ -8,7 +8,7 @@ from typing import Any
 from gangsched.replay.records import Records
 from gangsched.replay.share_log import ShareLog
 from gangsched.replay.summary import ReplaySummary
-from gangsched.replay.trees import whole_job_rows
+from gangsched.replay.trees import root_column, whole_job_rows
 from gangsched.traces.times import seconds
 
 Row = dict[str, Any]
@@ -19,10 +19,8 @@ GROUP_COLUMNS = (
     *("name", "row", "gpus", "duration", "cpus", "recorded_wait"),
 )
 """The columns of pods.csv and groups.csv. Scripts read them by number, so new ones go at the end."""
-ROOT = "root"
-"""The last column of those two: the CompositePodGroup at the top of the job's tree, or else the job itself."""
 SHARE_COLUMNS = ("time", "queue", "resource", "allocated", "deserved", "share")
-_OWN_COLUMNS = frozenset({*GROUP_COLUMNS, *POD_COLUMNS, *SHARE_COLUMNS, ROOT, "priority", "wait", "completion"})
+_OWN_COLUMNS = frozenset({*GROUP_COLUMNS, *POD_COLUMNS, *SHARE_COLUMNS, "priority", "wait", "completion"})
 
 
 def extra_columns(records: Records) -> list[str]:
@@ -38,12 +36,13 @@ def extra_columns(records: Records) -> list[str]:
 
 def pod_rows(records: Records) -> Iterator[Row]:
     """One row per run of a pod. ``queue`` is the one that the pod names itself."""
+    root = root_column(records.extra_columns)
     roots = {job.key: job.root for job in records.jobs if job.root}
     for run in records.pods.runs():
         row = run._asdict()
         for name in ("created", "bound", "finished", "deleted"):
             row[name] = _seconds(row[name])
-        row[ROOT] = roots.get(run.job or "", run.job)
+        row[root] = roots.get(run.job or "", run.job)
         yield row
 
 
@@ -57,6 +56,7 @@ def group_rows(records: Records) -> Iterator[Row]:
 def job_rows(records: Records) -> Iterator[Row]:
     """One row per PodGroup, then one per pod without a group, however often it restarted."""
     extra = extra_columns(records)
+    root = root_column(records.extra_columns)
     for job in records.jobs:
         yield {
             "job": job.key,
@@ -77,7 +77,7 @@ def job_rows(records: Records) -> Iterator[Row]:
             "cpus": job.milli_cpu / 1000 if job.milli_cpu % 1000 else job.milli_cpu // 1000,
             "recorded_wait": _seconds(job.recorded_wait),
             **{name: cell or None for name, cell in zip(extra, job.extra, strict=True)},
-            ROOT: job.root or job.key,
+            root: job.root or job.key,
         }
 
 

@@ -41,6 +41,7 @@ from gangsched.replay.share_log import ShareLog
 from gangsched.replay.share_series import ShareSeries
 from gangsched.replay.summary import ReplaySummary, summarise, summarise_records
 from gangsched.replay.text import replay_text
+from gangsched.replay.trees import root_column
 from gangsched.traces.cluster import cluster_nodes, cluster_queues
 from gangsched.traces.complaints import WARNING, Complaints
 from gangsched.traces.events import EventSource, TraceHeader
@@ -316,10 +317,11 @@ def _publish(folder: RunFolder, replay: Replay, engine: Engine, source: EventSou
         "seed": variation.seed,
         "options": {**options, "load": variation.load, "operator_gangs": source.decoder.context.operator_gangs},
     }
+    root = root_column(replay.figures.records.extra_columns)
     csvs: dict[str, CsvTable] = {
-        "pods.csv": ((*tables.POD_COLUMNS, tables.ROOT), tables.pod_rows(replay.figures.records)),
+        "pods.csv": ((*tables.POD_COLUMNS, root), tables.pod_rows(replay.figures.records)),
         "groups.csv": (
-            (*tables.GROUP_COLUMNS, *tables.extra_columns(replay.figures.records), tables.ROOT),
+            (*tables.GROUP_COLUMNS, *tables.extra_columns(replay.figures.records), root),
             tables.group_rows(replay.figures.records),
         ),
     }

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+import re
+from collections.abc import Collection, Iterable, Sequence
 from typing import Any, TypeVar
 
 from attrs import evolve
@@ -11,6 +12,23 @@ from gangsched.replay.records import JobRecord
 from gangsched_framework.objects import COMPOSITE_POD_GROUP
 
 _Time = TypeVar("_Time", int, float)
+_ROOT_COLUMN = re.compile("(job_)*root")
+
+
+def root_column(extra_columns: Collection[str]) -> str:
+    """The name of the tables' last column: the CompositePodGroup at the top of the job's tree, or else the job.
+
+    A trace's own column keeps its name, because programs read it by that name.
+    """
+    name = "root"
+    while name in extra_columns:
+        name = f"job_{name}"
+    return name
+
+
+def _root_of(row: dict[str, Any]) -> str:
+    """The replay's column follows those of the trace, which may have a like name."""
+    return next((row[name] for name in reversed(row) if _ROOT_COLUMN.fullmatch(name)), None) or ""
 
 
 def whole_jobs(jobs: Iterable[JobRecord]) -> list[JobRecord]:
@@ -30,8 +48,9 @@ def whole_job_rows(rows: Iterable[dict[str, Any]]) -> list[dict[str, Any]]:
     whole: list[dict[str, Any]] = []
     trees: dict[str, list[dict[str, Any]]] = {}
     for row in rows:
-        is_leaf = (row.get("root") or "").startswith(f"{COMPOSITE_POD_GROUP}/")
-        (trees.setdefault(row["root"], []) if is_leaf else whole).append(row)
+        root = _root_of(row)
+        is_leaf = root.startswith(f"{COMPOSITE_POD_GROUP}/")
+        (trees.setdefault(root, []) if is_leaf else whole).append(row)
     for leaves in trees.values():
         times = _times_of_tree([(row["created"], row["placed"], row["finished"], row["duration"]) for row in leaves])
         sizes = {unit: sum(row[unit] or 0 for row in leaves) for unit in ("pods", "gpus", "cpus")}

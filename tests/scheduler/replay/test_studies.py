@@ -138,6 +138,16 @@ def test_roles_are_one_job_that_runs_for_its_longest_row(policy, gangs):
     assert compare(runs={"run": run}).table[0]["jobs"] == 2
 
 
+def test_a_column_root_of_the_trace_keeps_its_name(tmp_path):
+    rows = [job("a", 0, 9, 1, role=role, root="/data") for role in ("ps", "worker")]
+    rows.append(job("b", 0, 9, 1, role="ps", root="compositepodgroup/default/job-000001"))
+    run = play(rows, "3x8gpu", out=tmp_path / "run")
+    assert [row["root"] for row in run.jobs] == [row["root"] for row in rows]
+    assert len({row["job_root"] for row in run.jobs}) == len({row["job_root"] for row in run.pods}) == 2
+    assert (tmp_path / "run/groups.csv").read_text().splitlines()[0].endswith(",role,root,job_root")
+    assert [row["jobs"] for row in compare(runs={"run": run, "folder": tmp_path / "run"}).table] == [2, 2]
+
+
 def test_rows_that_differ_in_queue_stay_separate_jobs():
     run = play([job("a", 0, 9, 1, role="ps", queue="x"), job("a", 0, 9, 1, role="worker", queue="y")], "1x8gpu")
     assert run.summary["waiting_seconds"]["count"] == 2
