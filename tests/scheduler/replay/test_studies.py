@@ -193,6 +193,13 @@ def test_a_topology_that_is_no_label_is_ignored_with_a_warning():
     assert any("no node's label" in text for text in run.summary["warnings"])
 
 
+def test_the_notes_do_not_call_role_and_topology_unread():
+    notes = []
+    replay_trace([job("a", 0, 9, 2, Role="ps", topology="rack", owner="x")], "2x8gpu,rack=2", on_note=notes.append)
+    assert any("not read: owner (" in note for note in notes)
+    assert not any("not modelled" in note for note in notes)
+
+
 def test_shapes_share_no_rack():
     labels = [node.labels["rack"] for node in named_nodes(["3x8gpu,rack=2", "2x4gpu,rack=2"], None)]
     assert [labels.count(rack) for rack in dict.fromkeys(labels)] == [2, 1, 2]

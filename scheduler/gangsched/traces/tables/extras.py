@@ -14,9 +14,11 @@ from gangsched.traces.tables.jobs import Job
 NOT_MODELLED = "not_modelled"
 """The cell in which a format's ``adapt`` lists, with commas, what a job asks for and a replay ignores."""
 
+_READ_AS_TEXT = ("role", "topology")
+"""The replay obeys these columns, and plugins get them too."""
 _CONSTRAINTS = (
     "dependency dependencies depends_on deps after parents preceding_job constraint constraints features "
-    "node_selector affinity topology reservation exclusive licenses suspended requested_memory "
+    "node_selector affinity reservation exclusive licenses suspended requested_memory "
     "rdma_request disk_request max_instance_per_node req_mem mem_req mem_per_cpu mem_per_gpu cpus_per_gpu"
 )
 """Any value in such a column could have delayed its job."""
@@ -50,7 +52,7 @@ class Extras:
 
     def notes(self, jobs: Sequence[Job], read: Collection[str], switched_off: Collection[str]) -> Iterator[str]:
         """Name the columns, except those that were ``read`` too, and warn of those that a real scheduler obeys."""
-        if unread := [name for name in self.names if name not in read]:
+        if unread := [name for name in self.names if name not in read and normal(name) not in _READ_AS_TEXT]:
             yield f"not read: {', '.join(unread)} (kept for plugins and the result tables)"
         relevant = [
             name
