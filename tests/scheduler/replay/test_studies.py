@@ -154,6 +154,12 @@ def test_rows_that_differ_in_queue_stay_separate_jobs():
     assert any("differ in queue or priority" in text for text in run.summary["warnings"])
 
 
+@pytest.mark.parametrize("cell", ["", "N/A", "NULL", "nan"])
+def test_a_row_without_a_role_joins_no_job(cell):
+    run = play([job("a", 0, 5, 1, role=cell), job("a", 0, 9, 1, role="worker")], "2x8gpu")
+    assert [row["finished"] for row in run.jobs] == [5, 9]
+
+
 def test_a_flat_gang_can_start_without_one_of_its_roles():
     rows = [job("a", 0, 100, 3, role="actor", minimum=1), job("a", 0, 100, 1, role="learner", minimum=1)]
     assert play(rows, "3x8gpu", gangs="flat").summary["deadlock"][0]["gpus_held"] == 24
@@ -198,6 +204,13 @@ def test_the_notes_do_not_call_role_and_topology_unread():
     replay_trace([job("a", 0, 9, 2, Role="ps", topology="rack", owner="x")], "2x8gpu,rack=2", on_note=notes.append)
     assert any("not read: owner (" in note for note in notes)
     assert not any("not modelled" in note for note in notes)
+
+
+def test_the_topology_none_exempts_a_job():
+    jobs = [job("free", 0, 9, 2, topology="none"), job("bound", 0, 9, 2, topology="")]
+    run = play(jobs, "4x8gpu,rack=1", topology="rack")
+    assert [row["finished"] for row in run.jobs] == [9, None]
+    assert not any("ignored" in text for text in run.summary.get("warnings", ()))
 
 
 def test_shapes_share_no_rack():

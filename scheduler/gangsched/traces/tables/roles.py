@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from attrs import asdict, define
 
 from gangsched.documents.errors import printable
+from gangsched.traces.tables.cells import is_missing
 from gangsched.traces.tables.columns import normal
 from gangsched.traces.tables.jobs import Job
 
@@ -39,7 +40,7 @@ def join_roles(rows: list[Job], extra_columns: Sequence[str], tell: Callable[[st
         return rows
     alike: dict[tuple[str, int], list[Job]] = {}
     for row in rows:
-        if row.name and row.extra[at]:
+        if row.name and not is_missing(row.extra[at]):
             alike.setdefault((row.name, row.submit), []).append(row)
     by_row = {row.row: row for row in rows}
     kept_apart: dict[str, list[str]] = {}

@@ -11,6 +11,9 @@ from gangsched.traces.tables.jobs import Job
 from gangsched.traces.tables.roles import position_of, roles_of
 from gangsched_framework.objects import HyperNode, Node
 
+_ANYWHERE = "none"
+"""The cell of a job that may span domains, whatever the default is."""
+
 
 class Topology:
     """``default`` is the label for the jobs whose row names none. ``labels`` are those in use that some node has."""
@@ -35,7 +38,12 @@ class Topology:
 
     def _asked_by(self, job: Job) -> str:
         cells = () if self._at is None else (row.extra[self._at] for row in roles_of(job).values())
-        return next((cell for cell in cells if not is_missing(cell)), self._default)
+        for cell in cells:
+            if cell.lower() == _ANYWHERE:
+                return ""
+            if not is_missing(cell):
+                return cell
+        return self._default
 
     def label_of(self, job: Job) -> str:
         """The label in which the job's nodes must agree; '' if there is none."""
