@@ -6,7 +6,7 @@ import os
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from attrs import evolve
+from attrs import evolve, fields_dict
 
 from gangsched.config.plugin_loading import plugin_registry
 from gangsched.config.policies import POLICIES, RETRIES
@@ -57,7 +57,8 @@ def parse_policy(given: object) -> Options:
     for part in [text] if os.path.isfile(text) else text.split("+"):
         name, equals, value = part.partition("=")
         if equals and name in VARIED and not os.path.isfile(part):
-            options[name.replace("-", "_")] = value or None
+            option = name.replace("-", "_")
+            options[option] = value or fields_dict(ReplayOptions)[option].default
         elif part in POLICIES or part in RETRIES:
             kind = "policy" if part in POLICIES else "retry"
             if options.setdefault(kind, part) != part:

@@ -140,7 +140,7 @@ class ReplayOptions:
         choices = {"evicted": Fate, "operator_gangs": OperatorGangs, "resample": Resample, "gangs": Gangs}
         for name, words in choices.items():
             if getattr(self, name) not in (*get_args(words), fields_dict(ReplayOptions)[name].default):
-                raise not_one_of(getattr(self, name), get_args(words), name)
+                raise not_one_of(str(getattr(self, name)), get_args(words), name)
         for name, (kinds, allowed) in _TYPES.items():
             if (given := getattr(self, name)) and not isinstance(given, kinds):
                 raise invalid(f"must be {allowed}, not a value of type {type(given).__name__}", name)

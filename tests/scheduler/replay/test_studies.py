@@ -239,6 +239,7 @@ def test_every_policy_meets_the_same_outages():
     ("options", "message"),
     [
         ({"gangs": "some"}, "tree"),
+        ({"gangs": None}, "tree"),
         ({"slowdown": "rack=0.5"}, "LABEL=FACTOR"),
         ({"slowdown": "rack=nan"}, "LABEL=FACTOR"),
         ({"mtbf": 0}, "above 0"),
@@ -251,6 +252,12 @@ def test_every_policy_meets_the_same_outages():
 def test_a_bad_value_gets_one_error(options, message):
     with pytest.raises(InputError, match=message):
         play([job("a", 0, 9, 1)], "1x8gpu", **options)
+
+
+def test_an_empty_value_in_a_policy_restores_the_default():
+    jobs = [job("a", 0, 100, 3), job("b", 1, 100, 3)]
+    table = compare(jobs, "4x8gpu", policies=["fifo", "fifo+gangs=+restart-cost="], gangs="none", quiet=True).table
+    assert [row["gpu_held"] > 0 for row in table] == [True, False]
 
 
 def test_compare_and_sweep_vary_the_options(tmp_path):
