@@ -108,11 +108,11 @@ def test_compare_and_sweep_keep_the_warnings(saved):
     assert sweep(trace, "1x8gpu", policies="fifo", seeds=2, processes=1).warnings == compared
 
 
-def test_an_swf_job_without_a_summary_line_is_counted(saved):
+def test_an_swf_job_without_a_summary_line_runs_for_the_sum_of_its_parts(saved):
     lines = [(1, 1), (1, 2), (1, 3), (2, 2), (2, 3)]
     rows = "".join(f"{number} 0 5 10 8 -1 -1 8 20 -1 {status} 1 1 1 1 1 -1 -1\n" for number, status in lines)
     log = saved(f"; MaxProcs: 8\n; Preemption: Yes\n{rows}")
-    assert warnings(log, None) == "jobs that are left out, because the log has only their parts: 1"
+    assert [job["duration"] for job in replay_trace(log, quiet=True).jobs] == [10, 20]
 
 
 @pytest.mark.parametrize(
