@@ -55,4 +55,4 @@ def _fits_one_node_only(pod: Pod) -> bool:
     terms = pod.spec.node_affinity.required if pod.spec.node_affinity else None
     if not terms or len(terms) > 1:
         return False
-    return any(map(names_one_node, (*terms[0].match_fields, *terms[0].match_expressions)))
+    return any(names_one_node(line) for term in terms for line in (*term.match_fields, *term.match_expressions))

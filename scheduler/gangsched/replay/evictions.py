@@ -63,7 +63,7 @@ class Evictions:
         lifecycle.victims.returning = "none" if self.fate == "lost" else "all"
         lifecycle.clock.resumes = self.fate == "resume"
         lifecycle.clock.restart_cost = self.restart_cost
-        self.meter = GpuMeter(lifecycle.clock, self.ledger)
+        self.meter = GpuMeter(self.engine, self.ledger)
         self.engine.host.evict = self._evict
 
     def _evict(self, evict: Evict) -> None:

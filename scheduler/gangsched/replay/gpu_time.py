@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from attrs import define, field, frozen
 
+from gangsched.api import Engine
 from gangsched.host.clock import Clock, Work
 from gangsched.replay.ledger import Integrals, Ledger, PodRecord, milli_gpus_in
 from gangsched.traces.times import seconds
@@ -80,12 +81,17 @@ class _Account:
 class GpuMeter:
     """Counts running work as useful, and moves it to lost when the clock throws the progress away."""
 
-    def __init__(self, clock: Clock, ledger: Ledger) -> None:
-        self._clock, self._ledger = clock, ledger
+    def __init__(self, engine: Engine, ledger: Ledger) -> None:
+        self._engine, self._ledger = engine, ledger
         self._accounts: dict[Work, _Account] = {}
         self._untimed_victims: dict[PodRecord, Loss] = {}
         self._useful = self._held = self._lost = 0
-        clock.on_settled.append(self._settled)
+        self._clock.on_settled.append(self._settled)
+
+    @property
+    def _clock(self) -> Clock:
+        """Not stored, because a replay's result is pickled, and only a whole engine can be."""
+        return self._engine.lifecycle.clock
 
     def blame(self, pod: str, loss: Loss) -> None:
         """If the pod's work is interrupted when the pod leaves, ``loss`` bears the cost."""

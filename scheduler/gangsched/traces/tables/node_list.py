@@ -165,7 +165,7 @@ def _add(nodes: dict[str, ListedNode], described: ListedNode, most: int, may_rep
     for name in _names(described, most):
         node = evolve(described, name=name, count=None)
         earlier = nodes.get(name)
-        if may_repeat and names_its_nodes and earlier == node:
+        if may_repeat and names_its_nodes and earlier is not None and earlier == node:
             node.partitions = earlier.partitions | node.partitions
             node.labels = node.labels | earlier.labels
         elif earlier is not None or not DNS_SUBDOMAIN.accepts(name):
