@@ -30,7 +30,9 @@ rules:
   - {apiGroups: [batch], resources: [jobs], verbs: [list]}
   - {apiGroups: [batch.volcano.sh], resources: [jobs], verbs: [list]}
   - {apiGroups: [topology.volcano.sh], resources: [hypernodes], verbs: [list]}
-  - {apiGroups: [kueue.x-k8s.io], resources: [workloads, localqueues, clusterqueues, resourceflavors], verbs: [list]}
+  - apiGroups: [kueue.x-k8s.io]
+    resources: [workloads, localqueues, clusterqueues, cohorts, resourceflavors, workloadpriorityclasses]
+    verbs: [list]
   - {apiGroups: [jobset.x-k8s.io], resources: [jobsets], verbs: [list]}
   - {apiGroups: [leaderworkerset.x-k8s.io], resources: [leaderworkersets], verbs: [list]}
   - apiGroups: [kubeflow.org]

@@ -89,6 +89,8 @@ SNAPSHOT = (
     Resource("ResourceQuota", "resourcequotas"),
     Resource("LimitRange", "limitranges"),
     Resource("ResourceFlavor", "resourceflavors", *_KUEUE),
+    Resource("Cohort", "cohorts", *_KUEUE),
+    Resource("WorkloadPriorityClass", "workloadpriorityclasses", *_KUEUE),
     Resource("ClusterQueue", "clusterqueues", *_KUEUE),
     Resource("LocalQueue", "localqueues", *_KUEUE),
     Resource("Workload", "workloads", *_KUEUE),
