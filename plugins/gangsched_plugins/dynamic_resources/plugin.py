@@ -12,7 +12,6 @@ from gangsched_framework.claims.devices import (
     MAX_CLAIM_CONSUMERS,
     MAX_CLAIM_DEVICES,
     DeviceClass,
-    DeviceTaintRule,
     ResourceClaim,
 )
 from gangsched_framework.claims.of_pod import named_resource_claims, resource_claims
@@ -197,7 +196,6 @@ class DynamicResources(ClaimWriter):
         yield on(Resource.DEVICE_CLASS, CHANGE)
         yield on(Resource.RESOURCE_CLAIM, Action.ALL, _claim_helps)
         yield on(Resource.RESOURCE_SLICE, CHANGE)
-        yield on(Resource.RESOURCE_SLICE, Action.DELETE, _was_taint_rule)
 
     def _has_its_claims(self, pod: Pod, old: Pod, new: Pod) -> bool:
         return self.pre_enqueue(new) is None
@@ -206,10 +204,6 @@ class DynamicResources(ClaimWriter):
 def _signature(claim: ResourceClaim) -> Hashable:
     held = claim.allocation
     return claim.spec.requests, claim.spec.constraints, held and (held.devices, held.node_selector)
-
-
-def _was_taint_rule(pod: Pod, old: object, new: None) -> bool:
-    return isinstance(old, DeviceTaintRule)
 
 
 def _claim_helps(pod: Pod, old: ResourceClaim | None, new: ResourceClaim | None) -> bool:

@@ -16,7 +16,7 @@ _RESOURCES: dict[type, Resource] = {
     volumes.VolumeAttachment: Resource.VOLUME_ATTACHMENT,
     devices.DeviceClass: Resource.DEVICE_CLASS,
     devices.ResourceSlice: Resource.RESOURCE_SLICE,
-    devices.DeviceTaintRule: Resource.RESOURCE_SLICE,  # upstream's plugins see a rule as a change of slices
+    devices.DeviceTaintRule: Resource.RESOURCE_SLICE,
     devices.ResourceClaim: Resource.RESOURCE_CLAIM,
 }
 
@@ -26,4 +26,6 @@ def event_of(old: Stored | None, new: Stored | None) -> ClusterEvent | None:
     resource = _RESOURCES.get(type(new or old))
     if resource is None or old == new:
         return None
+    if isinstance(new or old, devices.DeviceTaintRule):  # upstream's plugins see a rule as an update of slices
+        return ClusterEvent(resource, Action.UPDATE_OTHER)
     return ClusterEvent(resource, Action.ADD if old is None else Action.DELETE if new is None else Action.UPDATE_OTHER)
