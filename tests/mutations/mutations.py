@@ -955,7 +955,10 @@ MUTATIONS: tuple[Mutation, ...] = (
         "self._reservation.time <= min(",
     ),
     _product(
-        "replay/ledger", "a job starts with its first pod", "gang.running >= gang.group.required", "gang.running >= 1"
+        "replay/ledger",
+        "a job starts with its first pod",
+        "gang.placed is None and self.has_minimum(gang)",
+        "gang.placed is None",
     ),
     _product("replay/ledger", "a job ends with its first pod", "gang.succeeded + gang.unneeded < gang.pods or ", ""),
 )

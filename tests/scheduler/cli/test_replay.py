@@ -285,6 +285,7 @@ def test_the_run_folder_holds_everything(tmp_path: Path) -> None:
         "job": "default/g",
         "gpus": "0",
         "why": "",
+        "root": "default/g",
     }
     with (out / "groups.csv").open(encoding="utf-8", newline="") as stream:
         (row,) = csv.DictReader(stream)
