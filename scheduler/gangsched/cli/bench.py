@@ -101,23 +101,27 @@ def bench(
         return
     work = ORACLE_WORK * (_MORE_ORACLE if oracle else 1)
     measured = [figures for case in cases if (figures := _measured(case, rounds, limit, work))]
+    if not measured:
+        context.exit(2)
+    _print_figures(measured, limit, output)
+    differing = [figures.case for figures in measured if not figures.oracle_agrees]
+    for name in differing:
+        click.echo(f"{name}: columns and the per-node form place pods differently", err=True)
+    context.exit(2 if len(measured) < len(cases) else 1 if differing else 0)
+
+
+def _print_figures(measured: list[Figures], limit: float, output: str) -> None:
     for stopped in (figures for figures in measured if not figures.complete):
         _tell(
             f"warning: {stopped.case} reached the limit of {limit:g} s, so its figures cover only its first pods and "
             "may be too good; raise --limit before you compare them"
         )
-    if not measured:
-        context.exit(2)
     if output == "json":
         print_document([figures.document() for figures in measured], "json")
     elif output == "dataitems":
         print_document(data_items(measured), "json")
     else:
         click.echo(_table(measured))
-    differing = [figures.case for figures in measured if not figures.oracle_agrees]
-    for name in differing:
-        click.echo(f"{name}: columns and the per-node form place pods differently", err=True)
-    context.exit(2 if len(measured) < len(cases) else 1 if differing else 0)
 
 
 def _measured(case: AnyCase | FileCase, rounds: int, limit: float, oracle_work: int) -> Figures | None:
