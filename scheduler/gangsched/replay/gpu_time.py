@@ -51,6 +51,10 @@ class Loss:
     """What one eviction, or all failures, cost: the progress that was thrown away, and the restart cost."""
 
     amount: int = 0
+    decided: int = 0
+    """When it was last blamed for a pod."""
+    in_grace: int = 0
+    """The GPU time that the work used between that decision and its stop. ``amount`` leaves it out."""
 
 
 class _Stretch(NamedTuple):
@@ -96,6 +100,7 @@ class GpuMeter:
     def blame(self, pod: str, loss: Loss) -> None:
         """If the pod's work is interrupted when the pod leaves, ``loss`` bears the cost."""
         self._clock.settle()
+        loss.decided = self._ledger.now
         work = self._clock.work_of(pod)
         if work is None:
             self._untimed_victims[self._ledger.pods[pod]] = loss
@@ -113,7 +118,8 @@ class GpuMeter:
                 until = min(time for time in (record.timed, record.finished, record.gone, end) if time is not None)
                 ran = record.milli_gpus * (until - record.bound)
                 if record in self._untimed_victims and record.gone is not None and not self._clock.resumes:
-                    self._untimed_victims[record].amount += ran
+                    loss = self._untimed_victims[record]
+                    loss.amount += record.milli_gpus * (min(until, loss.decided) - record.bound)
                     self._lost += ran
                 else:
                     self._useful += ran
@@ -128,7 +134,8 @@ class GpuMeter:
         if useful := self._count(account, now):
             account.stretches.append(_Stretch(account.done, work.done + progress_lost, useful))
         if account.progresses and not work.rate[0]:
-            account.cause, account.threat = account.threat or Loss(), None
+            account.cause, account.threat = account.threat or Loss(decided=now), None
+            account.cause.in_grace = (now - account.cause.decided) * account.milli_gpus
         if progress_lost:
             self._discard(account, kept=work.done)
         account.milli_gpus = 0
@@ -157,11 +164,14 @@ class GpuMeter:
         return useful
 
     def _discard(self, account: _Account, kept: int) -> None:
-        for start, end, useful in account.stretches:
-            if end > kept:
-                wasted = useful if start >= kept else useful * (end - kept) // (end - start)
-                self._useful -= wasted
-                self._lose(account, wasted)
+        wasted = sum(
+            useful if start >= kept else useful * (end - kept) // (end - start)
+            for start, end, useful in account.stretches
+            if end > kept
+        )
+        self._useful -= wasted
+        self._lost += wasted
+        account.cause.amount += max(0, wasted - account.cause.in_grace)
         account.stretches.clear()
 
     def _lose(self, account: _Account, amount: int) -> None:

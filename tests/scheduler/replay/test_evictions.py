@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+from gangsched import replay_trace
 from gangsched.api import Engine
 from gangsched.replay.decision_log import OutcomeLog
 from gangsched.replay.player import Player, ReplayResult
@@ -336,3 +337,10 @@ def test_idle_retries_leave_evictions_as_they_are(tmp_path: Path, options: dict[
             assert skipped[part] == value, (seed, part)
         evicted += victims
     assert evicted > 0
+
+
+def test_the_loss_of_an_eviction_ends_at_the_decision() -> None:
+    rows = [{"submit": 0, "duration": 100, "gpus": 8, "priority": 0}]
+    rows.append({"submit": 10, "duration": 20, "gpus": 8, "priority": 5})
+    summary = replay_trace(rows, "1x8gpu", grace=5).summary
+    assert (summary["preemption"]["lost_gpu_seconds"], summary["gpu_seconds"]["lost"]) == (80, 120)
