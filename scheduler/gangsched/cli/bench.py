@@ -17,8 +17,9 @@ from gangsched.cli.inputs import warn
 from gangsched.cli.options import Words, plugin_option
 from gangsched.cli.output import print_document
 from gangsched.documents.columns import columns
+from gangsched.notes import as_warning, print_note
 from gangsched.traces.nodes import MOST_NODES
-from gangsched_framework.errors import GangschedError, on_one_line
+from gangsched_framework.errors import GangschedError
 
 _OUTPUTS = ("table", "json", "dataitems")
 _MORE_ORACLE = 10
@@ -112,10 +113,11 @@ def bench(
 
 def _print_figures(measured: list[Figures], limit: float, output: str) -> None:
     for stopped in (figures for figures in measured if not figures.complete):
-        _tell(
-            f"warning: {stopped.case} reached the limit of {limit:g} s, so its figures cover only its first pods and "
+        text = (
+            f"{stopped.case} reached the limit of {limit:g} s, so its figures cover only its first pods and "
             "may be too good; raise --limit before you compare them"
         )
+        print_note(as_warning(text))
     if output == "json":
         print_document([figures.document() for figures in measured], "json")
     elif output == "dataitems":
@@ -126,21 +128,17 @@ def _print_figures(measured: list[Figures], limit: float, output: str) -> None:
 
 def _measured(case: AnyCase | FileCase, rounds: int, limit: float, oracle_work: int) -> Figures | None:
     """None when a case of a file cannot run."""
-    _tell(f"running {case.name}")
+    print_note(f"running {case.name}")
     if not isinstance(case, FileCase):
         return measure(case, rounds=rounds, limit=limit, oracle_work=oracle_work)
     try:
         loaded = case.load()
         for warning in loaded.warnings:
-            _tell(f"warning: {warning}")
+            print_note(as_warning(warning))
         return measure(loaded, rounds=rounds, limit=limit)
     except GangschedError as problem:
-        _tell(f"{case.name}: {problem}")
+        print_note(f"{case.name}: {problem}")
         return None
-
-
-def _tell(text: str) -> None:
-    click.echo(on_one_line(text), err=True)
 
 
 def _table(measured: Sequence[Figures]) -> str:

@@ -6,7 +6,7 @@ import click
 from attrs import define
 
 from gangsched.api import Engine
-from gangsched.cli.inputs import apply_files, tell
+from gangsched.cli.inputs import apply_files
 from gangsched.cli.options import (
     Command,
     config_option,
@@ -21,6 +21,7 @@ from gangsched.cli.options import (
 from gangsched.config import FeatureGates, parse_choices
 from gangsched.engine.inspection import Inspector
 from gangsched.manifests.context import OperatorGangs
+from gangsched.notes import print_note
 from gangsched_framework.objects import ClusterObject
 
 
@@ -73,7 +74,7 @@ class ClusterOptions:
             from gangsched.live.snapshot import snapshot
 
             client = connect(self.kubeconfig, self.kube_context)
-            cluster = snapshot(client, Inspector(engine.core).profiles, tell, self.namespace)
+            cluster = snapshot(client, Inspector(engine.core).profiles, print_note, self.namespace)
             self.namespace = cluster.namespace
             if not partial:
                 cluster.require_nodes()

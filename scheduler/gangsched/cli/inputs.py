@@ -14,8 +14,8 @@ from gangsched.manifests import read_files
 from gangsched.manifests.context import OperatorGangs
 from gangsched.manifests.facts import Facts
 from gangsched.manifests.times import epoch_nanoseconds
+from gangsched.notes import NoteLog, as_warning, print_note
 from gangsched.why.input_notes import dump_summary, unheeded_by_volcano, unheeded_groups, unheeded_queues
-from gangsched_framework.errors import on_one_line
 from gangsched_framework.objects import ClusterObject
 
 if TYPE_CHECKING:
@@ -41,7 +41,7 @@ def apply_files(
     if nodes is not None:
         from gangsched.traces.nodes import named_nodes
 
-        made = named_nodes(nodes, decoder, tell)
+        made = named_nodes(nodes, decoder, print_note)
     progress = Progress()
     try:
         with engine.api_server.applying() as batch:
@@ -83,14 +83,11 @@ def _note_snapshot(engine: Engine, cluster: Snapshot) -> None:
             facts.note_unread(each.kind, f"{each.resource} of other namespaces" if each.namespace else each.resource)
 
 
-def tell(line: str) -> None:
-    click.echo(on_one_line(line), err=True)
-
-
 def warn(warnings: Iterable[str]) -> None:
-    """One line a warning."""
+    """Print each warning once."""
+    log = NoteLog()
     for warning in warnings:
-        tell(f"warning: {warning}")
+        log(as_warning(warning))
 
 
 def tell_skipped(skipped: Mapping[str, int]) -> None:

@@ -16,7 +16,6 @@ from typing import Any
 import click
 
 from gangsched.api import Engine
-from gangsched.cli.inputs import tell
 from gangsched.cli.logs import ServiceLog
 from gangsched.cli.options import (
     Words,
@@ -32,6 +31,7 @@ from gangsched.config import FeatureGates, parse_choices
 from gangsched.engine.model.decisions import RecordEvent
 from gangsched.extras import missing_extra
 from gangsched.manifests.names import DNS_LABEL
+from gangsched.notes import as_warning, print_note
 from gangsched_framework.errors import on_one_line
 
 _output_option = click.option("-o", "--output", type=Words(("text", "json")), default="text", show_default=True)
@@ -60,7 +60,7 @@ def record(kubeconfig: str | None, kube_context: str | None, out: str, duration:
         raise click.UsageError("--out needs a plain file, so that a kill loses only the last line; gzip it afterwards")
     limit = None if duration is None else nanoseconds(duration, "--duration")
     with _stop_on_signal(on_hangup=True) as stop:
-        summary = record_trace(connect(kubeconfig, kube_context), Path(out), limit, stop, tell)
+        summary = record_trace(connect(kubeconfig, kube_context), Path(out), limit, stop, print_note)
     if output == "json":
         print_document(summary, output)
     else:
@@ -126,7 +126,7 @@ def schedule(allow_preemption: bool, dry_run: bool, plugins: tuple[str, ...], ou
     ).config
     log = ServiceLog(as_json=output == "json")
     for warning in config.warnings:
-        log(f"warning: {warning}")
+        log(as_warning(warning))
     config = on_nodes(live_config(config, given["scheduler_name"], allow_preemption), selector)
     setup = Setup(config, partial(_show, output, dry_run), log, plugins, allow_preemption, selector)
     client = connect_in_cluster() if given["in_cluster"] else connect(given["kubeconfig"], given["kube_context"])

@@ -7,6 +7,7 @@ import threading
 import time
 from collections import Counter
 
+from gangsched.notes import Note
 from gangsched_framework.errors import on_one_line
 
 _WINDOW_SECONDS, _LINES_A_WINDOW = 10, 5
@@ -55,11 +56,11 @@ class ServiceLog:
         self._counts: Counter[str] = Counter()
         self._window_end = 0.0
 
-    def __call__(self, line: str) -> None:
-        text = on_one_line(line.removeprefix("warning: "))
-        if not line.startswith("warning: "):
-            self._log.info(text)
+    def __call__(self, note: Note | str) -> None:
+        if not isinstance(note, Note) or note.level != "warning":
+            self._log.info(on_one_line(str(note)))
             return
+        text = on_one_line(note.text)
         with self._lock:
             if time.monotonic() >= self._window_end:
                 self._counts.clear()

@@ -15,6 +15,7 @@ from typing import Any
 import click
 
 from gangsched.gc_tuning import calm_collector
+from gangsched.notes import as_warning, print_note
 from gangsched_framework.errors import GangschedError, GangschedWarning, did_you_mean, on_one_line
 
 VERBS = {
@@ -150,7 +151,7 @@ def _warn_of_repeats(command: click.Command, args: list[str], parent: click.Cont
     for option in dict.fromkeys(given):
         takes_one = isinstance(option, click.Option) and not (option.multiple or option.is_flag)
         if takes_one and given.count(option) > 1:
-            _complain(f"warning: {option.opts[-1]} is given {given.count(option)} times; only the last one counts")
+            print_note(as_warning(f"{option.opts[-1]} is given {given.count(option)} times; only the last one counts"))
 
 
 def _complain(text: str) -> None:

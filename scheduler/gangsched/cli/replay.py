@@ -33,6 +33,7 @@ from gangsched.engine.model.settings import SECOND
 from gangsched.experiments.metrics import late_start_warnings
 from gangsched.gc_tuning import calm_collector
 from gangsched.manifests import InputError
+from gangsched.notes import print_note
 from gangsched.replay.check import CheckFailed
 from gangsched.replay.evictions import Fate
 from gangsched.replay.explained import Explained
@@ -244,7 +245,7 @@ def replay(
     asked["operator_gangs"] = asked.pop("gangs")
     asked["gangs"], asked["slowdown"] = asked.pop("job_gangs"), asked["slowdown"] or None
     progress, watch = Progress(), WaitWatch(why)
-    asked |= {"on_progress": progress, "on_note": lambda line: print_text(line, err=True)}
+    asked |= {"on_progress": progress, "on_note": print_note}
     asked |= {"on_start": start if traced or explain else None, "on_instant": watch if why else None}
     try:
         with calm_collector():

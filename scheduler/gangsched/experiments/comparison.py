@@ -37,6 +37,7 @@ from gangsched.experiments.page import Best, check_report, report_page
 from gangsched.experiments.policies import Policies, listed, named_policies
 from gangsched.experiments.run import Run, read_run
 from gangsched.experiments.workers import in_processes, usable_cpus
+from gangsched.notes import NoteLog
 from gangsched.replay.options import File, ReplayKeywords, ReplayOptions, lists_options, merge_options
 from gangsched.replay.result_tables import Row
 from gangsched.replay.run import Replay, replay_trace
@@ -236,23 +237,22 @@ def _replay_all(
     named: dict[str, ReplayOptions], causes: bool, processes: int, tell: Callable[[str], None]
 ) -> list[Run]:
     done: dict[int, Run] = {}
-    tell(f"replaying under {', '.join(named)}")
+    log = NoteLog(tell)
+    log(f"replaying under {', '.join(named)}")
     with rereadable(list(named.values())) as every:
         tasks = [(name, options, causes) for name, options in zip(named, every, strict=True)]
         if min(processes, len(tasks)) > 1:
             outcomes = in_processes(_replay_one, tasks, processes)
         else:
             outcomes = ((index, _replay_one(*task)) for index, task in enumerate(tasks))
-        told: set[str] = set()
         with closing(outcomes):
             for index, outcome in outcomes:
                 if isinstance(outcome, Exception):
                     raise outcome
                 run, notes = outcome
                 done[index], run.options = run, named[run.name].keywords()
-                for line in (*(note for note in notes if note not in told), f"[{len(done)}/{len(tasks)}] {run.name}"):
-                    tell(line)
-                told.update(notes)
+                log.add_lines(notes)
+                log(f"[{len(done)}/{len(tasks)}] {run.name}")
     return [done[index] for index in sorted(done)]
 
 

@@ -11,8 +11,8 @@ from attrs import evolve, fields_dict
 from gangsched.config.plugin_loading import plugin_registry
 from gangsched.config.policies import POLICIES, RETRIES
 from gangsched.documents.errors import closest, describe, found
+from gangsched.notes import as_warning
 from gangsched.replay.options import ReplayOptions
-from gangsched.traces.complaints import WARNING
 
 Options = dict[str, Any]
 """Keywords of ``replay_trace``."""
@@ -46,7 +46,7 @@ def named_policies(policies: Policies | None, common: ReplayOptions) -> dict[str
         changes["plugins"] = (*listed(common.plugins), *listed(changes.get("plugins")))
         named[str(name)] = evolve(evolve(common, **changes), on_note=None, quiet=False)
     if common.policy and all(each.policy != common.policy for each in named.values()):
-        common.note(f"{WARNING}policy {common.policy} is not replayed, as each of the policies names its own preset")
+        common.note(as_warning(f"policy {common.policy} is not replayed, as each of the policies names its own preset"))
     return named
 
 

@@ -7,7 +7,7 @@ import os
 import tempfile
 import threading
 import time
-from collections.abc import Callable, Generator, Iterable, Iterator, Mapping
+from collections.abc import Callable, Generator, Iterable, Mapping
 from contextlib import closing
 from functools import cached_property
 from pathlib import Path
@@ -36,9 +36,10 @@ from gangsched.experiments.metrics import (
 )
 from gangsched.experiments.policies import Policies, named_policies
 from gangsched.experiments.workers import in_processes, on_dask
+from gangsched.notes import Note, NoteLog, as_warning, warnings_in
 from gangsched.replay.options import File, ReplayKeywords, ReplayOptions, lists_options, merge_options
 from gangsched.replay.result_tables import Row
-from gangsched.traces.complaints import WARNING, Complaints
+from gangsched.traces.complaints import Complaints
 from gangsched.traces.formats import open_trace
 from gangsched_framework.errors import GangschedError
 
@@ -152,7 +153,8 @@ def sweep(
             progress.ended(run.labels, result)
 
     rows = [run.labels | results[run.key]["row"] for run in runs]
-    return Sweep(rows, reused, _warnings(results[run.key] for run in runs))
+    notes = (Note.from_line(line) for run in runs for line in results[run.key]["notes"])
+    return Sweep(rows, reused, warnings_in(notes))
 
 
 @frozen
@@ -198,11 +200,6 @@ def _failure(problem: Exception) -> Row:
     return {"notes": [], "row": {"error": error, "decisions_hash": None}}
 
 
-def _warnings(results: Iterable[Row]) -> Iterator[str]:
-    notes = (note.strip() for result in results for note in result["notes"])
-    return (note.removeprefix(WARNING) for note in notes if note.startswith(WARNING))
-
-
 def _run(packed: Packed, *blobs: bytes) -> Row:
     """One run, in a worker. Its notes are what a replay would print on stderr."""
     with _ONE_AT_A_TIME, packed.unpacked(blobs) as (options, folder):
@@ -222,7 +219,7 @@ def _run(packed: Packed, *blobs: bytes) -> Row:
     metrics = measure(replay.summary, replay.jobs) | size_columns(sizes)
     metrics |= optional_metrics(replay.summary, replay.jobs, size_unit([replay.jobs]))
     row = {"error": None, "decisions_hash": replay.summary["decisions_hash"], **metrics}
-    idle = [f"warning: {text}" for text in idle_warnings(replay.jobs)]
+    idle = [str(as_warning(text)) for text in idle_warnings(replay.jobs)]
     return {"row": row, "notes": [*map(with_own_paths, notes[:100]), *idle]}
 
 
@@ -256,15 +253,11 @@ class _Progress:
     """One line for each run that ends. Notes that many runs share are shown once."""
 
     def __init__(self, total: int, tell: Callable[[str], None]) -> None:
-        self._total, self._tell = total, tell
+        self._total, self._tell = total, NoteLog(tell)
         self._done, self._start = 0, time.monotonic()
-        self._told: set[str] = set()
 
     def tell_notes(self, result: Row) -> None:
-        for note in result["notes"]:
-            if note not in self._told:
-                self._told.add(note)
-                self._tell(note)
+        self._tell.add_lines(result["notes"])
 
     def ended(self, run: Row, result: Row) -> None:
         self.tell_notes(result)

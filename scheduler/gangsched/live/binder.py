@@ -18,12 +18,13 @@ from gangsched.engine.model.decisions import Bind
 from gangsched.live import writes
 from gangsched.live.cache import Cache
 from gangsched.live.claims import ClaimBinder
-from gangsched.live.client import ApiError, Tell
+from gangsched.live.client import ApiError
 from gangsched.live.clock import Timers
 from gangsched.live.pacing import backoff
 from gangsched.live.resources import Key, Ref
 from gangsched.live.setbacks import Reason, Setbacks
 from gangsched.live.writer import Lane, Request, Withdrawn, Writer
+from gangsched.notes import Tell, as_warning
 from gangsched_framework.objects import EntityKey
 
 _ROUNDS = 6
@@ -156,7 +157,7 @@ class Binder:
         if error is None:
             self._end(binding, None)
         else:
-            self._tell(f"warning: a binding failed: {binding.bind.pod} to {binding.bind.node}: {error}")
+            self._tell(as_warning(f"a binding failed: {binding.bind.pod} to {binding.bind.node}: {error}"))
         if not batch.unanswered and batch.bindings:
             errors = [each.error for each in batch.bindings.values() if each.error]
             asked = max(each.retry_after if each.transient else _PAUSE_AFTER_REFUSAL - 1 for each in errors)

@@ -11,13 +11,13 @@ from attrs import evolve
 
 from gangsched.api import Engine
 from gangsched.host.updates import sharing_equal_parts
-from gangsched.live.client import Tell
 from gangsched.live.gangs import Gangs
 from gangsched.live.nodes import kept_off
 from gangsched.live.reflector import Change
 from gangsched.live.resources import Key, Ref
 from gangsched.manifests import Decoder, InputError
 from gangsched.manifests.pods import UNREADABLE_GROUP
+from gangsched.notes import Tell, as_warning
 from gangsched_framework.errors import GangschedError, GangschedWarning, PluginError
 from gangsched_framework.job_rules import follows_its_pods, priority_with_pods
 from gangsched_framework.objects import (
@@ -117,7 +117,7 @@ class Cache:
             with warnings.catch_warnings(action="error", category=GangschedWarning):  # a plugin would lose its state
                 self.engine = self.engine.fork()
         except (GangschedError, GangschedWarning) as error:
-            self._tell(f"warning: the engine's caches cannot be freed: {error}")
+            self._tell(as_warning(f"the engine's caches cannot be freed: {error}"))
         gc.collect()
 
     def _reprioritize(self, named: PriorityClass) -> None:
@@ -183,7 +183,7 @@ class Cache:
     def skip(self, entity: EntityKey) -> None:
         """Keep a pod or group from later engines, which it would break too."""
         self._skipped.add(self.refs[key_of(entity)].uid)
-        self._tell(f"warning: {entity} made a plugin fail; it is skipped until it is created again")
+        self._tell(as_warning(f"{entity} made a plugin fail; it is skipped until it is created again"))
 
     def is_current(self, ref: Ref) -> bool:
         """Whether the object still exists, in any version."""
@@ -223,7 +223,7 @@ class Cache:
         try:
             decoded = self._decoder.decode(manifest, now=self.engine.core.now, current=self.objects.get(ref.key))
         except InputError as error:  # one user's odd object must not stop the scheduler
-            self._tell(f"warning: {ref.key.name} is ignored: {error}")
+            self._tell(as_warning(f"{ref.key.name} is ignored: {error}"))
             return None
         if not decoded:
             return None

@@ -16,10 +16,10 @@ import urllib3
 from gangsched.live.login import LoginError
 from gangsched.live.pacing import backoff
 from gangsched.live.transport import Response, Transport
+from gangsched.notes import Tell, as_warning
 from gangsched_framework.errors import GangschedError
 
 Manifest = dict[str, Any]
-Tell = Callable[[str], None]
 """Takes a line for stderr."""
 
 WATCH_SECONDS, WATCH_GRACE = 20, 8
@@ -78,7 +78,7 @@ class Client:
                 attempts = _ATTEMPTS_WHEN_BUSY if error.retry_after else _ATTEMPTS_ON_ERROR
                 if not (error.code and error.transient) or failures >= attempts:
                     raise
-                self.tell(f"warning: reading {path} is retried: {error}")
+                self.tell(as_warning(f"reading {path} is retried: {error}"))
                 time.sleep(error.retry_after + backoff(failures, 1))
 
     def items(self, path: str, keep: Callable[[Manifest], Manifest], **params: Any) -> tuple[list[Manifest], str]:

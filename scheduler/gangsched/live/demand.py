@@ -9,11 +9,12 @@ from collections.abc import Iterator
 from attrs import define, field
 
 from gangsched.host.updates import merged
-from gangsched.live.client import Manifest, Tell
+from gangsched.live.client import Manifest
 from gangsched.live.reflector import Change
 from gangsched.live.resources import Key, Ref
 from gangsched.manifests import Decoder, InputError
 from gangsched.manifests.own_annotations import INTERRUPTED, RECORDED_WAIT
+from gangsched.notes import Tell, as_warning
 from gangsched.traces.annotations import check_group, duration_of
 from gangsched.traces.events import Identity
 from gangsched.traces.history import EVICTED, interruption_of
@@ -79,7 +80,7 @@ class Demand:
         try:
             yield from self._changed(ref, self._stripped(ref, manifest, time), time)
         except InputError as error:  # a replay would stop at this line
-            self._tell(f"warning: {ref.key.name} is not recorded: {error}")
+            self._tell(as_warning(f"{ref.key.name} is not recorded: {error}"))
         known = self._recorded.get(ref.key)
         if known and known.pod is not None and spec.get("nodeName"):
             yield from self._observed(known, known.pod, interruption_of(manifest), time)

@@ -12,13 +12,14 @@ from attrs import define, field
 from gangsched.engine.model.decisions import RecordEvent
 from gangsched.live import writes
 from gangsched.live.cache import Cache, key_of
-from gangsched.live.client import ApiError, Tell
+from gangsched.live.client import ApiError
 from gangsched.live.guard import MAX_PREEMPTIONS, EvictionGuard
 from gangsched.live.metrics import Metrics
 from gangsched.live.resources import Key, Ref
 from gangsched.live.setbacks import Reason, Setbacks
 from gangsched.live.status import StatusWriter
 from gangsched.live.writer import Lane, Request, Withdrawn, Writer
+from gangsched.notes import Tell, as_warning
 from gangsched_framework.objects import Condition, EntityKey, Pod
 
 _ATTEMPTS_ONCE_BEGUN = 15
@@ -78,7 +79,9 @@ class Evictor:
     def start(self, plan: Preemption) -> None:
         guard = self._guard
         if guard.refusal(plan.by_uid) or not guard.protected().isdisjoint(each.pod.uid for each in plan.victims):
-            self._tell(f"warning: a plugin's preemption is skipped: {plan.by} is at its limit or names a spared victim")
+            self._tell(
+                as_warning(f"a plugin's preemption is skipped: {plan.by} is at its limit or names a spared victim")
+            )
             return
         # The engine shows the victims of open preemptions as terminating, so this one may count on them.
         nodes = set(plan.nominations.values())

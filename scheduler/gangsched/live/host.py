@@ -46,6 +46,7 @@ from gangsched.live.unheeded import Unheeded
 from gangsched.live.writer import Lane, Writer
 from gangsched.manifests import Decoder, Defaults
 from gangsched.manifests.releases import ENGINE_CONDITION, group_version
+from gangsched.notes import as_warning
 from gangsched_framework.errors import PluginError
 from gangsched_framework.objects import CompositePodGroup, Condition, EntityKey, Node, Pod, PodGroup
 
@@ -97,7 +98,7 @@ class LiveHost:
             self._guard_if_returning(self._cache.objects.get(change.ref.key))
             self._setup.health.report("listing the cluster")
         for warning in sharing_warnings(self._cache.objects.values(), self._setup.node_selector, self._setup.name):
-            self._setup.tell(f"warning: {warning}")
+            self._setup.tell(as_warning(warning))
         self._report_stalls()
 
     def apply(self, change: Change) -> None:
@@ -157,7 +158,7 @@ class LiveHost:
         if now // SECOND != core.now // SECOND:
             self._tried.clear()
             for warning in self._decoder.warnings[self._warned :]:
-                self._setup.tell(f"warning: {warning}")
+                self._setup.tell(as_warning(warning))
                 self._warned += 1
         core.advance(now - core.now)
         self._timers.run()

@@ -6,12 +6,13 @@ import threading
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
 
-from gangsched.live.client import ApiError, Client, Tell
+from gangsched.live.client import ApiError, Client
 from gangsched.live.inbox import Inbox
 from gangsched.live.pacing import backoff
 from gangsched.live.reflector import Change, Reflector, UnknownVersion
 from gangsched.live.replica_groups import ReplicaGroups
 from gangsched.live.resources import WATCHED, Key, Resource
+from gangsched.notes import Tell, as_warning
 
 _PAUSE_WHEN_ABSENT = 30.0
 _GROUP_APIS = [api for resource in WATCHED if resource.kind == "PodGroup" for api in resource.api_versions]
@@ -58,7 +59,7 @@ class Informer:
                     forbidden.append(str(reflector.resource))
         if forbidden:
             names = ", ".join(forbidden)
-            self._tell(f"warning: forbidden to list {names}; they count as absent (deploy/rbac.yaml has the role)")
+            self._tell(as_warning(f"forbidden to list {names}; they count as absent (deploy/rbac.yaml has the role)"))
 
     def start(self, inbox: Inbox, handle: Callable[[Change], None]) -> None:
         """Watch from where ``listed`` ended. ``handle`` runs in the inbox's thread; a new list reaches it whole.
@@ -91,7 +92,7 @@ class Informer:
                     with self._lock:
                         broken = self._broken[reflector] = error
                     if failures.bit_count() == 1 and (error.code != 410 or failures > 1):
-                        self._tell(f"warning: the watch of {reflector.resource} broke and is retried: {error}")
+                        self._tell(as_warning(f"the watch of {reflector.resource} broke and is retried: {error}"))
                 pause = backoff(failures) if reflector.path else backoff(failures + 3, _PAUSE_WHEN_ABSENT)
                 self._stop.wait(error.retry_after + pause)
             else:
@@ -113,7 +114,7 @@ class Informer:
     def _warn_of_version(self, resource: Resource, error: ApiError) -> None:
         if isinstance(error, UnknownVersion) and resource not in self._unknown_versions:
             self._unknown_versions[resource] = str(error)
-            self._tell(f"warning: {error}, so they count as absent")
+            self._tell(as_warning(f"{error}, so they count as absent"))
 
     def _translated(self, changes: Iterable[Change]) -> Iterator[Change]:
         return self._one_group_a_name(self._replica_groups.translate(changes))

@@ -12,6 +12,7 @@ from contextlib import suppress
 from gangsched.live.client import ApiError, Client, Manifest
 from gangsched.live.clock import timestamp
 from gangsched.live.resources import collection_path
+from gangsched.notes import as_warning
 
 
 class Lease:
@@ -69,7 +70,7 @@ class Lease:
             try:
                 self.acquire()
             except ApiError as error:
-                self._client.tell(f"warning: renewing the Lease is retried: {error}")
+                self._client.tell(as_warning(f"renewing the Lease is retried: {error}"))
 
     def release(self) -> None:
         """Let a rival take over at once. If this fails, the Lease expires."""

@@ -12,7 +12,7 @@ import subprocess
 import tempfile
 import threading
 import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from datetime import datetime
 from pathlib import Path
@@ -21,6 +21,8 @@ from urllib.parse import quote
 
 import yaml
 from attrs import field, frozen
+
+from gangsched.notes import Tell, as_warning
 
 Entry = Mapping[str, Any]
 """The fields of a cluster, a user or an exec plugin."""
@@ -65,7 +67,7 @@ class Login:
         self.impersonation = _impersonation(user)
         self.tls(self._current.certificate)
 
-    def credentials(self, tell: Callable[[str], None], refused: Credentials | None = None) -> Credentials:
+    def credentials(self, tell: Tell, refused: Credentials | None = None) -> Credentials:
         """They are renewed when they expire, or when the server has ``refused`` them with 401."""
         with self._lock:
             if self._current is refused or time.time() >= self._current.expires:
@@ -134,12 +136,12 @@ def _impersonation(user: Entry) -> list[tuple[str, str]]:
 
 
 @contextmanager
-def _reported_while_running(who: str, tell: Callable[[str], None]) -> Iterator[None]:
+def _reported_while_running(who: str, tell: Tell) -> Iterator[None]:
     def report() -> None:
         waited = 0
         while not ended.wait(pause := 6 * _PATIENCE if waited else _PATIENCE):
             waited += pause
-            tell(f"warning: requests wait for {who}, which has run for {waited} s")
+            tell(as_warning(f"requests wait for {who}, which has run for {waited} s"))
 
     ended = threading.Event()
     threading.Thread(target=report, daemon=True).start()
@@ -149,7 +151,7 @@ def _reported_while_running(who: str, tell: Callable[[str], None]) -> Iterator[N
         ended.set()
 
 
-def _run_plugin(plugin: Entry, cluster: Entry, tell: Callable[[str], None]) -> Credentials:
+def _run_plugin(plugin: Entry, cluster: Entry, tell: Tell) -> Credentials:
     """The plugin inherits stderr for its prompts, and stdin if that is a terminal."""
     who = "the login plugin " + re.sub(r"(?s)\s.*", " ...", plugin["command"])  # misplaced arguments may be secret
     version, mode = plugin.get("apiVersion"), plugin.get("interactiveMode")

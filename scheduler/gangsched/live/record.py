@@ -9,13 +9,14 @@ from contextlib import closing, suppress
 from pathlib import Path
 from typing import Any
 
-from gangsched.live.client import Client, Manifest, Tell
+from gangsched.live.client import Client, Manifest
 from gangsched.live.clock import Clock
 from gangsched.live.demand import Demand
 from gangsched.live.inbox import Inbox
 from gangsched.live.informer import Informer
 from gangsched.live.reflector import Change
 from gangsched.live.resources import WATCHED
+from gangsched.notes import Tell
 from gangsched.traces.native import VERSION
 from gangsched_framework.errors import GangschedError
 

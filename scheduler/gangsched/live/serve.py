@@ -23,6 +23,7 @@ from gangsched.live.pacing import RateLimit, backoff
 from gangsched.live.resources import SCHEDULED
 from gangsched.live.setup import Setup
 from gangsched.live.writer import Writer
+from gangsched.notes import as_warning
 from gangsched_framework.errors import PluginError
 
 _DRAIN_SECONDS = 10
@@ -60,7 +61,7 @@ def serve(client: Client, setup: Setup, lease: Lease | None, limit: RateLimit, s
                 started = True
             elif not started and not (error.code and error.transient and failures < _RETRIES_AT_START):
                 raise
-            setup.tell(f"warning: starting again after: {error}")
+            setup.tell(as_warning(f"starting again after: {error}"))
         failures = 1 if started and time.monotonic() - began > 60 else failures + 1
         setup.health.report("starting again")
         stop.wait(backoff(failures + 2, 8))
@@ -100,7 +101,7 @@ def _lead(
         paused_since = None
         while not stop.is_set():
             if writer.stopped:
-                setup.tell("warning: the Lease could not be renewed; nothing is written until it is held again")
+                setup.tell(as_warning("the Lease could not be renewed; nothing is written until it is held again"))
                 return
             stale = ", ".join(paused())
             if stale and paused_since is None:
@@ -110,7 +111,7 @@ def _lead(
                 paused_since = None
                 setup.tell("scheduling resumes")
             elif paused_since is not None and time.monotonic() > paused_since + _LONGEST_PAUSE:
-                setup.tell(f"warning: starting again, as these watches stay broken: {stale}")
+                setup.tell(as_warning(f"starting again, as these watches stay broken: {stale}"))
                 return
             setup.health.report(stale and f"these watches are broken: {stale}")
             setup.metrics.stale_watches.set(len(informer.stale()))

@@ -14,11 +14,11 @@ from attrs import define, field
 
 from gangsched.engine.model.decisions import RecordEvent, event_note
 from gangsched.live.cache import Cache, key_of
-from gangsched.live.client import Tell
 from gangsched.live.clock import Timers
 from gangsched.live.guard import EvictionGuard
 from gangsched.live.resources import Key, Ref
 from gangsched.live.status import StatusWriter
+from gangsched.notes import Tell, as_warning
 from gangsched_framework.objects import EntityKey, Pod
 
 _FIRST_PAUSE, _LONGEST_PAUSE = 10, 640
@@ -130,7 +130,7 @@ class Setbacks:
 
     def report(self, entity: EntityKey, reason: Reason, note: str) -> None:
         """The operator reads the log, and the job's owner the events of its first waiting pod."""
-        self._tell(f"warning: {note}")
+        self._tell(as_warning(note))
         if pod := min(self._cache.waiting(entity), key=lambda pod: pod.key, default=None):
             event = RecordEvent("Warning", reason.value, pod.key, event_note(note))
             self._status.event(self._cache.refs[Key("Pod", pod.key)], event)

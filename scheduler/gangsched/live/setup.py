@@ -10,10 +10,10 @@ from attrs import define, field
 from gangsched.config import SchedulerConfig
 from gangsched.config.plugin_loading import PluginSource
 from gangsched.engine.model.decisions import RecordEvent
-from gangsched.live.client import Tell
 from gangsched.live.health import Health
 from gangsched.live.metrics import Metrics
 from gangsched.live.resources import Resource
+from gangsched.notes import Tell
 from gangsched_framework.pod_spec import Requirement
 
 

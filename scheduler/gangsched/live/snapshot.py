@@ -8,12 +8,13 @@ from contextlib import closing
 
 from attrs import frozen
 
-from gangsched.live.client import ApiError, Client, Manifest, Tell
+from gangsched.live.client import ApiError, Client, Manifest
 from gangsched.live.profile import DEFAULT_NAME
 from gangsched.live.reflector import Reflector, UnknownVersion
 from gangsched.live.resources import SNAPSHOT, Key, Resource
 from gangsched.manifests.names import DNS_LABEL
 from gangsched.manifests.sources import Source
+from gangsched.notes import Tell, as_warning
 
 
 @frozen
@@ -129,10 +130,10 @@ def _route(spec: object, profile: str) -> int:
 
 def _warn(unread: list[Unread], tell: Tell) -> None:
     if names := ", ".join(each.resource for each in unread if each.error.code == 403 and not each.namespace):
-        tell(f"warning: forbidden to list {names} (deploy/rbac.yaml has the role gangsched-reader)")
+        tell(as_warning(f"forbidden to list {names} (deploy/rbac.yaml has the role gangsched-reader)"))
     if limited := [each for each in unread if each.namespace]:
         kinds = ", ".join(dict.fromkeys(each.kind for each in limited))
-        tell(f"warning: read in namespace {limited[0].namespace} only: {kinds}")
+        tell(as_warning(f"read in namespace {limited[0].namespace} only: {kinds}"))
     for each in unread:
         if each.error.code != 403:
-            tell(f"warning: cannot list {each.resource}: {each.error}")
+            tell(as_warning(f"cannot list {each.resource}: {each.error}"))

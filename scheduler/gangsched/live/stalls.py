@@ -16,6 +16,7 @@ from gangsched.live.resources import Key, Ref
 from gangsched.live.setup import Setup
 from gangsched.live.status import StatusWriter
 from gangsched.manifests.pods import UNREADABLE_GROUP
+from gangsched.notes import as_warning
 from gangsched_framework.objects import EntityKey, Pod
 
 _GROUP_KINDS = ("Workload", "PodGroup")
@@ -71,7 +72,7 @@ class Stalls:
                     note = f"{root} holds nodes below its minimum, and {cause}"
                     self._event(pod, "GangIncomplete", note)
                     if root not in self._stuck and root not in stuck:
-                        self._setup.tell(f"warning: {note}")
+                        self._setup.tell(as_warning(note))
                     stuck.add(root)
         self._suspects, self._stuck = suspects, stuck
         self._setup.metrics.incomplete_gangs.set(len(stuck))

@@ -16,6 +16,7 @@ from gangsched.live.clock import Clock, Timers
 from gangsched.live.resources import Ref
 from gangsched.live.setup import Setup
 from gangsched.live.writer import Lane, Request, Writer
+from gangsched.notes import as_warning
 from gangsched_framework.objects import Condition
 
 _REPEAT_EVENT = 1800 * SECOND
@@ -78,7 +79,7 @@ class StatusWriter:
 
     def warn_if_failed(self, what: str, failure: ApiError | None) -> None:
         if failure is not None:
-            self._tell(f"warning: cannot write {what}: {failure}")
+            self._tell(as_warning(f"cannot write {what}: {failure}"))
 
     def _send(self, ref: Ref, status: Manifest) -> None:
         def done(failure: ApiError | None) -> None:

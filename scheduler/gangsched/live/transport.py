@@ -16,6 +16,7 @@ import urllib3
 import urllib3.util
 
 from gangsched.live.login import Credentials, Entry, Login, LoginError
+from gangsched.notes import Tell
 
 Response = urllib3.BaseHTTPResponse
 
@@ -52,7 +53,7 @@ class Transport:
         headers: Mapping[str, str],
         timeout: float,
         *,
-        tell: Callable[[str], None],
+        tell: Tell,
         check: Callable[[], None] | None = None,
     ) -> Response:
         """The response with its body unread. Redirects are not followed, so credentials reach no other host.

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from gangsched.live.cache import Cache
 from gangsched.live.resources import Key
 from gangsched.live.setup import Setup
+from gangsched.notes import as_warning
 from gangsched.why.input_notes import unheeded_groups, unheeded_queues
 from gangsched_framework.objects import DEFAULT_QUEUE, QUEUE_NAME, Pod, Queue
 
@@ -34,9 +35,9 @@ class Unheeded:
         objects = [*limited, pod, *([group] if group else [])]
         state = f" (the queue is {limited[0].state})" if limited and limited[0].state != "Open" else ""
         for warning in (*unheeded_queues(cache.engine, objects), *unheeded_groups(cache.engine, objects)):
-            self._setup.tell(f"warning: {warning}{state if warning.startswith('Queue/') else ''}")
+            self._setup.tell(as_warning(f"{warning}{state if warning.startswith('Queue/') else ''}"))
         for warning in self._of_queue(name, queues):
-            self._setup.tell(f"warning: Queue/{name}: {warning}")
+            self._setup.tell(as_warning(f"Queue/{name}: {warning}"))
 
     def _with_ancestors(self, name: str) -> list[Queue]:
         queues: list[Queue] = []

@@ -13,6 +13,7 @@ from typing import Any, Protocol
 from gangsched.live.client import ApiError, Client, Manifest
 from gangsched.live.inbox import Inbox
 from gangsched.live.pacing import RateLimit, backoff
+from gangsched.notes import as_warning
 
 _ATTEMPTS = 4
 _EVENT_PAUSE = 1.0
@@ -164,7 +165,7 @@ class Writer:
                 failures += 1
                 if not error.transient or failures >= attempts:
                     raise
-                self._client.tell(f"warning: {lane.value} request is retried: {method} {path}: {error}")
+                self._client.tell(as_warning(f"{lane.value} request is retried: {method} {path}: {error}"))
                 self._stop.wait(error.retry_after + backoff(failures))
 
     def _work(self, lane: Lane) -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 
 from gangsched.api import Engine
 from gangsched.engine.inspection import Inspector
@@ -12,6 +12,7 @@ from gangsched.engine.slow_paths import unrepeatable
 from gangsched.manifests import Decoder
 from gangsched.manifests.facts import Facts, has_server_uid
 from gangsched.manifests.limit_range import limit_violations
+from gangsched.notes import Note, Tell, as_advice, as_warning
 from gangsched.traces.events import TraceEvent
 from gangsched.why.input_notes import unheeded_by_volcano, unheeded_queues
 from gangsched_framework.objects import ClusterObject, EntityKey, Pod, PodGroup, Queue, ResourceQuota
@@ -31,7 +32,7 @@ class Notes:
         self._schedulers: dict[str, Pod] = {}
         self._quota_namespaces: set[str] = set()
 
-    def watch_retries(self, tell: Callable[[str], None]) -> None:
+    def watch_retries(self, tell: Tell) -> None:
         """Name the plugins that make retries run, once, when those begin to add up."""
         engine = self._engine
         profiles = Inspector(engine.core).profiles.values()
@@ -44,7 +45,7 @@ class Notes:
             if report.changed:
                 del attempts_run[report.entity]
             elif names and attempts_run[report.entity] >= _MANY_ATTEMPTS:
-                tell(f"note: some backoff retries run one by one because of {', '.join(sorted(names))}")
+                tell(as_advice(f"some backoff retries run one by one because of {', '.join(sorted(names))}"))
                 tell("  A plugin may keep state, so a retry that may call it is never skipped.")
                 tell('  If that is slow, use --retry on-release or see "Make it fast" in docs/plugins.md.')
                 names.clear()
@@ -65,7 +66,7 @@ class Notes:
                 self._work.append(obj)
             yield event
 
-    def lines(self) -> Iterator[str]:
+    def lines(self) -> Iterator[Note | str]:
         engine, decoder = self._engine, self._decoder
         if engine.volcano_note:
             yield engine.volcano_note
@@ -73,9 +74,9 @@ class Notes:
         limited = [queue for queue in self._queues.values() if queue.capability or queue.guarantee or queue.deserved]
         objects = [*limited, *self._work, *self._schedulers.values()]
         for warning in (*decoder.warnings, *unheeded_queues(engine, objects), *unheeded_by_volcano(engine, objects)):
-            yield f"warning: {warning}"
-        yield from (f"warning: {text}" for text in engine.surprises)
-        yield from (f"warning: a replay creates every pod on arrival, despite {rule}" for rule in self._admission())
+            yield as_warning(warning)
+        yield from (as_warning(text) for text in engine.surprises)
+        yield from (as_warning(f"a replay creates every pod on arrival, despite {rule}") for rule in self._admission())
         if decoder.skipped:
             kinds = ", ".join(f"{kind} ({count})" for kind, count in sorted(decoder.skipped.items()))
             yield f"skipped objects of other kinds: {kinds}"

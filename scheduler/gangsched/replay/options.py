@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import inspect
 import os
-import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from datetime import timedelta
 from fractions import Fraction
@@ -18,6 +17,7 @@ from gangsched.config import SchedulerConfig
 from gangsched.config.plugin_loading import PluginSource
 from gangsched.documents.errors import closest, found, invalid, not_one_of, printable
 from gangsched.manifests.context import OperatorGangs
+from gangsched.notes import Note, print_note
 from gangsched.replay.evictions import Fate
 from gangsched.replay.player import Player
 from gangsched.traces.tables.trace import Gangs
@@ -167,12 +167,12 @@ class ReplayOptions:
         values = ((each.name, getattr(self, each.name), each.default) for each in fields(ReplayOptions))
         return {name: value for name, value, default in values if type(value) is not type(default) or value != default}
 
-    def note(self, line: str) -> None:
+    def note(self, line: Note | str) -> None:
         """Send a line to ``on_note``, or else to stderr unless ``quiet`` is set."""
         if self.on_note is not None:
-            self.on_note(on_one_line(line))
+            self.on_note(on_one_line(str(line)))
         elif not self.quiet:
-            print(on_one_line(line), file=sys.stderr)
+            print_note(line)
 
 
 class ReplayKeywords(TypedDict, total=False):

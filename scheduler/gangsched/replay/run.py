@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from contextlib import ExitStack, closing
 from functools import cached_property
 from pathlib import Path
@@ -18,6 +18,7 @@ from gangsched.documents.errors import invalid
 from gangsched.engine.inspection import Inspector
 from gangsched.host.playback import LOOP_EVICTIONS_PLAYED
 from gangsched.manifests.sources import manifests_in
+from gangsched.notes import Tell, as_advice, as_warning
 from gangsched.replay import result_tables as tables
 from gangsched.replay import studies
 from gangsched.replay.caveats import caveats
@@ -43,7 +44,7 @@ from gangsched.replay.summary import ReplaySummary, summarise, summarise_records
 from gangsched.replay.text import replay_text
 from gangsched.replay.trees import root_column
 from gangsched.traces.cluster import cluster_nodes, cluster_queues
-from gangsched.traces.complaints import WARNING, Complaints
+from gangsched.traces.complaints import Complaints
 from gangsched.traces.events import EventSource, TraceHeader
 from gangsched.traces.formats import open_trace
 from gangsched.traces.nodes import with_shared_gpus
@@ -121,13 +122,7 @@ def replay_trace(
     """
     options = merge_options(replay_trace, options, keywords, trace=trace, nodes=nodes)
     path = _path(options.trace)
-    told: list[str] = []
-
-    def tell(line: str) -> None:
-        told.append(line.strip())
-        options.note(line)
-
-    complaints = Complaints("<rows>" if path is None else path, options.lenient, tell=tell)
+    complaints = Complaints("<rows>" if path is None else path, options.lenient, tell=options.note)
     source = _open(options, complaints)
     engine = _engine(options, source.header, complaints)
     present = _cluster(source, engine, options.nodes, options.queues, options.policy, complaints.tell)
@@ -146,11 +141,11 @@ def replay_trace(
         if isinstance(source, TableTrace):
             evicted = replay.figures.preemption is not None
             for text in caveats(replay.figures.records, source, present, engine.config, evicted=evicted):
-                tell(WARNING + text)
+                complaints.tell(as_warning(text))
         for line in notes.lines():
             complaints.tell(line)
         if isinstance(source, TableTrace) or source.header.recorded:
-            warnings = tuple(line.removeprefix(WARNING) for line in told if line.startswith(WARNING))
+            warnings = tuple(complaints.tell.warnings)
             replay = Replay(evolve(replay.figures, warnings=warnings), replay._shares)
         if folder is not None:
             _publish(folder, replay, engine, source, _recorded(options, engine, complaints.path))
@@ -182,7 +177,9 @@ def _takes_job_level(options: ReplayOptions, engine: Engine, table: TableTrace, 
     reason = why_engine(options, engine, table, present)
     expected = options.policy in PRESETS or (options.policy is None and engine.config.retry == "on-release")
     if reason and expected and len(table.jobs()) >= LONG_REPLAY:
-        options.note(f"note: this replay takes the full engine, which is several times slower, because of {reason}")
+        options.note(
+            as_advice(f"this replay takes the full engine, which is several times slower, because of {reason}")
+        )
     return not reason
 
 
@@ -243,12 +240,12 @@ def _play_events(
         notes.watching(for_engine(source, engine, options.policy)), [*present, *studies.hypernodes(source)]
     )
     if result.skipped_loops:
-        complaints.tell(WARNING + _SKIPPED_LOOPS)
+        complaints.tell(as_warning(_SKIPPED_LOOPS))
     of_table = (source.reader.left_out, source.extra_columns) if isinstance(source, TableTrace) else (None, ())
     skipped = tuple(source.decoder.context.skipped_workloads.values())
     figures = evolve(summarise(result, series, *of_table), skipped=skipped)
     for text in studies.warnings(result, figures.records):
-        complaints.tell(WARNING + text)
+        complaints.tell(as_warning(text))
     return Replay(figures, None if series is None else series.log)
 
 
@@ -272,14 +269,14 @@ def _engine(options: ReplayOptions, header: TraceHeader, complaints: Complaints)
             config = load_config(header.config, gates, plugin_registry(plugins))
     except ConfigurationError as problem:
         raise complaints.at(1, invalid(str(problem))) from None
-    warn = None if options.on_note is None else lambda text: options.note(f"warning: {text}")
+    warn = None if options.on_note is None else lambda text: options.note(as_warning(text))
     return Engine(
         config, feature_gates=gates, on_warning=warn, **{name: getattr(options, name) for name in _ENGINE_OPTIONS}
     )
 
 
 def _cluster(
-    source: EventSource, engine: Engine, nodes: Any, queues: Any, policy: str | None, tell: Callable[[str], None]
+    source: EventSource, engine: Engine, nodes: Any, queues: Any, policy: str | None, tell: Tell
 ) -> list[Node | Queue]:
     """The queues and nodes that are there at time 0."""
     decoder = source.decoder
@@ -294,7 +291,7 @@ def _cluster(
     if engine.config.queues_in_kueue and queues is not None:  # only the engine's own reader keeps Kueue's objects
         engine.apply(queues if isinstance(queues, str | os.PathLike | Mapping) else list(queues))
         for warning in engine.decoder.warnings:
-            tell(warning)
+            tell(as_warning(warning))
         return [*engine.core.world.queues.values(), *cluster]
     return [*cluster_queues(queues, decoder), *cluster]
 

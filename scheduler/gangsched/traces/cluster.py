@@ -3,18 +3,19 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
 from gangsched.documents.errors import found
 from gangsched.manifests import Decoder
+from gangsched.notes import Tell
 from gangsched.traces.events import EventSource
 from gangsched.traces.nodes import Present, named_nodes, nodes_from_rows, read_queues
 from gangsched.traces.tables.trace import TableTrace
 from gangsched_framework.objects import Node, Queue
 
 
-def cluster_nodes(given: Any, source: EventSource, tell: Callable[[str], None]) -> list[Node]:
+def cluster_nodes(given: Any, source: EventSource, tell: Tell) -> list[Node]:
     """The nodes of paths, shapes, rows, manifests or objects; for None, the trace's default. Raises InputError."""
     if given is None:
         return source.default_nodes() if isinstance(source, TableTrace) else []

@@ -4,30 +4,32 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from attrs import define
+from attrs import define, field
 
 from gangsched.manifests.sources import shown
+from gangsched.notes import NoteLog, as_warning
 from gangsched_framework.errors import GangschedError, InputError, PluginError
 
-WARNING = "warning: "
-"""Notes on a job table that begin with this are kept in the result too."""
-
 _MOST_WARNINGS = 20
+
+
+def _as_log(write: Callable[[str], object]) -> NoteLog:
+    return write if isinstance(write, NoteLog) else NoteLog(write)
 
 
 @define
 class Complaints:
     """Where complaints about one trace go: raised at once, or counted if ``lenient``.
 
-    ``skipped`` counts what was left out, ``first`` is the complaint about the first of it. ``tell`` gets the
-    lines that say how the trace was read.
+    ``skipped`` counts what was left out, ``first`` is the complaint about the first of it. The function given as
+    ``tell`` gets the lines that say how the trace was read, as text.
     """
 
     path: str
     lenient: bool = False
     skipped: int = 0
     first: str = ""
-    tell: Callable[[str], None] = lambda _line: None
+    tell: NoteLog = field(default=lambda _line: None, converter=_as_log, eq=False)
     _warnings: int = 0
 
     @property
@@ -44,9 +46,9 @@ class Complaints:
         """Tell of a fault that does not end the replay."""
         self._warnings += 1
         if self._warnings <= _MOST_WARNINGS:
-            self.tell(f"warning: {self.at(line, problem)} ({consequence})")
+            self.tell(as_warning(f"{self.at(line, problem)} ({consequence})"))
         elif self._warnings == _MOST_WARNINGS + 1:
-            self.tell(f"warning: {self.name}:{line}: further faults of this sort are not shown")
+            self.tell(as_warning(f"{self.name}:{line}: further faults of this sort are not shown"))
 
     def add(self, line: int, problem: GangschedError, *, optional: bool = False) -> None:
         """Raise ``problem``, placed in this trace, or count it. That of an optional event is a warning."""

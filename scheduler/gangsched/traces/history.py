@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from heapq import heappop, heappush
 
 from attrs import define, evolve, field
@@ -18,8 +18,8 @@ from gangsched.host.owners import belongs_to_node
 from gangsched.manifests.facts import items_at, text_at
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.own_annotations import DURATION, INTERRUPTED, PREFIX, RECORDED_WAIT
+from gangsched.notes import Tell, as_warning
 from gangsched.traces.annotations import duration_of, recorded_wait_of
-from gangsched.traces.complaints import WARNING
 from gangsched.traces.events import Identity, TraceEvent
 from gangsched_framework.durations import SECOND
 from gangsched_framework.job_rules import VOLCANO_JOB_NAME, is_created_on_admission
@@ -95,7 +95,7 @@ def _is_of_batch_job(pod: Pod) -> bool:
     return pod.owner is not None and pod.owner[0] == "Job" and VOLCANO_JOB_NAME not in pod.annotations
 
 
-def as_submitted(events: Iterable[TraceEvent], tell: Callable[[str], None]) -> list[TraceEvent]:
+def as_submitted(events: Iterable[TraceEvent], tell: Tell) -> list[TraceEvent]:
     """The events of a history, with one pod for each piece of work. ``tell`` gets the warnings."""
     story, lives = _read(events)
     predates_marks = all(life.bound is None for life in lives)
@@ -108,7 +108,7 @@ def as_submitted(events: Iterable[TraceEvent], tell: Callable[[str], None]) -> l
     replaced = _merge_replacements(lives)
     _mark_later_pods(lives)
     for text in _caveats(story, lives, replaced if predates_marks else None):
-        tell(WARNING + text)
+        tell(as_warning(text))
     return _with_names_freed(sorted(_submissions(story), key=lambda event: event.time))
 
 

@@ -21,7 +21,7 @@ from gangsched.manifests.own_annotations import DURATION, INTERRUPTED, RECORDED_
 from gangsched.manifests.server import final_status
 from gangsched.manifests.times import epoch_nanoseconds
 from gangsched.manifests.workloads.gangs import MIN_MEMBER
-from gangsched.traces.complaints import WARNING
+from gangsched.notes import as_advice, as_warning
 from gangsched.traces.events import TraceEvent, TraceHeader
 from gangsched.traces.history import OWNERS_MIN_MEMBER, SERVICE_OWNERS, as_submitted, interruption_of
 from gangsched.traces.native_objects import NativeObjects
@@ -88,7 +88,7 @@ class JobList:
 
     def events(self) -> Iterator[TraceEvent]:
         for text in self._caveats():
-            self._complaints.tell(WARNING + text)
+            self._complaints.tell(as_warning(text))
         return iter(as_submitted(self._without_missing_groups(list(self._decoded())), self._complaints.tell))
 
     def _arrival_times(self) -> dict[str, int]:
@@ -168,7 +168,7 @@ class JobList:
             yield event
         if missing:
             text = f"PodGroups that the list lacks: {len(missing):,}; their pods are no gangs, so list podgroups too"
-            self._complaints.tell(WARNING + text)
+            self._complaints.tell(as_warning(text))
 
     def _caveats(self) -> Iterator[str]:
         yield _CANNOT_SHOW
@@ -184,7 +184,7 @@ class JobList:
         if count := left_out[False]:
             yield f"finished pods that show no start or no end are left out: {count:,}"
         if not self._nodes:
-            self._complaints.tell("note: the list has no nodes, so only those of --nodes run its jobs")
+            self._complaints.tell(as_advice("the list has no nodes, so only those of --nodes run its jobs"))
 
 
 def _manifests(text: TraceText) -> Iterator[Raw]:

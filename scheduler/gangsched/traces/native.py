@@ -8,6 +8,7 @@ from typing import Any, NoReturn
 
 from gangsched.documents.errors import describe, found, invalid, missing, printable, unknown_field
 from gangsched.manifests import Decoder, Defaults
+from gangsched.notes import as_warning
 from gangsched.traces.annotations import duration_of
 from gangsched.traces.events import CLUSTER_WIDE, Identity, TraceEvent, TraceHeader
 from gangsched.traces.history import as_submitted
@@ -99,7 +100,7 @@ class NativeTrace:
             parse_line(last[1])
         except InputError:
             place = f"{self._complaints.name}:{last[0]}"
-            self._complaints.tell(f"warning: {place}: the recording was cut in this line, which is left out")
+            self._complaints.tell(as_warning(f"{place}: the recording was cut in this line, which is left out"))
         else:
             yield last
 

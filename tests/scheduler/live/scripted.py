@@ -89,7 +89,11 @@ class SteppedHost(Clock):
         )
         config = on_nodes(live_config(config or default_config(), name, preempt), selector)
         setup = Setup(
-            config, self.events.append, self.warnings.append, allow_preemption=preempt, node_selector=selector
+            config,
+            self.events.append,
+            lambda note: self.warnings.append(str(note)),
+            allow_preemption=preempt,
+            node_selector=selector,
         )
         self.metric = lambda name, **labels: setup.metrics.registry.get_sample_value(name, labels)
         self.host = LiveHost(setup, self.writer, self, lambda: self.stale)

@@ -270,7 +270,7 @@ def slow_login(config, tmp_path):
 def test_a_login_plugin_that_hangs_is_named(slow_login, tmp_path, monkeypatch):
     monkeypatch.setattr(login, "_PATIENCE", 0.01)
     lines = []
-    slow_login.tell = lambda line: (lines.append(line), (tmp_path / "go").touch())
+    slow_login.tell = lambda line: (lines.append(str(line)), (tmp_path / "go").touch())
     assert slow_login.get("/")["Authorization"] == "Bearer new"
     assert lines[0].startswith(f"warning: requests wait for the login plugin {tmp_path}")
     assert "hunter2" not in lines[0]

@@ -9,6 +9,7 @@ from gangsched.live.record import Recorder
 from gangsched.live.replica_groups import ReplicaGroups
 from gangsched.live.resources import WATCHED
 from gangsched.live.snapshot import snapshot
+from gangsched.notes import NoteLog
 from tests.claim_manifests import manifest
 from tests.scheduler.live.objects import nodes, pod
 from tests.scheduler.live.scripted import ScriptedClient, SteppedHost, changed, deleted, stored
@@ -36,9 +37,9 @@ def server(version):
 @pytest.mark.parametrize("version, known", [("v1alpha2", True), ("v1beta1", True), ("v1", True), ("v2", False)])
 def test_a_version_that_is_not_read_is_named(version, known):
     of_informer, of_snapshot = [], []
-    informer = Informer(server(version), WATCHED, of_informer.append)
+    informer = Informer(server(version), WATCHED, NoteLog(of_informer.append))
     list(informer.listed())
-    snapshot(server(version), ["default-scheduler"], of_snapshot.append)
+    snapshot(server(version), ["default-scheduler"], NoteLog(of_snapshot.append))
     for lines in (of_informer, of_snapshot, informer.unknown_versions().values()):
         assert [f"podgroups only as {API}/v2" in line for line in lines] == ([] if known else [True])
 

@@ -16,6 +16,7 @@ from gangsched.live.inbox import Inbox
 from gangsched.live.informer import Informer
 from gangsched.live.pacing import RateLimit
 from gangsched.live.resources import WATCHED
+from gangsched.notes import as_warning
 from tests.scheduler.live.control_plane import eventually
 from tests.scheduler.live.objects import nodes, pod
 from tests.scheduler.live.scripted import ScriptedClient, SteppedHost, response, stored
@@ -70,8 +71,8 @@ def test_a_list_is_stale_until_its_first_watch_has_caught_up():
 def test_the_log_limits_similar_warnings_and_says_so(capsys):
     log = ServiceLog(as_json=True)
     for number in range(100):
-        log(f"warning: a binding failed: {number}")
-    log("warning: something else")
+        log(as_warning(f"a binding failed: {number}"))
+    log(as_warning("something else"))
     lines = [json.loads(line) for line in capsys.readouterr().err.splitlines()]
     assert (len(lines), "similar" in lines[4], lines[5]["level"]) == (6, True, "warning")
 

@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterator, Sequence
 from functools import lru_cache
 from sys import intern
 
+from gangsched.notes import Note, as_warning
 from gangsched.traces.tables.cells import is_missing
 from gangsched.traces.tables.columns import meaning_of, normal
 from gangsched.traces.tables.jobs import Job
@@ -50,7 +51,7 @@ class Extras:
             for job in jobs:
                 job.extra = filled(job.extra)
 
-    def notes(self, jobs: Sequence[Job], read: Collection[str], switched_off: Collection[str]) -> Iterator[str]:
+    def notes(self, jobs: Sequence[Job], read: Collection[str], switched_off: Collection[str]) -> Iterator[Note | str]:
         """Name the columns, except those that were ``read`` too, and warn of those that a real scheduler obeys."""
         if unread := [name for name in self.names if name not in read and normal(name) not in _READ_AS_TEXT]:
             yield f"not read: {', '.join(unread)} (kept for plugins and the result tables)"
@@ -60,7 +61,7 @@ class Extras:
             if meaning_of(name)[0] not in switched_off and _matters(name, (job.extra[at] for job in jobs))
         ]
         if relevant:
-            yield f"warning: these columns can change when jobs start, but are not modelled: {', '.join(relevant)}"
+            yield as_warning(f"these columns can change when jobs start, but are not modelled: {', '.join(relevant)}")
 
 
 def _interned(*cells: str) -> tuple[str, ...]:

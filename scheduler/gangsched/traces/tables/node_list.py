@@ -14,6 +14,7 @@ from attrs import define, evolve, field
 
 from gangsched.documents.errors import describe, found, invalid
 from gangsched.manifests.names import DNS_SUBDOMAIN, LABEL_VALUE, require_qualified
+from gangsched.notes import Note, as_warning, indented
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.reading import TraceText
 from gangsched.traces.tables import parquet, sinfo
@@ -119,7 +120,7 @@ def read_node_list(table: Table | None, complaints: Complaints, most: int) -> It
     yield from nodes.values()
     complaints.tell(f"{complaints.name}: {len(nodes):,} node{'s' * (len(nodes) != 1)}")
     for note in _notes(nodes.values(), columns, others):
-        complaints.tell(f"  {note}")
+        complaints.tell(indented(note))
 
 
 def _described(row: Mapping[str, str], columns: Iterable[str], notation: Notation) -> ListedNode:
@@ -175,7 +176,7 @@ def _add(nodes: dict[str, ListedNode], described: ListedNode, most: int, may_rep
         raise found("too many nodes", f"at most {most:,}")
 
 
-def _notes(nodes: Collection[ListedNode], columns: Mapping[str, str], others: Sequence[str]) -> Iterator[str]:
+def _notes(nodes: Collection[ListedNode], columns: Mapping[str, str], others: Sequence[str]) -> Iterator[Note | str]:
     yield f"columns: {', '.join(f'{meaning}={column}' for meaning, column in columns.items())}"
     labelled = Counter(label for node in nodes for label in node.labels)
     if labels := [column for column in others if labelled[column]]:
@@ -188,9 +189,9 @@ def _notes(nodes: Collection[ListedNode], columns: Mapping[str, str], others: Se
     if missing := [name for name in ("cpu", "memory") if name not in columns]:
         yield f"not given: {', '.join(f'{name} (a node gets {AMPLE[name]})' for name in missing)}"
     if down := sum(node.is_down for node in nodes):
-        yield f"warning: nodes that are down or drained now, and used all the same: {down:,}"
+        yield as_warning(f"nodes that are down or drained now, and used all the same: {down:,}")
     if mixed := sum(MODEL_SEPARATOR in node.model for node in nodes):
-        yield f"warning: nodes with several GPU types, where each GPU counts as any of them: {mixed:,}"
+        yield as_warning(f"nodes with several GPU types, where each GPU counts as any of them: {mixed:,}")
 
 
 def _names(node: ListedNode, most: int) -> list[str]:

@@ -8,6 +8,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
+from gangsched.notes import Note, as_warning
 from gangsched.traces.tables.columns import meaning_of, normal
 from gangsched.traces.tables.jobs import Size
 from gangsched.traces.times import SECOND
@@ -85,16 +86,18 @@ class Pools:
         asked = {(size.partitions if self._partitions else (), size.queue) for size in sizes} - {((), "")}
         return len({self._pool((), partitions, queue).names for partitions, queue in asked} - {frozenset()}) > 1
 
-    def notes(self, sizes: Mapping[Size, int]) -> Iterator[str]:
+    def notes(self, sizes: Mapping[Size, int]) -> Iterator[Note | str]:
         """Where the jobs, counted by size, and the nodes do not match."""
         models = sorted({model for size in sizes for model in size.gpu_models})
         partitions = {name for size in sizes for name in size.partitions}
         if models and not self._models:
-            yield f"warning: GPU models are ignored: no node has the label {GPU_MODEL}"
+            yield as_warning(f"GPU models are ignored: no node has the label {GPU_MODEL}")
         if len(partitions) > 1 and not self._partitions:
-            yield "warning: partitions are ignored: no node has one (add a column partition to --nodes, or %P to sinfo)"
+            yield as_warning(
+                "partitions are ignored: no node has one (add a column partition to --nodes, or %P to sinfo)"
+            )
         if self._partitions and not partitions:
-            yield "warning: the nodes' partitions are ignored: no job names one (--columns partition=NAME)"
+            yield as_warning("the nodes' partitions are ignored: no job names one (--columns partition=NAME)")
         for model in models:
             if (labels := self._labels_of(model)) != [model]:
                 yield f"GPU model {model} is taken to mean {' or '.join(labels)}"
@@ -108,7 +111,7 @@ class Pools:
                 )
                 stranded[" and ".join(f"{what} {'|'.join(names)}" for what, names in asked if names)] += count
         for what, count in stranded.most_common(10):
-            yield f"warning: jobs that never start, because no node has {what}: {count:,}"
+            yield as_warning(f"jobs that never start, because no node has {what}: {count:,}")
 
     def _pool(self, models: tuple[str, ...], partitions: tuple[str, ...], queue: str) -> Pool:
         values = tuple(sorted({label for model in models for label in self._labels_of(model)}))

@@ -13,6 +13,7 @@ from operator import attrgetter
 from attrs import evolve
 
 from gangsched.documents.errors import found
+from gangsched.notes import Note, as_warning, indented
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.tables import requeues
 from gangsched.traces.tables.cells import (
@@ -304,7 +305,9 @@ class JobReader:
                     raise self._complaints.at(
                         line, found(f"numbers that may be {unit} or seconds", allowed, column.name)
                     )
-                self._complaints.tell(f"  warning: {column.name} is read as seconds, but times are in {unit} ({fix})")
+                self._complaints.tell(
+                    indented(as_warning(f"{column.name} is read as seconds, but times are in {unit} ({fix})"))
+                )
 
     # --- what was read, for the user ----------------------------------------------------------------------------------
 
@@ -319,7 +322,7 @@ class JobReader:
             self._notes_on_times(jobs),
             self._doubts_about_units(jobs),
         ):
-            tell(f"  {note}")
+            tell(indented(note))
 
     def _read_columns(self) -> set[str]:
         return {*self._dates_read.values(), *(column.name for column in self._columns.values())}
@@ -328,7 +331,7 @@ class JobReader:
         read = self._read_columns()
         return [name for name in self._table.header if name not in read]
 
-    def _notes_on_columns(self, jobs: list[Job]) -> Iterator[str]:
+    def _notes_on_columns(self, jobs: list[Job]) -> Iterator[Note | str]:
         yield f"columns: {', '.join(f'{field}={column.name}' for field, column in self._columns.items())}"
         if self._dates_read:
             yield f"dates: {', '.join(f'{field}={name}' for field, name in self._dates_read.items())}"
@@ -340,10 +343,10 @@ class JobReader:
             if unread := [name for name, field in meanings.items() if field not in covered]:
                 yield f"not read in this format: {', '.join(unread)} (--columns adds a field)"
 
-    def _notes_on_requests(self, jobs: list[Job]) -> Iterator[str]:
+    def _notes_on_requests(self, jobs: list[Job]) -> Iterator[Note | str]:
         columns = self._columns
         if self._not_modelled:
-            yield f"warning: these requests are not modelled: {', '.join(sorted(self._not_modelled)[:10])}"
+            yield as_warning(f"these requests are not modelled: {', '.join(sorted(self._not_modelled)[:10])}")
         if "pods" in columns and not self._layout.columns:
             if self._counts_nodes:
                 yield f"a job's pods take different nodes (--columns pods={columns['pods'].name} lets them share)"
@@ -352,49 +355,49 @@ class JobReader:
         if gaps := sorted(field for field in self._sizes.with_gaps if field.removesuffix("_per_pod") in RESOURCES):
             yield f"cells without a value count as 0: {', '.join(gaps)}"
         for doubt in about_empty_requests(jobs, self._unread_columns(), columns):
-            yield f"warning: {doubt}"
+            yield as_warning(doubt)
 
-    def _notes_on_rows(self, origin: int) -> Iterator[str]:
+    def _notes_on_rows(self, origin: int) -> Iterator[Note | str]:
         if origin:
             yield "times count from the first job"
         if self.left_out:
             yield f"rows left out: {', '.join(f'{rows:,} {why}' for why, rows in self.left_out.items())}"
         if endless := self.left_out["still running"]:
-            yield f"warning: jobs without an end, which may be still running, are missing from the load: {endless:,}"
+            yield as_warning(f"jobs without an end, which may be still running, are missing from the load: {endless:,}")
         if self._running:
-            yield f"warning: jobs still running at the export, which run only as long as they had: {self._running:,}"
+            yield as_warning(f"jobs still running at the export, which run only as long as they had: {self._running:,}")
 
-    def _notes_on_queues(self) -> Iterator[str]:
+    def _notes_on_queues(self) -> Iterator[Note | str]:
         # In Helios and Acme, the column queue is a waiting time. With some columns dropped they are plain tables.
         if "gpunum" in self._names and "queue" in self._columns and self._columns["queue"].name == "queue":
             if all(name.replace(".", "", 1).isdigit() for name in self._queues.values() if name):
-                yield "warning: the queue names are numbers; if they are waiting times, add --columns queue="
+                yield as_warning("the queue names are numbers; if they are waiting times, add --columns queue=")
         spellings: dict[str, str] = {}
         for name in self._queues.values():
             if (other := spellings.setdefault(normal(name), name)) != name:
                 yield f'"{other}" and "{name}" are read as two queues'
                 break
 
-    def _notes_on_times(self, jobs: list[Job]) -> Iterator[str]:
+    def _notes_on_times(self, jobs: list[Job]) -> Iterator[Note | str]:
         if self._held:
             yield f"jobs that arrive at their eligible time, and wait from then: {len(self._held):,}"
         for name, count in self._unusable.items():
-            yield f"warning: cells of {name} that give no time from the job's submission on are ignored: {count:,}"
+            yield as_warning(f"cells of {name} that give no time from the job's submission on are ignored: {count:,}")
         if "time_limit" in self._columns:
             if count := sum(job.time_limit == UNLIMITED for job in jobs):
                 yield f"jobs without a limit of their own, for which backfill plans with 365 days: {count:,}"
             if count := sum(job.time_limit is None for job in jobs):
                 yield f"jobs whose time limit is unknown, for which backfill plans with the true duration: {count:,}"
 
-    def _doubts_about_units(self, jobs: list[Job]) -> Iterator[str]:
+    def _doubts_about_units(self, jobs: list[Job]) -> Iterator[Note | str]:
         if not jobs:
             return
         doubts = UnitDoubts(jobs, self._columns, self._bare_fields())
         if sign := doubts.too_long():
-            yield f"warning: {sign}; {self._fields.if_milliseconds()}"
+            yield as_warning(f"{sign}; {self._fields.if_milliseconds()}")
         if not self._layout.columns:  # a named format defines its units
-            yield from (f"warning: {doubt}" for doubt in doubts.too_short())
-        yield from (f"warning: {doubt}" for doubt in doubts.of_limits())
+            yield from (as_warning(doubt) for doubt in doubts.too_short())
+        yield from (as_warning(doubt) for doubt in doubts.of_limits())
 
     def _bare_fields(self) -> set[str]:
         """The fields for which neither the column nor the first job's cell names a unit."""

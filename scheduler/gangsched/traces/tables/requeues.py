@@ -11,6 +11,7 @@ from contextlib import suppress
 
 from attrs import evolve
 
+from gangsched.notes import as_warning
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.tables.cells import Notation
 from gangsched.traces.tables.columns import normal
@@ -50,10 +51,12 @@ def watched(table: Table, complaints: Complaints) -> Table:
                     restarts[job] = max(count, restarts.get(job, 0))
         fix = "export with sacct -D and an early -S"
         if certain := sum(runs[job] <= count for job, count in restarts.items()):
-            complaints.tell(f"warning: requeued jobs whose earlier runs are missing from the load: {certain:,} ({fix})")
+            complaints.tell(
+                as_warning(f"requeued jobs whose earlier runs are missing from the load: {certain:,} ({fix})")
+            )
         if likely := _submitted_out_of_turn(first_submit):
             what = "jobs that seem requeued, as higher ids were submitted before them, but have no earlier run"
-            complaints.tell(f"warning: {what}: {likely:,} ({fix})")
+            complaints.tell(as_warning(f"{what}: {likely:,} ({fix})"))
 
     return evolve(table, rows=rows())
 

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 
 from attrs import asdict, define
 
 from gangsched.documents.errors import printable
+from gangsched.notes import Tell, as_warning, indented
 from gangsched.traces.tables.cells import is_missing
 from gangsched.traces.tables.columns import normal
 from gangsched.traces.tables.jobs import Job
@@ -33,7 +34,7 @@ def position_of(column: str, extra_columns: Sequence[str]) -> int | None:
     return next((at for at, name in enumerate(extra_columns) if normal(name) == column), None)
 
 
-def join_roles(rows: list[Job], extra_columns: Sequence[str], tell: Callable[[str], None]) -> list[Job]:
+def join_roles(rows: list[Job], extra_columns: Sequence[str], tell: Tell) -> list[Job]:
     """Rows of one name and submit time with distinct roles become one job, in the place of the first."""
     at = position_of("role", extra_columns)
     if at is None:
@@ -56,7 +57,7 @@ def join_roles(rows: list[Job], extra_columns: Sequence[str], tell: Callable[[st
             del by_row[part.row]
     for obstacle, names in kept_apart.items():
         what = f"jobs whose rows {obstacle}, and so stay separate jobs"
-        tell(f"  warning: {what}: {len(names):,}; the first is {printable(names[0])}")
+        tell(indented(as_warning(f"{what}: {len(names):,}; the first is {printable(names[0])}")))
     return list(by_row.values())
 
 

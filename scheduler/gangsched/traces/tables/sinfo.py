@@ -9,6 +9,7 @@ from itertools import product
 from math import prod
 
 from gangsched.documents.errors import describe, invalid
+from gangsched.notes import as_warning
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.tables.columns import normal
 from gangsched.traces.tables.rows import Row, Table, is_totals
@@ -68,9 +69,9 @@ def node_table(table: Table, complaints: Complaints, most: int) -> Table:
     if "gres" not in names:
         complaints.tell(f"{complaints.name}: without a GRES column the nodes have no GPUs ({COMMAND} lists them)")
     if may_be_cut and "availfe" in names:  # the long format has %.6m, and cuts AVAIL_FEATURES too
-        complaints.tell(f"warning: sinfo -l cuts MEMORY to six digits, so 1 TB reads as 100 GB; run {COMMAND}")
+        complaints.tell(as_warning(f"sinfo -l cuts MEMORY to six digits, so 1 TB reads as 100 GB; run {COMMAND}"))
     if not has_cpus:
-        complaints.tell(f"warning: without a CPUS column the nodes get a default number of CPUs; run {COMMAND}")
+        complaints.tell(as_warning(f"without a CPUS column the nodes get a default number of CPUs; run {COMMAND}"))
     if unread := dict.fromkeys(column for column in table.header if column and normal(column) not in _READ):
         complaints.tell(f"{complaints.name}: not read: {', '.join(unread)}")
     return Table(table.line, header, iter(rows), table.separator)

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Collection, Sequence
 
 from gangsched.documents.errors import printable
+from gangsched.notes import Tell, as_warning, indented
 from gangsched.traces.tables.cells import is_missing
 from gangsched.traces.tables.jobs import Job
 from gangsched.traces.tables.roles import position_of, roles_of
@@ -24,7 +25,7 @@ class Topology:
         columns: Sequence[str],
         default: str,
         nodes: Sequence[Node],
-        tell: Callable[[str], None],
+        tell: Tell,
     ) -> None:
         self._at, self._default = position_of("topology", columns), default
         self._nodes, self._tell = nodes, tell
@@ -34,7 +35,7 @@ class Topology:
         self.labels = [label for label in asked if label in known]
         if unknown := [label for label in asked if label not in known]:
             what = f"jobs whose topology is no node's label, and is ignored: {sum(asked[label] for label in unknown):,}"
-            tell(f"  warning: {what}; the first is {printable(unknown[0])}")
+            tell(indented(as_warning(f"{what}; the first is {printable(unknown[0])}")))
 
     def _asked_by(self, job: Job) -> str:
         cells = () if self._at is None else (row.extra[self._at] for row in roles_of(job).values())
@@ -59,7 +60,11 @@ class Topology:
             value_of = {node: value for value, nodes in domains[label].items() for node in nodes}
             values = {top: {value_of.get(node) for node in nodes} for top, nodes in tops.items()}
             if any(len(each) > 1 or None in each for each in values.values()):
-                self._tell(f"  warning: Volcano needs domains that nest, so the topology {printable(label)} is ignored")
+                self._tell(
+                    indented(
+                        as_warning(f"Volcano needs domains that nest, so the topology {printable(label)} is ignored")
+                    )
+                )
                 self.labels.remove(label)
                 continue
             covered = {node for nodes in tops.values() for node in nodes}

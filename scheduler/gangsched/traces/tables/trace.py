@@ -14,6 +14,7 @@ from gangsched.manifests import Decoder
 from gangsched.manifests.context import GROUPS
 from gangsched.manifests.names import LABEL_VALUE
 from gangsched.manifests.own_annotations import DELETE_WHEN_FINISHED, DURATION, PREFIX
+from gangsched.notes import Note, as_warning, indented
 from gangsched.traces.annotations import JOB_NAME, RECORDED_WAIT, ROW
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.events import Identity, TraceEvent, TraceHeader
@@ -142,7 +143,7 @@ class TableTrace:
             jobs = self.variation.apply(joined)
             sizes = self._count_sizes(jobs)
             for note in self._notes(jobs, sizes):
-                self._complaints.tell(f"  {note}")
+                self._complaints.tell(indented(note))
             # Only these sizes can fail to be split, so the others need not be split ahead of time.
             doubtful = {
                 size for size in sizes if size.minimum or size.milli_cpu > self._node_milli_cpu or size.gpus > MOST_PODS
@@ -164,24 +165,24 @@ class TableTrace:
             for obj in self.objects(job):
                 yield TraceEvent(job.submit, job.line, "add", Identity.of(obj), obj)
 
-    def _notes(self, jobs: Sequence[Job], sizes: Mapping[Size, int]) -> Iterator[str]:
+    def _notes(self, jobs: Sequence[Job], sizes: Mapping[Size, int]) -> Iterator[Note | str]:
         if self._on_default_nodes:
             yield f"nodes: {self._layout.nodes} (set others with --nodes)"
             is_made_up = self._layout.nodes == LAYOUTS[self._layout.name].nodes
             if is_made_up and any(job.recorded_wait is not None for job in jobs):
-                yield "warning: the recorded waits come from another cluster than the default nodes; give --nodes"
+                yield as_warning("the recorded waits come from another cluster than the default nodes; give --nodes")
         if self.variation.seed is not None and self.variation.resample == "jobs":
-            yield "warning: drawing jobs with replacement lengthens waits; --resample weeks keeps the load"
+            yield as_warning("drawing jobs with replacement lengthens waits; --resample weeks keeps the load")
         if not self.shares_gpus and (shared := sum(count for size, count in sizes.items() if size.gpu_milli)):
-            yield f"warning: jobs that ask for part of a GPU and get a whole one: {shared:,}"
+            yield as_warning(f"jobs that ask for part of a GPU and get a whole one: {shared:,}")
             yield "(--plugin GPUSharing lets them share, except in Volcano sessions)"
         if self.has_roles and self.gangs == "tree" and self.scheduler != VOLCANO and not self._has_tree_gate:
-            yield f"warning: jobs with roles are no trees while the feature gate {_TREES} is off"
+            yield as_warning(f"jobs with roles are no trees while the feature gate {_TREES} is off")
         if self._pod_per_gpu and any(size.distinct_nodes and size.pods and size.gpus for size in sizes):
             yield "--pod-per-gpu ignores the number of nodes of jobs with GPUs"
         yield from self.pools.notes(sizes)
         if wide := sum(count for size, count in sizes.items() if self._lacks_nodes(size)):
-            yield f"warning: jobs that never start, because they ask for more nodes than they may use: {wide:,}"
+            yield as_warning(f"jobs that never start, because they ask for more nodes than they may use: {wide:,}")
             yield "(--columns nodes= ignores the number of nodes)"
 
     def _set_partition_limits(self, jobs: Sequence[Job]) -> None:
@@ -192,7 +193,7 @@ class TableTrace:
                 job.time_limit, unknown = limit or UNLIMITED, unknown + (limit is None)
         if unknown:
             what = f"jobs with Partition_Limit, for which backfill plans with 365 days: {unknown:,}"
-            self._complaints.tell(f"  warning: {what} (add %P and %l to sinfo)")
+            self._complaints.tell(indented(as_warning(f"{what} (add %P and %l to sinfo)")))
 
     def _lacks_nodes(self, size: Size) -> bool:
         if not size.distinct_nodes or (size.gpus and self._pod_per_gpu):

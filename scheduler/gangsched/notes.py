@@ -1,0 +1,97 @@
+"""Notes and warnings: what a command says on stderr beside its result.
+
+Code that has something to say makes a ``Note`` and gives it to a ``Tell``. A ``NoteLog`` drops the repeats, and turns
+each note into the line of text that users and programs receive.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable, Iterable
+from typing import Literal, Self
+
+from attrs import evolve, frozen
+
+from gangsched_framework.errors import on_one_line
+
+Level = Literal["", "note", "warning"]
+"""A warning says that the result may mislead. A note gives advice. A line without a level only reports."""
+
+_INDENT = "  "
+
+
+@frozen
+class Note:
+    """One line for the user. An ``indented`` one belongs to the line above, which usually names a file."""
+
+    text: str
+    level: Level = ""
+    indented: bool = False
+
+    def __str__(self) -> str:
+        indent = _INDENT if self.indented else ""
+        prefix = f"{self.level}: " if self.level else ""
+        return indent + prefix + self.text
+
+    @classmethod
+    def from_line(cls, line: str) -> Self:
+        """The inverse of ``str``, for lines that came from ``on_note`` or from a sweep's cache."""
+        text = line.removeprefix(_INDENT)
+        is_indented = text != line
+        levels: tuple[Level, ...] = ("note", "warning")
+        for level in levels:
+            if text.startswith(f"{level}: "):
+                return cls(text.removeprefix(f"{level}: "), level, is_indented)
+        return cls(text, "", is_indented)
+
+
+Tell = Callable[[Note | str], None]
+"""Takes a note, or a plain line that reports progress or what was read."""
+
+
+def as_warning(text: str) -> Note:
+    return Note(text, "warning")
+
+
+def as_advice(text: str) -> Note:
+    return Note(text, "note")
+
+
+def indented(note: Note | str) -> Note | str:
+    """``note`` as a detail of the line above it."""
+    return evolve(note, indented=True) if isinstance(note, Note) else _INDENT + note
+
+
+def warnings_in(notes: Iterable[Note]) -> list[str]:
+    """The text of each warning, once."""
+    return list(dict.fromkeys(note.text for note in notes if note.level == "warning"))
+
+
+def print_note(note: Note | str) -> None:
+    """Print one line on stderr. Names in it come from users, so whatever a terminal would obey is escaped."""
+    print(on_one_line(str(note)), file=sys.stderr, flush=True)
+
+
+class NoteLog:
+    """A ``Tell`` that passes each note to ``write`` once, as text. It passes on every plain line."""
+
+    def __init__(self, write: Callable[[str], object] = print_note) -> None:
+        self._write = write
+        self._written: dict[Note, None] = {}
+
+    def __call__(self, note: Note | str) -> None:
+        if isinstance(note, Note):
+            if note in self._written:
+                return
+            self._written[note] = None
+        self._write(str(note))
+
+    def add_lines(self, lines: Iterable[str]) -> None:
+        """Take the lines of one of several runs. Most are the same for each run, so plain lines count once too."""
+        for line in lines:
+            self(Note.from_line(line))
+
+    @property
+    def warnings(self) -> list[str]:
+        """The text of each warning so far."""
+        return warnings_in(self._written)
