@@ -65,10 +65,14 @@ class Admission:
         self._ages = count()
         self._to_judge: dict[str, None] = {}
         self._waiting_for: dict[str, dict[str, None]] = {}  # by Obstacle.waits_for
+        self._ready_below: dict[str, int] = {}
+        """A cache for each OrderedReady StatefulSet: all its pods below this ordinal are ready."""
 
     def rules(self) -> Rules:
         facts = Facts(self._context.facts)
-        return Rules(self.held, self._host, facts, judges_quotas=self.judges_quotas, kueue=self.kueue)
+        return Rules(
+            self.held, self._host, facts, self._ready_below, judges_quotas=self.judges_quotas, kueue=self.kueue
+        )
 
     def known(self, obj: ClusterObject) -> ClusterObject | None:
         """The core's copy of the object, or the held pod of its name."""
@@ -80,6 +84,8 @@ class Admission:
 
     def takes(self, pod: Pod) -> bool:
         """Hold a new pod that a rule applies to, until ``release`` has judged it beside the rest of its input."""
+        if self._ready_below:
+            self._ready_below.pop(pod.key.rpartition("-")[0], None)
         quotas = self._core.world.resource_quotas
         if not (self.held or quotas or self._context.facts or self.kueue or pod.scheduler_name == VOLCANO):
             return False
@@ -191,9 +197,17 @@ class Rules:
     """Judges pods against the cluster as it is now. It is valid until the cluster changes."""
 
     def __init__(
-        self, held: Mapping[str, Pod], host: Host, facts: Facts, *, judges_quotas: bool, kueue: Kueue | None = None
+        self,
+        held: Mapping[str, Pod],
+        host: Host,
+        facts: Facts,
+        ready_below: dict[str, int],
+        *,
+        judges_quotas: bool,
+        kueue: Kueue | None = None,
     ) -> None:
         self._kueue = kueue
+        self._ready_below = ready_below
         self._held, self._core, self._facts = held, host.core, facts
         self._has_controllers = host.controllers.enabled
         self._quotas = host.core.world.resource_quotas if judges_quotas else {}
@@ -249,16 +263,28 @@ class Rules:
         return None
 
     def _of_order(self, pod: Pod) -> Obstacle | None:
-        """An OrderedReady StatefulSet creates a pod when the one before it is ready. A bound pod counts as ready."""
+        """An OrderedReady StatefulSet creates a pod when all before it are ready. A bound pod counts as ready."""
         if not self._has_controllers or self._facts.holds.get(workload_key(pod)) != ORDERED:
             return None
         stem, _, ordinal = pod.key.rpartition("-")
-        key = f"{stem}-{int(ordinal) - 1}" if ordinal.isdecimal() else ""
-        before = self._held.get(key) or self._core.pod(key)
-        if before is None or before.node_name:
+        before = self._unready_before(stem, int(ordinal)) if ordinal.isdecimal() else None
+        if before is None:
             return None
         text = f"podManagementPolicy OrderedReady waits until {before.name} is ready"
-        return Obstacle("ordered", text, waits_for=key)
+        return Obstacle("ordered", text, waits_for=before.key)
+
+    def _unready_before(self, stem: str, ordinal: int) -> Pod | None:
+        """A pod of the StatefulSet with a lower ordinal and no node."""
+        # The nearest one comes first, so that a binding wakes only the next pod and not all later ones.
+        for earlier in range(ordinal - 1, self._ready_below.get(stem, 0) - 1, -1):
+            key = f"{stem}-{earlier}"
+            pod = self._held.get(key) or self._core.pod(key)
+            if pod is None:
+                break  # the first ordinal need not be 0
+            if not pod.node_name:
+                return pod
+        self._ready_below[stem] = max(ordinal, self._ready_below.get(stem, 0))
+        return None
 
     def _of_enqueue(self, pod: Pod) -> Obstacle | None:
         """A session admits the pod's group in its action enqueue or, if it has none, in allocate."""

@@ -9,8 +9,11 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 from itertools import chain, count
 
+from attrs import evolve
+
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host.owners import expansion_key, node_of_daemon
+from gangsched_framework.accounting.shares import JobShare, SharesView
 from gangsched_framework.job_rules import queue_of, session_priority
 from gangsched_framework.objects import EntityKey, Pod
 from gangsched_framework.volcano.tiers import VOLCANO
@@ -176,6 +179,18 @@ class Grouping:
         """The labels whose pods changed since the last call, for one reader's cache. None means all of them."""
         changed, self._changed = self._changed, {}
         return None if changed is None else list(changed)
+
+
+def with_unadmitted_jobs(shares: SharesView, index: JobIndex) -> SharesView:
+    """Add the jobs that no scheduler sees yet, because admission holds all their pods. They add no demand."""
+    listed = {job.key for job in shares.jobs}
+    unlisted: dict[str, list[Pod]] = {}
+    for pod in index.held.values():
+        key = str(index.root_of(pod) or pod.entity_key)
+        if key not in listed:
+            unlisted.setdefault(key, []).append(pod)
+    added = (JobShare(key, index.queue_of(pods[0]), len(pods), 0.0, "", {}, {}) for key, pods in unlisted.items())
+    return evolve(shares, jobs=tuple(sorted((*shares.jobs, *added), key=lambda job: job.key)))
 
 
 def _group_of(pod: Pod) -> str:

@@ -136,6 +136,20 @@ def test_an_eviction_counts_against_a_jobs_backoff_limit(spec, left):
     assert any("ends it (backoffLimit)" in line for line in engine.warnings) == (not left)
 
 
+def test_why_says_that_an_eviction_has_ended_a_job():
+    engine = then(ran(node("a"), node("b"), HIGH, job("train", scheduling=None, backoffLimit=0)), URGENT)
+    answer = engine.why("job/train")
+    assert (answer.job, answer.state) == ("job/default/train", "finished")
+    assert answer.summary == "The eviction of train-00000 ends it (backoffLimit), so no pod of it returns."
+
+
+def test_the_shares_list_a_job_that_is_not_admitted():
+    engine = ran(node("a"), vcjob("wide", 3))
+    (wide,) = engine.shares().jobs
+    assert (wide.key, wide.queue, wide.pods) == ("podgroup/default/wide", "default", 3)
+    assert (wide.share, wide.allocated, wide.request) == (0, {}, {})
+
+
 def urgent_vcjob(name="urgent"):
     return vcjob(name, 1, priorityClassName="high")
 
@@ -215,6 +229,13 @@ def test_an_ordered_stateful_set_stops_at_its_pending_pod():
     engine = ran(node("a"), app("StatefulSet", "db", replicas=4))
     assert created(engine) == ["db-0", "db-1"]
     assert created(then(engine, node("b"))) == ["db-0", "db-1", "db-2"]
+
+
+def test_an_ordered_stateful_set_does_not_grow_while_any_earlier_pod_waits():
+    engine = then(ran(node("a"), node("b"), HIGH, app("StatefulSet", "db", replicas=2)), URGENT)
+    assert places(engine) == {"db-0": "", "db-1": "b", "urgent": "a"}
+    assert created(then(engine, app("StatefulSet", "db", replicas=3))) == ["db-0", "db-1", "urgent"]
+    assert created(then(engine, node("c"))) == ["db-0", "db-1", "db-2", "urgent"]
 
 
 def test_a_new_template_does_not_replace_a_pending_pod_of_an_ordered_stateful_set():

@@ -61,6 +61,13 @@ def _ended(given: Cluster, text: str, namespace: str | None) -> Answer | None:
     )
 
 
+def _ended_by_eviction(given: Cluster, key: str) -> str:
+    """The sentence that says how, or '' if no eviction has ended the workload."""
+    failed = given.engine.lifecycle.victims.failed
+    reason = (failed.get(key) or failed.get(f"Volcano{key}", "")).partition(": ")[2]
+    return f"{reason[0].upper()}{reason[1:]}." if reason else ""
+
+
 def _keys(given: Cluster) -> dict[str, None]:
     applied = (key.removeprefix("Volcano") for key in given.engine.api_server.workloads.applied)
     dumped = (key for kind in sorted({kind for _, kind in WORKLOAD_KINDS}) for key in given.facts.keys(kind))
@@ -75,6 +82,8 @@ def _answer(given: Cluster, key: str, *, alone: bool) -> Answer | None:
     manifest = given.manifest(key) or {}
     if not wants_pods(manifest):
         return evolve(answer, state="finished", summary=ended_text(manifest))
+    if failure := _ended_by_eviction(given, key):
+        return evolve(answer, state="finished", summary=failure)
     if (of_kueue := kueue.without_pods(given, key, answer, alone=alone)) is not None:
         return of_kueue
     if skipped is not None:
