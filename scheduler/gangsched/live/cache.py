@@ -40,6 +40,7 @@ FOREIGN_GANG_KEYS = (
     "yunikorn.apache.org/task-group-name",
     "armadaproject.io/gangId",
     "pod-group-name",  # KAI
+    "scheduling.volcano.sh/group-name",  # we read only scheduling.k8s.io/group-name
 )
 _KINDS = {"pod": "Pod", "podgroup": "PodGroup", "compositepodgroup": "CompositePodGroup"}
 

@@ -86,7 +86,9 @@ def test_a_group_of_1_36_preempts_with_the_priority_of_its_pods_and_gets_its_own
     assert conditions[-1]["status"] == "True"
 
 
-@pytest.mark.parametrize("mark", ["gang.scheduling.koordinator.sh/name", "spec.schedulingGroup"])
+@pytest.mark.parametrize(
+    "mark", ["gang.scheduling.koordinator.sh/name", "scheduling.volcano.sh/group-name", "spec.schedulingGroup"]
+)
 def test_a_pod_that_asks_for_a_gang_in_an_unknown_way_waits_and_hears_why(mark):
     asking = pod("p", schedulingGroup={"groupSelector": {}}) if mark.startswith("spec") else pod("p")
     asking["metadata"]["annotations"] = {mark: "g"}
