@@ -59,6 +59,7 @@ from gangsched_framework.volcano.tiers import VOLCANO
 LONG_REPLAY = 5000
 """From this many jobs on, a note says why a table is replayed on the engine."""
 
+_FOR_TABLES_ONLY = "applies to job tables only; leave it out for a native trace"
 _SKIPPED_LOOPS = (
     f"after {LOOP_EVICTIONS_PLAYED:,} evictions in loops, the replay jumped over each loop to the next arrival or end, "
     "so it counts too few victims; change the configuration, or use --evicted lost"
@@ -166,8 +167,10 @@ def _open(options: ReplayOptions, complaints: Complaints) -> EventSource:
     rows = None if _path(trace) is not None else () if trace is None else trace
     source = open_trace(complaints, known, pod_per_gpu=options.pod_per_gpu, columns=options.columns, rows=rows)
     source.decoder.context.operator_gangs = options.operator_gangs
-    _vary(source, Variation(options.load, options.seed, options.resample))
+    _vary(source, options)
     studies.shape_jobs(source, options)
+    if options.repair is not None and options.mtbf is None:
+        complaints.tell(as_warning("--repair has no effect without --mtbf, since only drawn outages use it"))
     return source
 
 
@@ -249,13 +252,14 @@ def _play_events(
     return Replay(figures, None if series is None else series.log)
 
 
-def _vary(source: EventSource, variation: Variation) -> None:
+def _vary(source: EventSource, options: ReplayOptions) -> None:
+    variation = Variation(options.load, options.seed, options.resample)
     if isinstance(source, TableTrace):
         source.variation = variation
-    elif variation.load != 1 or variation.seed is not None:
-        raise invalid(
-            "applies to job tables only; leave it out for a native trace", "load" if variation.seed is None else "seed"
-        )
+    elif options.seed is not None and options.mtbf is None:  # else the seed draws the outages
+        raise invalid(_FOR_TABLES_ONLY, "seed")
+    elif options.load != 1:
+        raise invalid(_FOR_TABLES_ONLY, "load")
 
 
 def _engine(options: ReplayOptions, header: TraceHeader, complaints: Complaints) -> Engine:

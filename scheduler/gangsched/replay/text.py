@@ -8,9 +8,10 @@ from textwrap import fill
 from gangsched.documents.columns import columns, duration, grouped
 from gangsched.replay.match import match_sentence
 from gangsched.replay.queue_summary import queues_text
-from gangsched.replay.records import NeverPlaced, Stuck
+from gangsched.replay.records import JobRecord, NeverPlaced, Stuck
 from gangsched.replay.spread import PERCENTS, Spread
 from gangsched.replay.summary import PreemptionSummary, ReplaySummary
+from gangsched.replay.trees import whole_jobs
 from gangsched.traces.times import seconds
 
 _MOST_REASONS = 10
@@ -22,6 +23,7 @@ def replay_text(summary: ReplaySummary) -> str:
     result = summary.records
     counts = [
         ("", "SUBMITTED", "PLACED", "FINISHED"),
+        *_whole_job_counts(result.jobs),
         ("gangs", *map(grouped, (summary.gangs_submitted, summary.gangs_placed, summary.gangs_finished))),
         ("pods", *map(grouped, (summary.pods_submitted, summary.pods_placed, summary.pods_finished))),
     ]
@@ -56,6 +58,15 @@ def replay_text(summary: ReplaySummary) -> str:
     if unplaced := summary.never_placed + summary.never_placed_pods:
         parts.append(_never_placed(unplaced))
     return "\n\n".join(parts)
+
+
+def _whole_job_counts(records: Sequence[JobRecord]) -> Iterator[tuple[str, ...]]:
+    """Without trees, each gang is a job, and this row would say nothing new."""
+    if any(record.root for record in records):
+        jobs = whole_jobs(record for record in records if record.kind != "orphan")
+        placed = sum(job.placed is not None for job in jobs)
+        finished = sum(job.finished is not None for job in jobs)
+        yield "jobs", *map(grouped, (len(jobs), placed, finished))
 
 
 def _spread(spread: Spread) -> list[str]:

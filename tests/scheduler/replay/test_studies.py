@@ -11,6 +11,7 @@ import pytest
 from gangsched import compare, replay_trace, sweep
 from gangsched.traces.nodes import named_nodes
 from gangsched_framework.errors import InputError
+from tests.scheduler.replay.traces import add, write
 
 POLICIES = ["kube", "fifo", "strict-fifo", "easy", "conservative", "sjf", "srtf", "drf", "volcano"]
 
@@ -227,6 +228,31 @@ def test_an_eviction_costs_the_progress_of_the_whole_job():
 def test_outages_after_the_last_job_do_not_count_and_do_not_keep_the_replay_going():
     run = play([job("fits", 0, 100, 1), job("never", 0, 100, 40)], "30x8gpu", mtbf="1000h", repair="1h")
     assert (run.summary["end_seconds"], run.summary["failures"]["outages"]) == (100, 0)
+
+
+def test_a_repair_time_without_drawn_outages_gets_a_warning():
+    (warning,) = play([job("a", 0, 100, 1)], "1x8gpu", repair="2h").summary["warnings"]
+    assert warning.startswith("--repair has no effect without --mtbf")
+
+
+def test_a_seed_draws_other_outages_for_a_native_trace(tmp_path):
+    spec = {"containers": [{"name": "main", "image": "trainer"}]}
+    metadata = {"name": "a", "annotations": {"gangsched.dev/duration": "10h"}}
+    trace = write(
+        tmp_path / "trace.jsonl", [add(0, {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec})]
+    )
+    ends = [
+        replay_trace(trace, "1x8gpu", mtbf="5h", seed=seed, quiet=True).summary["end_seconds"] for seed in (1, 1, 2)
+    ]
+    assert ends[0] == ends[1] != ends[2]
+
+
+def test_the_table_for_people_counts_a_tree_as_one_job():
+    rows = [
+        job(name, 0, 100, pods, role=role) for name, pods in (("fits", 1), ("wide", 3)) for role in ("ps", "worker")
+    ]
+    counts = [line.split() for line in repr(play(rows, "2x8gpu")).splitlines()[1:3]]
+    assert counts == [["jobs", "2", "1", "1"], ["gangs", "4", "2", "2"]]
 
 
 def test_every_policy_meets_the_same_outages():
