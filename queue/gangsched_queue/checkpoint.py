@@ -21,7 +21,7 @@ _POD_FIELDS = (*_TREE_FIELDS, "pod", "unschedulable_plugins", "pending_plugins")
 
 
 def export_queue(queue: SchedulingQueue) -> State:
-    """Suspended entities must be resumed first."""
+    """The queue's state as plain data. The caller must resume the suspended entities first."""
     if queue.in_flight.marks:
         raise GangschedError("an engine cannot be copied from inside a cycle")
     entities = []

@@ -81,7 +81,7 @@ class QueuedPodGroupInfo(QueueingParams):
     """The number of members."""
     by_leaf: Members
     never_active: dict[str, QueuedPodInfo]
-    """The members that still need an ``initial_attempt_timestamp``. It stays empty until the tree itself has one."""
+    """The members that still need an ``initial_attempt_timestamp``. Empty until the tree has its own."""
     _rejected: RejectedMembers | None
 
     def __init__(self, key: EntityKey, group: Group, timestamp: int, sequence: int = 0) -> None:
@@ -238,7 +238,7 @@ Entity = QueuedPodInfo | QueuedPodGroupInfo
 
 
 def _minimums_first(group: Group, members: list[QueuedPodInfo]) -> list[QueuedPodInfo]:
-    """The optional pods of one task must not take the nodes that another task needs for its minimum."""
+    """Put the pods that each task needs for its minimum first, so that optional pods cannot take their nodes."""
     missing = missing_by_task(group, ())
     required: list[QueuedPodInfo] = []
     optional: list[QueuedPodInfo] = []

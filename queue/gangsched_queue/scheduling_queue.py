@@ -212,7 +212,7 @@ class SchedulingQueue:
         entity = self.waiting.pre_enqueue.tree_class(root, group, info.timestamp, info.sequence)
         if arrives:
             self.waiting.join(entity, None, leaf, info)
-        else:  # the pod has waited before, so it may have rejectors, which ``join`` does not expect
+        else:  # the pod has waited before and may have rejectors, but ``join`` takes only new pods
             entity.insert(leaf, info)
             self.waiting.requeue(entity, IMMEDIATELY)
 

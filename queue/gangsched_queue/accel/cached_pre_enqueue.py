@@ -178,7 +178,7 @@ class CachedPreEnqueue(PreEnqueue):
         return rejected
 
     def _new_cohort(self, tree: CachedTree, key: CohortKey) -> Cohort:
-        """If the member passed, the tree plugins now pass its whole kind, so the cohorts of that kind merge."""
+        """Create the cohort for a checked member. If the member passed, all cohorts of its kind pass too, and merge."""
         cohorts = tree.member_cache().cohorts
         if not key.plugin:
             for other in list(cohorts):

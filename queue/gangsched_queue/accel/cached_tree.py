@@ -67,7 +67,7 @@ class CachedTree(QueuedPodGroupInfo):
         super().replace(info, pod)
 
     def reset_after_cycle(self, group: Group, members: Members, forest: Forest, *, changed: bool) -> None:
-        """A uniform tree stays so if no member is new or changed, and no leaf has moved to another depth."""
+        """The tree stays uniform if no member is new or changed, and no leaf has moved to another depth."""
         super().reset_after_cycle(group, members, forest, changed=changed)
         self._member_cache = None
         kind = self.uniform

@@ -18,7 +18,7 @@ OrderOf = Callable[[QueuedPodInfo], TreeOrder]
 
 @define(eq=False)
 class MemberSet:
-    """Members by pod key. It caches which one comes last in tree order, because that one's rejection is the tree's.
+    """Members by pod key. The last member in tree order is cached, because the tree reports that member's rejection.
 
     A member's position cannot change while it is here. If a group above it is deleted, the member leaves the tree.
     """
@@ -51,7 +51,7 @@ class Cohort(MemberSet):
     """The plugin that gates them; ``''`` if they passed."""
     status: Status | None = None
     not_rejected_by: dict[str, dict[str, QueuedPodInfo]] = field(factory=dict)
-    """For each tree plugin, the members that do not list it as a rejector yet. Its next rejection updates only them."""
+    """For each tree plugin, the members that do not list it as a rejector yet. Only these need an update."""
 
     def enter(self, info: QueuedPodInfo, tree_plugins: Iterable[str], order: OrderOf) -> None:
         self.add(info, order)

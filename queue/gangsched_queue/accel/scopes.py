@@ -32,7 +32,7 @@ class ScopedPlugins:
         self.without_claims = questions_of([each for each in plugins if not getattr(each, "gates_only_claims", False)])
         """The plugins that can reject a pod that has no claims."""
         self.rejector_sets = {name: frozenset((name,)) for name in self.tree_plugins}
-        """A set of one for each tree plugin, so that the members of a gang need not each have their own."""
+        """``{name}`` for each tree plugin. The members of a gang share these sets, to save memory."""
         self.shared_results = frozenset(
             result for result in ("", *self.tree_plugins) if self._ran_every_pod_plugin("", result)
         )
@@ -41,7 +41,8 @@ class ScopedPlugins:
     def is_shared(self, first: str, result: str) -> bool:
         """Whether one member's result also holds for the members that passed every pod plugin.
 
-        It does if this member passed them all too. ``first`` is the plugin that ran first, out of profile order.
+        That is so if the checked member also passed every pod plugin. ``first`` is the plugin that ran first, out of
+        profile order.
         """
         if first and result:
             return self._ran_every_pod_plugin(first, result)

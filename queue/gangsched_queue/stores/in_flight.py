@@ -71,7 +71,8 @@ class InFlight:
                 pod = info.pod
                 marks[pod.uid] = (position, pod)
                 info.attempts += 1
-                info.gating_plugin = ""  # it passed PreEnqueue, but the cache may not have written that here
+                # The member passed PreEnqueue, but with the cache its record may be out of date.
+                info.gating_plugin = ""
         return leaves
 
     def record(self, event: ClusterEvent, old: EventObject, new: EventObject, only: str = "") -> None:

@@ -69,7 +69,7 @@ def strategy_of_group(entity: QueuedPodGroupInfo, happened: Occurrence, registra
     """The highest strategy of any member. It visits only the members whose rejectors registered the event."""
     best = AFTER_BACKOFF if entity.rejected.unrejected else SKIP
     if best is not SKIP and not entity.rejected.pending:
-        return best  # only a Pending plugin could raise it
+        return best  # only a Pending plugin could give a higher strategy
     if happened.event.wildcard:
         if happened.pod_uid == "" or any(info.pod.uid == happened.pod_uid for info in entity.members()):
             return AFTER_BACKOFF
