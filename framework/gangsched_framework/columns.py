@@ -1,8 +1,8 @@
-"""The columnar form of Filter and Score: the same meaning for all nodes at once.
+"""The columnar form of Filter and Score, which evaluates all nodes at once.
 
-A plugin's per-node form is its meaning; ``columns`` is an optional second form over the node table. The engine uses it
-when every plugin a pod would be asked by has one, and falls back to the per-node form for that pod otherwise. Both must
-agree on every node, byte for byte; a property test compares them.
+The per-node methods define what a plugin does. ``columns`` is an optional second form that works on the node table. The
+engine uses columns for a pod if all its plugins have them, and the per-node methods otherwise. Both forms must agree
+exactly on every node; a property test compares them.
 """
 
 from __future__ import annotations
@@ -29,11 +29,11 @@ Refusals = Iterable[tuple[Status, Rows]]
 
 @frozen(eq=False)
 class View:
-    """The items a domain part is asked about.
+    """The items that a ``DomainFilter`` or ``DomainScore`` evaluates. ``rows`` has one table row for each item.
 
-    ``rows``: one row for each item. ``whole``: the items stand for all nodes of the table, an item for every row like
-    it as far as the part's ``splits`` tell. Otherwise each item is its own row, and no other node is chosen (a
-    placement); pods are counted on all nodes all the same.
+    If ``whole`` is True, the items cover the whole table. Each item then represents all rows that have the same numbers
+    in the plugin's ``splits``. Otherwise each item is a single node, and only these nodes can be chosen, as in a
+    placement. Pods are counted on all nodes in both cases.
     """
 
     rows: Rows
@@ -41,14 +41,16 @@ class View:
 
 
 Split = NDArray[np.intp]
-"""A number for each row of the table; rows of one number are alike for who gives it."""
+"""A number for each row of the table. The plugin treats rows with the same number as equal."""
 
 
 @frozen(eq=False)
 class DomainFilter:
-    """A verdict that depends on pods elsewhere, alike for all rows that no split tells apart.
+    """A filter that depends on the pods of other nodes.
 
-    ``passes``: per item of a view.
+    Rows with the same numbers in all ``splits`` get the same result.
+
+    ``passes`` returns the result for each item of a view.
     """
 
     splits: Sequence[Split]
@@ -57,10 +59,12 @@ class DomainFilter:
 
 @frozen(eq=False)
 class DomainScore:
-    """A score relative to the other feasible nodes, alike for all rows that no split tells apart.
+    """A score that is relative to the other feasible nodes.
 
-    ``scores``: the normalised score, 0…100, of each item of a view; those of infeasible items are not looked at. Asked
-    with how many feasible nodes each item stands for, None = one each.
+    Rows with the same numbers in all ``splits`` score the same.
+
+    ``scores`` returns the normalised score, 0 to 100, for each item of a view. The scores of infeasible items are
+    ignored. It also receives the number of feasible nodes that each item represents, or None for one each.
     """
 
     splits: Sequence[Split]
@@ -69,7 +73,7 @@ class DomainScore:
 
 @value(eq=False)
 class ResourceFit:
-    """A filter passes exactly the nodes that have ``amounts`` of the resources ``names`` free. Built-ins only.
+    """Declares that a filter passes exactly the nodes with ``amounts`` of ``names`` free. Only for in-tree plugins.
 
     The amounts are positive, and each pod that is placed takes them. ``refusals(rows, free, allocatable)`` tells why
     the filter would reject those rows; each matrix has a row for each resource and a column for each of ``rows``.
@@ -147,7 +151,7 @@ class Columns:
 
 
 SILENT = Columns()
-"""Refuses nobody and scores nothing."""
+"""Columns that reject no node and score nothing."""
 
 
 @runtime_checkable
@@ -178,7 +182,7 @@ class ParticularColumns(ColumnarPlugin, Protocol):
 
 
 def domain_filter(table: NodeTable, domain: DomainFilter, refusals: Callable[[Rows], Refusals]) -> FilterColumn:
-    """The filter of a plugin with a domain part alone."""
+    """The filter column of a plugin that has only a ``DomainFilter``."""
     return FilterColumn(lambda: np.ones(len(table.names), np.bool_), refusals, domain=domain)
 
 

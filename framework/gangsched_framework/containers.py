@@ -9,7 +9,7 @@ from attrs import frozen
 
 @frozen
 class ContainerPort:
-    """A port of a container; ``host_port`` 0 = none on the node."""
+    """A port of a container. A ``host_port`` of 0 means that it uses no port of the node."""
 
     host_port: int = 0
     container_port: int = 0

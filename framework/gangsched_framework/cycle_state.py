@@ -9,7 +9,7 @@ from gangsched_framework.saved_state import State, detached
 
 
 class StateData(Protocol):
-    """What a plugin stores: anything that can copy itself, so that nominated pods can be tried on a copy."""
+    """A value that a plugin stores. It can clone itself, so that nominated pods can be tried on a copy."""
 
     def clone(self) -> StateData: ...
 
@@ -17,7 +17,7 @@ class StateData(Protocol):
 class _Store:
     __slots__ = ("_data",)
 
-    _data: dict[str, Any]  # made by each kind itself: every cycle has several such states
+    _data: dict[str, Any]  # each subclass creates it directly, for speed: every cycle builds several states
 
     def read(self, key: str) -> Any:
         """The value under ``key``, or None."""
@@ -71,7 +71,10 @@ class CycleState(_Store):
         self.skip_filter = self.skip_score = _NOBODY
 
     def export_state(self) -> State:
-        """What Unreserve may still read. What was stored for Filter and Score refers to this engine's nodes."""
+        """A copy of the values that Unreserve may still read.
+
+        The values for Filter and Score are left out, because they refer to this engine's nodes.
+        """
         kept = {key: value for key, value in self._data.items() if not _OF_NODE_SEARCH.search(key)}
         return {key: value.clone() if hasattr(value, "clone") else detached(value) for key, value in kept.items()}
 

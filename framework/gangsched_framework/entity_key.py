@@ -9,13 +9,13 @@ POD_GROUP = "podgroup"
 COMPOSITE_POD_GROUP = "compositepodgroup"
 
 _KEPT = 1 << 14
-"""So many keys are remembered, those asked for last."""
+"""How many of the most recently used keys are cached."""
 
 
 class EntityKey(str):
-    """Identity of a pod or group: its text ``type/namespace/name``, type first.
+    """The identity of a pod or group, as the text ``type/namespace/name``.
 
-    Being a ``str``, keys sort in byte order, which is the last tie of every order.
+    Keys are strings, so they sort in byte order. That order breaks the last tie in every sort.
     """
 
     __slots__ = ()
@@ -44,11 +44,11 @@ class EntityKey(str):
 
 
 def key_of_pod(name: str) -> EntityKey:
-    """The key of the entity that pod ``name`` (``namespace/name``) is."""
+    """The entity key of the pod ``namespace/name``."""
     return EntityKey(f"{POD}/{name}")
 
 
 @lru_cache(maxsize=_KEPT)
 def _key(kind: str, namespace: str, name: str) -> EntityKey:
-    """One object for a group and all that name it: dictionaries find it by identity, without comparing texts."""
+    """Return one shared object for equal keys, so that a dict finds it by identity without comparing text."""
     return EntityKey(f"{kind}/{namespace}/{name}")

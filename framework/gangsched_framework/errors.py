@@ -78,19 +78,20 @@ class InputError(GangschedError):
 
 
 def unreadable(problem: Exception) -> str:
-    """How reading a file ended, in every reader's words: ``cannot be read: no such file or directory``."""
+    """The message that all readers give for an unreadable file: ``cannot be read: no such file or directory``."""
     reason = (isinstance(problem, OSError) and problem.strerror) or str(problem)
     return f"cannot be read: {reason[:1].lower()}{reason[1:]}"
 
 
 def is_timedelta(value: object) -> bool:
-    """Also for numpy's, which passes for an integer although it counts its own unit."""
+    """True for a ``timedelta``, and for numpy's ``timedelta64``, which would otherwise pass as an integer."""
     return isinstance(value, timedelta) or type(value).__name__ == "timedelta64"
 
 
 def whole(what: str, found: object, unit: str) -> int:
     """A whole number of units, not negative. Raises GangschedError, beginning with ``what``, for anything else."""
-    if type(found) is int and found >= 0:  # a check against a Protocol is slow, and a replay asks at every instant
+    # The fast path: a check against a Protocol is slow, and a replay calls this at every instant.
+    if type(found) is int and found >= 0:
         return found
     if is_timedelta(found) and not isinstance(found, timedelta):
         found = found.astype("timedelta64[us]").item()  # type: ignore[attr-defined]
@@ -110,7 +111,7 @@ def one_of(what: str, found: object, words: tuple[str, ...]) -> None:
 
 
 def on_one_line(text: str) -> str:
-    """The text with line breaks and whatever else a terminal would obey written as escapes."""
+    """The text with line breaks and other unprintable characters escaped, so that it is safe in a terminal."""
     if text.isprintable():
         return text
     return "".join(c if c.isprintable() else c.encode("unicode_escape").decode("ascii") for c in text)
@@ -132,7 +133,7 @@ def path_text(path: Iterable[str | int]) -> str:
 def did_you_mean(word: str, known: Iterable[str]) -> str:
     """``; did you mean "…"?`` with the nearest known word, or '' when none is near."""
     candidates = list(known)
-    # Case first: a short word in the wrong case is not "near" by letters.
+    # Try a match that ignores case first: difflib does not find a short word in the wrong case.
     near = [candidate for candidate in candidates if candidate.lower() == word.lower()]
     near = near or get_close_matches(word, candidates, n=1)
     return f'; did you mean "{near[0]}"?' if near else ""

@@ -1,7 +1,7 @@
-"""Cluster events and queueing hints: what changed, and whom it may help.
+"""Cluster events and queueing hints: what changed, and which pods the change may help.
 
-An event is (resource, action). A pod appears under three names: ``TargetPod`` (the waiting pod that is asked itself),
-``UnscheduledPod`` (another waiting pod) and ``AssignedPod``.
+An event is a resource and an action. Pods have three resources: ``TargetPod`` is the waiting pod that the hint is
+called for, ``UnscheduledPod`` is any other waiting pod, and ``AssignedPod`` is a pod with a node.
 """
 
 from __future__ import annotations
@@ -56,7 +56,10 @@ class Action(IntFlag):
     UPDATE_POD_SCHEDULING_GATES_ELIMINATED = 4096
     UPDATE_POD_GENERATED_RESOURCE_CLAIM = 8192
     UPDATE_OTHER = 16384
-    """An update that changes nothing relevant, printed ``Update``; only a registration of all of ``UPDATE`` matches."""
+    """An update that changes nothing relevant.
+
+    It prints as ``Update``, and matches only a registration of ``UPDATE``.
+    """
     UPDATE = 32764
     ALL = 32767
 
@@ -107,7 +110,7 @@ class ClusterEvent:
 
 
 WILDCARD_EVENT = ClusterEvent(Resource.WILDCARD, Action.ALL)
-"""Matches every registration: leftover flush, forced activation."""
+"""The event of the periodic flush and of a forced activation. It matches every registration."""
 
 
 class Hint(Enum):

@@ -34,7 +34,7 @@ from gangsched_framework.status import Code, Status, error
 
 __all__ = ["Framework", "NodePlugin"]
 
-_WAIT = Code.WAIT  # as in status.py
+_WAIT = Code.WAIT  # a module constant is faster to look up than an enum member
 _PLACING = "TopologyAwareWorkloadScheduling"
 
 
@@ -68,9 +68,9 @@ class Framework:
         self.key_watch = KeyWatch(handle.clock) if isinstance(handle.clock, WatchedClock) else None
         """Knows whether a user's queue order reads the clock; None for the in-tree orders."""
         self.fair_order = FairOrder(handle.accounts, tiers, preempts, self.key_watch) if tiers else None
-        """The dynamic form of queueSort; None = the static one."""
+        """The dynamic form of queueSort; None if the profile uses the static form."""
         self.sort_key: Callable[[Sortable], tuple[int, ...]] = sort[0].sort_key if not tiers else _waits_longest
-        """Static order of the active queue; without one, who waits longer comes first."""
+        """The static order of activeQ. Under a dynamic queueSort, it puts the longest-waiting entity first."""
         if self.key_watch is not None:
             self.sort_key = self.key_watch.watched(self.sort_key, sort[0])
         self._pre_enqueue = self._at("preEnqueue")
@@ -89,7 +89,7 @@ class Framework:
         self._post_bind = self._at("postBind")
         self._generate = self._at("placementGenerate")
         self.evaluates_placements = bool(self._generate) or handle.feature_gates.get(_PLACING, False)
-        """Whether a group is evaluated inside a placement, be it only that of its parent."""
+        """Whether groups are evaluated inside placements, even if a group only inherits its parent's placement."""
         self._feasible = self._at("placementFeasible")
         self.placement_scorers = self._weighted("placementScore")
         self._group_post_filter = self._at("podGroupPostFilter")
@@ -103,12 +103,15 @@ class Framework:
         self.refuses_by_kind = can.refuses_by_kind and can.all_nodes
 
     def _at(self, point: str) -> tuple[Any, ...]:
-        """The plugins to call at a point; one that declares itself inert there is listed in the profile, not called."""
+        """The plugins to call at a point. A plugin that declares itself inert there is left out."""
         plugins = (self.plugins[ref.name] for ref in self.profile.points.get(point, ()))
         return tuple(plugin for plugin in plugins if point not in getattr(plugin, "inert", ()))
 
     def _prepared(self, plugin: Any, point: str, before: tuple[Any, ...]) -> Any:
-        """The plugin; a stand-in that fails when it reads at ``point`` what it would have prepared just ``before``."""
+        """The plugin, or a stand-in that fails if the profile disables the plugin's PreFilter or PreScore.
+
+        ``before`` lists the plugins of the point that prepares the state for ``point``.
+        """
         words = getattr(plugin, "unprepared", {}).get(point)
         if words is None or plugin in before:
             return plugin
@@ -118,7 +121,7 @@ class Framework:
         return tuple((self.plugins[ref.name], ref.weight) for ref in self.profile.points.get(point, ()))
 
     def _called_at(self, point: str) -> tuple[Any, ...]:
-        """What really runs at a point: as ``_at``, but with the stand-ins of ``_prepared`` and with every scorer."""
+        """The plugins that run at a point: ``_at``, plus the stand-ins of ``_prepared`` and every scorer."""
         if point in ("score", "placementScore"):
             return tuple(plugin for plugin, _ in (self.score_plugins if point == "score" else self.placement_scorers))
         return self.filter_plugins if point == "filter" else self._at(point)
@@ -130,7 +133,7 @@ class Framework:
         return self._pre_enqueue
 
     def run_pre_enqueue(self, pod: Pod, first: str = "") -> Status | None:
-        """The first refusal, signed; None lets the pod pass. ``first``: plugin to ask before all others."""
+        """The first rejection, with its plugin's name; None if the pod passes. The plugin ``first`` runs first."""
         return run_queueing.run_pre_enqueue(run_queueing.questions_of(self._pre_enqueue), pod, first)
 
     # --- one pod --------------------------------------------------------------------------------------------------
@@ -139,7 +142,7 @@ class Framework:
         return run_pod.run_pre_filter(self.pre_filter_plugins, state, pod, nodes)
 
     def judges_refuse(self, state: CycleState, pod: Pod, nodes: Sequence[NodeInfo]) -> bool:
-        """Whether PreFilter will refuse the pod wherever it might go."""
+        """Whether a PreFilter plugin that reads no nodes, such as a quota check, rejects the pod."""
         for judge in self.capabilities.pod_judges:
             status = judge.pre_filter(state, pod, nodes)[1]
             if status is not None and not status.ok:
@@ -147,7 +150,7 @@ class Framework:
         return False
 
     def judges_clear(self, pod: Pod) -> bool:
-        """Whether PreFilter is sure to refuse neither the pod nor another of its tree, whichever find a node."""
+        """Whether the PreFilter plugins that read no nodes are sure to accept every pod of this pod's tree."""
         clear = True
         for judge in self.capabilities.pod_judges:
             clear = clear and judge.clears(pod)
@@ -158,16 +161,16 @@ class Framework:
         return run_pod.run_filter(self.filter_plugins, state, pod, node)
 
     def run_filter_with_nominated_pods(self, state: CycleState, pod: Pod, node: NodeInfo) -> Status | None:
-        """Filter with the node's nominated pods of at least the pod's priority counted in, then without."""
+        """Run Filter with and without the node's nominated pods of equal or higher priority."""
         return self.run_filter_beside(state, pod, node, self._nominated_to(pod, node))
 
     def run_filter_beside(self, state: CycleState, pod: Pod, node: NodeInfo, others: Sequence[Pod]) -> Status | None:
-        """Filter with ``others`` counted in, then without; both must pass."""
+        """Run Filter with ``others`` added to the node, then without them. Both runs must pass."""
         status = self.run_filter_with(state, pod, node, others) if others else None
         return status or run_pod.run_filter(self.filter_plugins, state, pod, node)
 
     def run_filter_with(self, state: CycleState, pod: Pod, node: NodeInfo, others: Sequence[Pod]) -> Status | None:
-        """Filter with ``others`` counted in."""
+        """Run Filter with ``others`` added to the node."""
         snapshot = self._handle.snapshot
         trial = snapshot.begin_trial()
         with_them = state.clone()
@@ -185,8 +188,8 @@ class Framework:
         nominated = self._handle.nominations.nominated_pods(node.name)
         if not nominated:
             return []
-        # Members of the pod's own tree are left out, else a placed member would count twice. So is one
-        # that follows a pod of its name which stands here as long as the cycle lasts.
+        # Leave out the members of the pod's own tree, or a placed member would count twice. Also leave out a nominated
+        # pod if a pod of the same name is still on the node.
         forest = self._handle.forest
         root = forest.root(pod.group_key) if pod.group_key else None
         return [
@@ -210,7 +213,7 @@ class Framework:
         return run_pod.run_post_filter(self._post_filter, state, pod, statuses)
 
     def prepare(self, state: CycleState, pod: Pod, nodes: Sequence[NodeInfo]) -> None:
-        """PreFilter, for a state that nobody has prepared yet."""
+        """Run PreFilter, unless it has run on this state."""
         if not state.prepared:
             self.run_pre_filter(state, pod, nodes)
 
@@ -254,7 +257,7 @@ class Framework:
 
     @property
     def generates_placements(self) -> bool:
-        """Whether a group may be kept to a part of its parent's placement."""
+        """Whether a plugin may restrict a group to a part of its parent's placement."""
         return bool(self._generate)
 
     def run_generate_placements(
@@ -271,7 +274,7 @@ class Framework:
     def run_placement_feasible(
         self, state: PlacementCycleState, group: PodGroupInfo, progress: Progress
     ) -> Status | None:
-        """In plugin order; a refusal or Error ends at once, Wait is remembered."""
+        """Run the plugins in order. A rejection or an Error returns at once; a Wait returns after all have run."""
         waiting: Status | None = None
         for plugin in self._feasible:
             status: Status | None = plugin.placement_feasible(state, group, progress)
@@ -289,12 +292,15 @@ class Framework:
         return run_podgroup.run_placement_score(self.placement_scorers, state, group, candidates)
 
     def weigh_placement_score(self, number: int, state: PodGroupCycleState, raw: list[int]) -> list[int] | Status:
-        """What raw scores by that one of ``placement_scorers`` come to; ``raw`` is used up."""
+        """Normalise and weight the raw scores of ``placement_scorers[number]``. This overwrites ``raw``."""
         return run_podgroup.weigh_placement_score(*self.placement_scorers[number], state, raw)
 
     def refusal_lasts(self, priority: int) -> bool:
-        """Whether a root of this priority without topology constraints is refused in the same way for as long as every
-        node fares the same with its pods, and what the judges' answers rest on is the same."""
+        """Whether the post-filters allow caching the rejection of a root of this priority.
+
+        For a root without topology constraints, the rejection then repeats as long as each node's result for its pods
+        stays the same, and so do the ``rests_on`` keys of the PreFilter plugins that read no nodes.
+        """
         # A plugin with ``applies_to`` need not declare ``powerless``: no failure is cached for its pods then.
         return all(
             plugin.powerless(priority) if hasattr(plugin, "powerless") else hasattr(plugin, "applies_to")

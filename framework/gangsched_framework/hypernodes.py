@@ -96,7 +96,7 @@ def compile_pattern(pattern: str) -> re.Pattern[str]:
 
 
 def link_parents(hypernodes: Iterable[HyperNode]) -> tuple[dict[str, str], dict[str, str]]:
-    """Each child's parent, and by HyperNode why one of its members was left out: a cycle or a second parent."""
+    """Returns each child's parent, and for each HyperNode why a member was left out: a cycle or a second parent."""
     parents: dict[str, str] = {}
     problems: dict[str, str] = {}
     for parent in sorted(hypernodes, key=lambda each: (-each.tier, each.name)):

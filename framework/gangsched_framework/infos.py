@@ -1,7 +1,7 @@
-"""Trees and queue records.
+"""Trees of groups, and the queue's records.
 
-``PodGroupInfo`` is the frozen structural tree a cycle works on: children sorted by (name, type), one leaf per PodGroup.
-``QueuedPodInfo`` / ``QueuedPodGroupInfo`` are what the queue holds; only queued pods stand in the queued form.
+``PodGroupInfo`` is the frozen tree that a cycle works on. Its children are sorted by name and type, and its leaves are
+PodGroups. The queue holds ``QueuedPodInfo`` and ``QueuedPodGroupInfo``, which contain only waiting pods.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ class PodGroupInfo:
     _walked: tuple[tuple[PodGroupInfo, ...], tuple[PodGroupInfo, ...]] | None = field(
         init=False, default=None, repr=False
     )
-    """Everything, and the leaves, once asked for: a cached property would make each other look eight times dearer."""
+    """The results of ``walk`` and ``leaves``, set on first use. A cached property would slow all attribute reads 8x."""
 
     def walk(self) -> Sequence[PodGroupInfo]:
         """This group and everything below it, depth first in child order."""
@@ -60,7 +60,7 @@ class PodGroupInfo:
 
 
 NO_ENTITY = EntityKey("")
-"""Key of a pod that is no entity of its own."""
+"""The key of a group's member, which is not an entity itself."""
 NO_PLUGINS: frozenset[str] = frozenset()
 
 
@@ -68,14 +68,14 @@ NO_PLUGINS: frozenset[str] = frozenset()
 class QueueingParams:
     """What the queue remembers of a pod or of an entity. Times in engine nanoseconds.
 
-    Who has them is made at every arrival, so the constructors are written out: those of attrs cost twice as much.
+    A record is created for every new pod, so the constructors are written by hand: attrs' are twice as slow.
     """
 
     priority: int
-    """Of the pod, or of the root group, whatever its pods say."""
+    """The priority of the pod, or for a tree that of its root group."""
     timestamp: int
     initial_attempt_timestamp: int | None
-    """When it was in the active queue for the first time, not gated; None = not yet."""
+    """When it first entered activeQ; None if it has not yet."""
     attempts: int
     unschedulable_count: int
     consecutive_errors: int
@@ -84,7 +84,7 @@ class QueueingParams:
     flush_timestamp: int
     gating_plugin: str
     refusal: Status | None
-    """What the gating plugin said; for the debugging view."""
+    """The gating plugin's rejection, for the debugging view."""
     sequence: int = field(default=0, init=False)
     """Rises with each pod that enters the queue; a tree has the number of its first member."""
     awaits_release: bool = field(default=False, init=False)
@@ -127,7 +127,7 @@ class QueueingParams:
         return self.source.creation_timestamp
 
     def __lt__(self, other: object) -> bool:
-        """Two of one key and sort key meet in an order only when one of them has left: either may stand first."""
+        """Always False. Two records tie on key and sort key only if one has left the queue, so either order is fine."""
         return False
 
 
@@ -135,13 +135,13 @@ class QueueingParams:
 class QueuedPodInfo(QueueingParams):
     """A waiting pod: an entity of its own, or a member of a group entity.
 
-    ``unschedulable_plugins`` / ``pending_plugins`` are the rejector sets; they survive a pop and are
-    replaced, never changed: most pods share them.
+    ``unschedulable_plugins`` and ``pending_plugins`` name the plugins that rejected it, and survive a pop. Many pods
+    share these sets, so they are replaced and never changed in place.
     """
 
     pod: Pod
     key: EntityKey
-    """Of the entity that a plain pod is; '' of a member, which is none."""
+    """The entity key of a pod without a group; '' for a member of a group."""
     unschedulable_plugins: frozenset[str]
     pending_plugins: frozenset[str]
 
@@ -158,13 +158,13 @@ class QueuedPodInfo(QueueingParams):
         self.unschedulable_plugins = self.pending_plugins = NO_PLUGINS
 
     def renew(self, pod: Pod) -> None:
-        """The pod's object changed."""
+        """Replace the pod's object after an update."""
         self.pod = pod
         self.priority = pod.priority
 
     @property
     def source(self) -> Pod:
-        """Whose annotations and age are the entity's."""
+        """The object that gives the entity its annotations and creation time."""
         return self.pod
 
     def members(self) -> Sequence[QueuedPodInfo]:
@@ -173,10 +173,10 @@ class QueuedPodInfo(QueueingParams):
 
 @define(eq=False)
 class PoppedPodGroupInfo:
-    """A group entity as it leaves the queue: its tree frozen at the pop, its members in the order to be tried.
+    """A tree as the queue pops it: its structure is frozen, and its members are in the order to be tried.
 
-    ``leaves`` maps every leaf key of the tree *that has queued pods* to its pods. ``attempts`` counts this one, too.
-    ``params``: the queue's own record of the entity, for its return.
+    ``leaves`` has the pods of each leaf that has waiting pods. ``attempts`` includes this attempt. ``params`` is the
+    queue's own record, which it needs to requeue the tree.
     """
 
     key: EntityKey

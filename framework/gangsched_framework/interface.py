@@ -358,7 +358,7 @@ class RootAttempt:
 
 
 SchedulingFunction = Callable[[], RootAttempt]
-"""Re-runs the root algorithm on the snapshot as it stands and leaves the snapshot unchanged."""
+"""Runs the root algorithm again on the current snapshot, and leaves the snapshot unchanged."""
 
 
 @frozen

@@ -50,7 +50,7 @@ class Condition:
 
 @frozen
 class PodStatus:
-    """``allocated``: status amounts by container name, '' for the whole pod, if they count."""
+    """A pod's status. ``allocated`` has the amounts that count for a resize, by container; '' is the whole pod."""
 
     phase: str = "Pending"
     nominated_node_name: str = ""
@@ -148,7 +148,7 @@ class Pod(_PodFields):
 
     def bound_to(self, node_name: str, status: PodStatus | None = None) -> Pod:
         """A copy of this pod on ``node_name``. It keeps its status unless you give another."""
-        # every binding makes such a copy: field by field, and frozen when it is complete, it costs a tenth of evolve
+        # Every binding copies a pod. Filling the fields one by one and then freezing is ten times faster than evolve.
         copy: Any = _new(_PodFields)
         pod: Pod = copy
         copy.namespace = self.namespace
@@ -309,7 +309,7 @@ class _Group:
 
     def with_conditions(self, conditions: tuple[Condition, ...]) -> Self:
         """This group with other conditions."""
-        copy: Any = _new(_Group)  # as of a pod: every gang gets its condition
+        copy: Any = _new(_Group)  # copied field by field for speed, as in Pod.bound_to: every gang gets a condition
         group: Self = copy
         copy.namespace = self.namespace
         copy.name = self.name

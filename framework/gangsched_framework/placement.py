@@ -18,11 +18,11 @@ class Placement:
     rows: tuple[int, ...] | None = None
 
     _array: Rows | None = field(init=False, repr=False, default=None)
-    """Once asked for: a cached property would make each look at the rows dearer."""
+    """The cache of ``array``. A cached property would slow down every read of ``rows``."""
 
     @property
     def array(self) -> Rows:
-        """``rows`` for numpy; only when they are given."""
+        """``rows`` as a numpy array. ``rows`` must not be None."""
         array = self._array
         if array is None:
             array = np.asarray(self.rows, np.intp)

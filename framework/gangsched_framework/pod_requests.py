@@ -37,7 +37,7 @@ __all__ = [
 
 DEFAULT_CPU = 100 * MILLI
 DEFAULT_MEMORY = 200 * 2**20 * UNIT
-"""Nano-units a container counts in the NonZero vector for a resource it does not name."""
+"""The nano-units that a container counts in the NonZero vector if it does not request the resource."""
 
 _SILENT = StatusAmounts()
 _NATIVE_PREFIXES = (HUGE_PAGES, VOLUMES)
@@ -63,7 +63,7 @@ class SpecAmounts(Protocol):
 
 
 class PodAmounts(Protocol):
-    """The same for a ``Pod``, whose status may report other amounts than its spec."""
+    """The parts of a ``Pod`` that this module reads. Its status may report other amounts than its spec."""
 
     @property
     def spec(self) -> SpecAmounts: ...
@@ -93,13 +93,13 @@ def amounts_of_pod(pod: PodAmounts) -> Amounts:
 
 
 def _counted(pod: PodAmounts) -> tuple[Amounts, Amounts, Amounts]:
-    """The most of what the spec of a pod asks, what is allocated and what its containers have.
+    """The amounts that an assigned pod counts with: the maximum of its spec, allocated and actual resources.
 
-    Those of its containers, the same with the NonZero vector's defaults, and those of the pod as a whole.
+    Returns the containers' total, the same with the NonZero vector's defaults, and the pod-level amounts.
 
-    Each of the three is a total of the whole pod [run]: what moves from one container to another counts once. A
-    container whose status is silent has what its spec asks allocated; an infeasible resize leaves the spec out. Of a
-    pod whose status alone speaks of the whole, that is what is allocated and what it has.
+    The maximum is taken over totals of the whole pod, so an amount that moves between containers counts once. A
+    container without a status counts its spec as allocated. If a resize is infeasible, the spec is left out. If only
+    the status has pod-level amounts, they are the pod's allocated and actual resources.
     """
     spec, shown = pod.spec, pod.status_amounts
     infeasible = pod.resize_infeasible
@@ -130,7 +130,7 @@ def _counted(pod: PodAmounts) -> tuple[Amounts, Amounts, Amounts]:
 
 
 def pod_level_requests(spec: SpecAmounts) -> Amounts:
-    """What the spec requests for the pod as a whole, of the resources that count there."""
+    """The spec's pod-level requests, for the resources that may be requested at that level."""
     return _pod_level(spec.resources) if spec.resources else {}
 
 
@@ -153,7 +153,7 @@ def is_scalar(name: str) -> bool:
 def _is_extended(name: str) -> bool:
     if "/" not in name or name.startswith("requests."):
         return False
-    match = _QUALIFIED.fullmatch(f"requests.{name}")  # the name quota uses must be valid too
+    match = _QUALIFIED.fullmatch(f"requests.{name}")  # the name must also be valid in a ResourceQuota, with this prefix
     return match is not None and len(match[1]) <= _MAX_PREFIX and len(match[2]) <= _MAX_NAME
 
 
@@ -169,13 +169,13 @@ def _requests(spec: SpecAmounts, bare: Amounts, defaulted: Amounts, pod_level: A
     vector = _vector(plain)
     if not pod_level:
         return PodRequests(vector, score_cpu, score_memory, score_cpu, score_memory, vector)
-    # Pod level replaces, even with less, before the overhead comes on top; Fit's score of the incoming
-    # pod does not see it.
+    # A pod-level request replaces the containers' total, even if it is smaller. The overhead is added afterwards.
+    # NodeResourcesFit's score of the incoming pod ignores pod-level requests.
     whole = _sum({**bare, **pod_level}, overhead)
     requested = _vector(whole)
     return PodRequests(
         requested,
-        requested.milli_cpu if CPU in whole else score_cpu,  # else the defaults, once per container [run case 94]
+        requested.milli_cpu if CPU in whole else score_cpu,  # without a request, each container counts its default
         requested.memory if MEMORY in whole else score_memory,
         score_cpu,
         score_memory,
@@ -184,7 +184,7 @@ def _requests(spec: SpecAmounts, bare: Amounts, defaulted: Amounts, pod_level: A
 
 
 def _aggregate(spec: SpecAmounts, amounts_of: Callable[[Container], Amounts]) -> Amounts:
-    """What the containers need together: the running ones, or more while an init container runs."""
+    """The containers' total request: the sum of the running ones, or the peak during init if that is higher."""
     if not spec.init_containers and len(spec.containers) == 1:
         return amounts_of(spec.containers[0])
     run: dict[str, int] = {}
@@ -199,7 +199,7 @@ def _aggregate(spec: SpecAmounts, amounts_of: Callable[[Container], Amounts]) ->
             sidecars = _sum(sidecars, amounts)
             peak = _maximum(peak, sidecars)
         else:
-            peak = _maximum(peak, _sum(amounts, sidecars))  # sidecars started before it only
+            peak = _maximum(peak, _sum(amounts, sidecars))  # only the sidecars that started before it count
     return _maximum(run, peak)
 
 

@@ -103,7 +103,7 @@ class PodAffinity:
 
 @frozen
 class Toleration:
-    """Taints the pod puts up with; an empty field stands for any."""
+    """A toleration. An empty field matches any value."""
 
     key: str = ""
     operator: str = ""
@@ -113,7 +113,7 @@ class Toleration:
 
 @frozen
 class TopologySpreadConstraint:
-    """A spread constraint; ``match_label_keys`` is already merged by the reader when asked to."""
+    """A topology spread constraint. By default, the manifest reader merges ``match_label_keys`` into the selector."""
 
     max_skew: int
     topology_key: str
@@ -183,7 +183,7 @@ class PodSpec:
     unsupported: tuple[str, ...] = ()
     claim_templates: tuple[VolumeClaimTemplate, ...] = ()
     resource_claim_templates: tuple[tuple[str, str], ...] = ()
-    """Entry of ``resourceClaims`` and its template, as long as the pod's status names no claim for the entry."""
+    """Each entry of ``resourceClaims`` with its template, until the pod's status names a claim for the entry."""
     disks: tuple[tuple[str, bool], ...] = ()
     """In-line disks that only one pod of a node may write: the disk's identity, and whether it is read-only."""
     resource_claim_names: tuple[str, ...] | None = None
@@ -193,13 +193,13 @@ class PodSpec:
     active_deadline: int | None = None
     """``activeDeadlineSeconds``."""
 
-    # Found at once: a cached property would make every look at a spec five times as dear, in every cycle.
+    # Computed eagerly: a cached property would make every attribute read of a spec five times slower.
     requests: PodRequests = field(init=False, repr=False, default=Factory(requests_of_spec, takes_self=True))
-    """Every request vector of the pod as an incoming pod."""
+    """The request vectors of a pod that is being scheduled."""
     host_ports: tuple[tuple[str, str, int], ...] = field(
         init=False, repr=False, default=Factory(lambda spec: _host_ports(spec), takes_self=True)
     )
-    """Wanted ``(ip, protocol, port)`` of containers and sidecars; no ip is ``0.0.0.0``."""
+    """The ``(ip, protocol, port)`` that containers and sidecars ask for. An empty ip is stored as ``0.0.0.0``."""
     has_affinity: bool = field(
         init=False, repr=False, default=Factory(lambda spec: _has_affinity(spec), takes_self=True)
     )

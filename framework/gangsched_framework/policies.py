@@ -31,7 +31,10 @@ class PriorityClass:
 
 @frozen
 class PodDisruptionBudget:
-    """``disruptions_allowed`` is ``status.disruptionsAllowed``; ``disrupted``: pods it counts as gone already."""
+    """A PodDisruptionBudget.
+
+    ``disruptions_allowed`` is from its status; ``disrupted`` has the pods already deducted.
+    """
 
     namespace: str
     name: str
@@ -58,7 +61,7 @@ class ResourceQuota:
 
 @frozen
 class Namespace:
-    """What namespace selectors read."""
+    """A Namespace, with the labels that namespace selectors match."""
 
     name: str
     labels: Mapping[str, str] = {}
@@ -76,10 +79,10 @@ class NodeGroupAffinity:
 
 @frozen(eq=False)
 class Queue:
-    """A tenant (scheduling.volcano.sh/v1beta1): who shares the cluster with whom, and by which right.
+    """A Queue (scheduling.volcano.sh/v1beta1): a tenant, and the rules for its share of the cluster.
 
-    Amounts map resource names to nano-units, as written; None = unset. ``parent`` '' = the root. ``annotations`` may
-    hold ``volcano.sh/hierarchy`` and ``volcano.sh/hierarchy-weights``.
+    Amounts map resource names to nano-units, as written; None means unset. An empty ``parent`` is the root queue.
+    ``annotations`` may hold ``volcano.sh/hierarchy`` and ``volcano.sh/hierarchy-weights``.
     """
 
     name: str

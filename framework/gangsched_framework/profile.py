@@ -42,9 +42,9 @@ class Profile:
     """The effective configuration of one scheduler name.
 
     ``points`` holds every extension point that has plugins, fully expanded, in call order. ``args`` maps plugin names
-    to their arguments, defaults filled in. ``percentage_of_nodes_to_score``: 100 = all nodes, 0 = adaptive;
-    ``percentage_of_placements_to_score`` likewise (KEP-5732). ``not_modelled`` names the plugins that the file
-    enables and that are left out.
+    to their arguments, defaults filled in. In ``percentage_of_nodes_to_score`` and
+    ``percentage_of_placements_to_score`` (KEP-5732), 100 means all and 0 means adaptive. ``not_modelled`` names the
+    plugins that the file enables and that are left out.
     """
 
     scheduler_name: str

@@ -20,14 +20,14 @@ MAX_INT64 = 2**63 - 1
 WRONG_FORMAT = "quantities must match the regular expression '^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$'"
 WRONG_SUFFIX = "unable to parse quantity's suffix"
 
-# Tighter than the expression of the error text, as the real parser is: one point at most, digits may be missing.
+# Stricter than the pattern in the error message, like upstream's parser: at most one point, and digits are optional.
 _GRAMMAR = re.compile(r"([+-]?)([0-9]*)(?:\.([0-9]*))?([eEinumkKMGTP]*[-+]?[0-9]*)")
 _EXPONENT = re.compile(r"[eE]([+-]?[0-9]+)")
 _DECIMAL = {"n": -9, "u": -6, "m": -3, "": 0, "k": 3, "M": 6, "G": 9, "T": 12, "P": 15, "E": 18}
 _BINARY = {"Ki": 10, "Mi": 20, "Gi": 30, "Ti": 40, "Pi": 50, "Ei": 60}
 _DECIMAL_OF = {power: suffix for suffix, power in _DECIMAL.items()}
 _BINARY_OF = {power: suffix for suffix, power in _BINARY.items()} | {0: ""}
-_LONGEST = 1000  # digits or exponent; beyond it no amount makes sense, and arithmetic would take for ever
+_LONGEST = 1000  # the most digits, and the largest exponent; larger numbers would make arithmetic very slow
 
 
 class Format(Enum):
@@ -61,7 +61,7 @@ class Quantity:
         """The text with the largest suffix that needs no fraction, in the same family."""
         number, power, binary = _normal_form(self.nano, self.format)
         if number and _written_as(self.text) == (number, power, binary):
-            return self.text  # what looks canonical stays as written, "00012" and "5." included
+            return self.text  # as upstream, text that looks canonical is kept, even "00012" and "5."
         if binary:
             return f"{number}{_BINARY_OF[power]}"
         if self.format is Format.EXPONENT:
@@ -94,9 +94,9 @@ def parse_quantity(text: str) -> Quantity:
 def parse_amount(text: str, resource: str = "") -> int:
     """The nano-units of an amount of a resource, as a manifest gives it: white space around it is dropped.
 
-    Stricter than the real scheduler: raises ValueError, with the reason and
-    without the text, for negative amounts, for texts without a digit before the suffix (they read as 0), and for
-    amounts whose value (``resource`` "cpu": milli-value) exceeds 2**63 - 1.
+    This is stricter than upstream. It raises ValueError for a negative amount, for a text without a digit before the
+    suffix (upstream reads it as 0), and for a value above 2**63 - 1, counted in millicores for cpu. The message gives
+    the reason, but not the text.
     """
     text = text.strip()
     quantity = parse_quantity(text)
@@ -129,7 +129,7 @@ def _split(text: str) -> tuple[str, str, str, str]:
 
 
 def _suffix(suffix: str) -> tuple[int, bool, Format]:
-    """(power, whether of two, family)."""
+    """The suffix's exponent, whether its base is 2, and its format."""
     if suffix in _DECIMAL:
         return _DECIMAL[suffix], False, Format.DECIMAL
     if suffix in _BINARY:
@@ -144,11 +144,11 @@ def _scaled(digits: int, power: int) -> int:
     """``digits * 10**power`` nano-units; what lies beyond nano is rounded away from zero."""
     if power >= 0:
         return digits * int(10**power)
-    return round_away(digits, 10 ** min(-power, _LONGEST))  # more places than digits: 1n, whatever their number
+    return round_away(digits, 10 ** min(-power, _LONGEST))  # any smaller amount rounds to 1n too, so cap the exponent
 
 
 def _normal_form(nano: int, form: Format) -> tuple[int, int, bool]:
-    """(number, power, whether the power is of two): the largest power, by steps of 3 or 10, without a fraction."""
+    """Returns (number, exponent, whether the base is 2), with the largest suffix that leaves no fraction."""
     if form is Format.BINARY and abs(nano) >= 1024 * UNIT and nano % UNIT == 0:
         number, power = nano // UNIT, 0
         while number % 1024 == 0 and power < 60:
@@ -163,7 +163,7 @@ def _normal_form(nano: int, form: Format) -> tuple[int, int, bool]:
 
 
 def _written_as(text: str) -> tuple[int, int, bool] | None:
-    """What ``text`` says literally, None when it has a fraction or was not parsed from a text."""
+    """(number, exponent, whether the base is 2) as written in ``text``; None if it is empty or has a fraction."""
     if not text:
         return None
     sign, whole, fraction, suffix = _split(text)

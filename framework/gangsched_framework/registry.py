@@ -52,8 +52,8 @@ class Registry:
     def register(self, name: str, cls: type[Any]) -> None:
         """Add a plugin class.
 
-        Raises ConfigurationError if the name is taken or not the one the class bears, it is no class, or a method is
-        wrong.
+        Raises ConfigurationError if the name is taken or differs from the class's ``name``, if ``cls`` is not a class,
+        or if a method has the wrong signature.
         """
         self._add(name, cls)
         self._guests.add(name)
@@ -84,7 +84,7 @@ class Registry:
         called = getattr(cls, "name", None)
         if called is None:
             raise ConfigurationError(f'plugin "{name}": its class has no name; add name = "{name}" to it')
-        if called != name and not hasattr(called, "__get__"):  # what works it out is asked when the plugin is built
+        if called != name and not hasattr(called, "__get__"):  # a property is checked when the plugin is built
             raise ConfigurationError(f'plugin "{name}" calls itself "{called}"')
         for method, contract in CONTRACT.items():
             function = getattr(cls, method, None)
@@ -103,7 +103,7 @@ class Registry:
         for point in sorted(entry_points(group=ENTRY_POINT_GROUP), key=lambda p: p.name):
             try:
                 cls = point.load()
-            except (Exception, SystemExit) as failure:  # whatever a module of somebody else may do while it is imported
+            except (Exception, SystemExit) as failure:  # a third-party module may raise anything on import
                 reason = f"{type(failure).__name__}: {failure}"
                 raise ConfigurationError(
                     f'plugin "{point.name}" cannot be loaded from {point.value}: {reason}'
@@ -124,7 +124,8 @@ class Registry:
 
     def opens_sessions(self, name: str) -> bool:
         """Whether ``name`` is a registered class that serves Volcano sessions."""
-        return hasattr(self._classes.data.get(name), "on_session_open")  # a deferred one does not: import none
+        # A deferred plugin never serves sessions, so do not import it.
+        return hasattr(self._classes.data.get(name), "on_session_open")
 
     def implements(self, name: str, point: str) -> bool:
         """Whether the plugin has the methods of extension point ``point``."""
@@ -137,8 +138,11 @@ class Registry:
         return any(hasattr(self._classes[name], method) for method in DYNAMIC_SORT)
 
     def build(self, name: str, args: Mapping[str, Any], handle: Handle) -> Plugin:
-        """Make the plugin. Raises ConfigurationError for an unknown name or refused arguments, PluginError for one
-        that raises anything else."""
+        """Create the plugin.
+
+        Raises ConfigurationError for an unknown name or rejected arguments, and PluginError if the constructor raises
+        anything else.
+        """
         if name not in self._classes:
             raise ConfigurationError(f'plugin "{name}" does not exist')
         constructor: Callable[..., Any] = self._classes[name]
@@ -153,13 +157,13 @@ class Registry:
         except ConfigurationError as refusal:
             raise ConfigurationError(f'initializing plugin "{name}": {refusal}') from None
         called = getattr(plugin, "name", None)
-        if called != name:  # statuses, rejector sets and profiles must speak of the same plugin
+        if called != name:  # statuses, rejector sets and profiles must all use the same name
             raise ConfigurationError(f'plugin "{name}" calls itself "{called}"')
         return plugin
 
 
 class _Forwarded:
-    """Reads an attribute of the user's object, whether it is asked of the class or of a plugin built from it."""
+    """Forwards an attribute to the user's object, both on the class and on the plugins built from it."""
 
     def __init__(self, instance: object, name: str) -> None:
         self._instance, self._name = instance, name
@@ -207,7 +211,7 @@ def _guarded(guard: Guard) -> Callable[..., Any]:
 
 
 def _positional(function: Any, *, bound: bool) -> range | None:
-    """As ``_count_positional``, whose cache must not keep a user's object alive."""
+    """Call ``_count_positional`` in a way that keeps the user's object out of its cache."""
     if inspect.ismethod(function):
         return _count_positional(function.__func__, bound=False)
     if hasattr(function, INSTANCE):
@@ -217,7 +221,7 @@ def _positional(function: Any, *, bound: bool) -> range | None:
 
 @lru_cache(maxsize=4096)
 def _count_positional(function: Any, *, bound: bool) -> range | None:
-    """How many positional arguments (self excluded) a method can take; None when it cannot be told."""
+    """How many positional arguments a method can take, without ``self``; None if that is unknown."""
     try:
         parameters = list(inspect.signature(function).parameters.values())
     except (TypeError, ValueError):

@@ -15,7 +15,7 @@ from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, MEMORY, PODS
 
 
 def covers(quota: ResourceQuota, pod: Pod) -> bool:
-    """Whether the pod counts. It is taken to have no affinity across namespaces."""
+    """Whether the pod counts against the quota. The pod is assumed to have no cross-namespace affinity."""
     if pod.namespace != quota.namespace or pod.terminal:
         return False
     if not quota.scopes:

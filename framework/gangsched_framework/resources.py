@@ -12,7 +12,7 @@ MEMORY = "memory"
 EPHEMERAL_STORAGE = "ephemeral-storage"
 PODS = "pods"
 REQUESTED = (CPU, MEMORY, EPHEMERAL_STORAGE)
-"""The resources without a domain that pods request, huge pages apart."""
+"""The resources without a domain prefix that pods can request, except huge pages."""
 HUGE_PAGES = "hugepages-"
 VOLUMES = "attachable-volumes-"
 

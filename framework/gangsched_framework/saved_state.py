@@ -1,4 +1,4 @@
-"""What the owners of state share to make an engine forkable.
+"""Helpers for the objects that own state, so that an engine can be forked or checkpointed.
 
 Each owner has ``export_state()``, which changes nothing, and ``restore_state(state)``, which is called once on a newly
 built owner. A state is made of new dicts, lists, tuples and sets that hold scalars and frozen API objects. The restored

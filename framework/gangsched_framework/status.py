@@ -1,6 +1,6 @@
-"""Status: the expected verdict of a plugin or of a whole step.
+"""Status: the result of a plugin call or of a whole step.
 
-A verdict is a value, never an exception. ``None`` stands for Success wherever a plugin may return a status.
+A rejection is a value, never an exception. Wherever a plugin may return a status, ``None`` means Success.
 """
 
 from __future__ import annotations
@@ -106,7 +106,7 @@ Rows = NDArray[np.intp]
 
 
 class GroupedRefusals(Mapping[str, Status]):
-    """Statuses of refused nodes by name, kept as groups of rows until somebody asks for a single node."""
+    """The statuses of rejected nodes by name. They are stored as groups of rows until a single node is looked up."""
 
     def __init__(self, names: Sequence[str], groups: Sequence[tuple[Status, Rows]]) -> None:
         self._names = names
@@ -114,13 +114,13 @@ class GroupedRefusals(Mapping[str, Status]):
         self._by_name: dict[str, Status] | None = None
 
     def replaced(self, statuses: Mapping[int, Status]) -> GroupedRefusals:
-        """The same, but ``statuses`` (by row) stand for those rows."""
+        """A copy in which ``statuses`` replace the statuses of their rows."""
         rows = np.fromiter(statuses, np.intp, len(statuses))
         kept = [(status, group[~np.isin(group, rows)]) for status, group in self.groups]
         return GroupedRefusals(self._names, [*kept, *((s, np.array([row])) for row, s in statuses.items())])
 
     def rows_where(self, wanted: Callable[[Status], bool]) -> Rows:
-        """The rows refused by such a status, ascending."""
+        """The rows whose status is ``wanted``, in ascending order."""
         found = [rows for status, rows in self.groups if wanted(status)]
         return np.sort(np.concatenate(found)) if found else np.zeros(0, np.intp)
 

@@ -1,7 +1,7 @@
-"""``value``: ``attrs.frozen`` to type checkers, a plain slotted class at run time.
+"""``value``: a decorator that type checkers see as ``attrs.frozen``, but that makes a plain slotted class.
 
-A frozen class pays for each field it sets, three times the price of a plain one (measured), and a cycle makes several
-such objects a pod. What users hand in (pods, nodes, groups) stays frozen at run time, too.
+Setting a field of a frozen class takes three times as long (measured), and a cycle creates several such objects for
+each pod. The objects that users pass in (pods, nodes, groups) are really frozen.
 """
 
 from __future__ import annotations

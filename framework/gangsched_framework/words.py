@@ -1,4 +1,4 @@
-"""The words of the Kubernetes API, each list once: for readers of manifests and configurations, and for builders."""
+"""The enum values of the Kubernetes API, defined once for the manifest and configuration readers and the builders."""
 
 from __future__ import annotations
 

@@ -23,7 +23,7 @@ class TenantAccount:
     request: Vector = ()
     allocated: Vector = ()
     running: dict[int, int] = field(factory=dict)
-    """How many of its jobs hold resources, by priority."""
+    """How many of the tenant's jobs hold resources, by priority."""
 
 
 @define(eq=False)

@@ -60,7 +60,7 @@ class Accounts:
         self._placed: dict[str, PodBatch] = {}
         """Each counted pod is in ``_waiting`` or ``_placed``, by key."""
         self._latest: PodBatch | None = None
-        """The batch of the last member added, which the next one probably fits. None after any removal or regroup."""
+        """The batch of the last member added; the next member probably fits it too. None after a removal or regroup."""
         self._changed: list[PodBatch] = []
         """The batches with changes that the totals do not show yet."""
         self._any_removed = False
@@ -225,7 +225,7 @@ class Accounts:
             self._update_totals()
 
     def _owner(self, pod: Pod) -> tuple[EntityKey, str | None, bool]:
-        """The job of a pod, its tenant as ``tenant_name`` says, and whether a group decides that, not the pod."""
+        """The pod's job key, its tenant (see ``tenant_name``), and whether the tenant comes from a group."""
         key = pod.group_key
         if key is None:
             return pod.entity_key, queue_of(pod), False
@@ -239,7 +239,7 @@ class Accounts:
         """The pod's job. This creates it if needed, and sets its tenant and priority."""
         job = self._jobs.get(key)
         if job is not None and job.tenant.name != tenant:
-            self._update_totals()  # it may have lost its last pod, and its tenant with it
+            self._update_totals()  # this may delete the job and its tenant, if the job has lost its last pod
             job = self._jobs.get(key)
             if job is not None:
                 self._move(job, tenant)

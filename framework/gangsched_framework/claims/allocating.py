@@ -15,9 +15,12 @@ class AllocatesDevices(Protocol):
     """
 
     def sign_claims(self, pod: Pod) -> Hashable:
-        """Equal for pods whose claims get equal answers while the same devices are taken. None allows no cache."""
+        """A cache key: pods with equal keys get equal answers while the same devices are taken.
+
+        None disables caching.
+        """
         ...
 
     def nodes_near(self, keys: Iterable[Hashable]) -> Iterable[str]:
-        """The nodes whose answers may have changed with these index keys of ResourceClaims."""
+        """The nodes whose answers may change when the ResourceClaims under these index keys change."""
         ...

@@ -59,7 +59,7 @@ class DeviceTaintRule(Stored):
     taint: tuple[str, str, str]
     """Key, value and effect."""
     has_selector: bool = True
-    """A rule without a selector taints no device, and one with an empty selector all."""
+    """A rule without a selector taints no device. A rule with an empty selector taints every device."""
     driver: str | None = None
     pool: str | None = None
     device: str | None = None
@@ -151,7 +151,7 @@ class ResourceClaim(Stored):
     deleting: bool = False
 
     def index_keys(self) -> Iterable[Hashable]:
-        """A device is taken if its id is a key. Admin access takes none."""
+        """The ids of the devices that the claim takes, and the uids of its pods. Admin access takes no device."""
         if self.allocation is not None:
             yield from (device.id for device in self.allocation.devices if not device.admin_access)
         for uid in (*self.reserved_for, self.owner_uid):

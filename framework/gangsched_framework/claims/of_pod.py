@@ -12,7 +12,7 @@ def volume_claims(pod: Pod) -> dict[str, bool]:
     named = list(pod.spec.claims)
     for each in pod.spec.claim_templates:
         if each.ephemeral and each.name in named:
-            named.remove(each.name)  # once: another volume may refer to a claim of that name
+            named.remove(each.name)  # remove one entry only: another volume may refer to a claim of that name
     for name in named:
         found.setdefault(f"{pod.namespace}/{name}", False)
     return found
@@ -24,7 +24,9 @@ def named_resource_claims(spec: PodSpec) -> tuple[str, ...]:
 
 
 def resource_claims(pod: Pod) -> dict[str, str]:
-    """Key of each ResourceClaim -> its template if the simulated controller creates it, else ''.
+    """The pod's ResourceClaims by key.
+
+    The value is the template if the simulated controller creates the claim, else ''.
 
     Upstream gives such a claim a random name. Ours is ``POD.ENTRY``, which is unique because an entry has no dot.
     """

@@ -9,7 +9,7 @@ from attrs import frozen
 from gangsched_framework.pod_spec import NodeSelectorTerm
 
 NodeSelector = tuple[NodeSelectorTerm, ...]
-"""Terms of which one must match. Where a field may be None, None selects every node."""
+"""At least one of these terms must match. In an optional field, None selects every node."""
 
 
 @frozen(kw_only=True)

@@ -23,7 +23,7 @@ class PersistentVolumeClaim(Stored):
     lost: bool = False
     deleting: bool = False
     owner_uid: str | None = ""
-    """Of the controller. None lets any pod use the claim as its ephemeral volume."""
+    """The uid of the claim's controller. None lets any pod use the claim as its ephemeral volume."""
     from_server: bool = False
     """A cluster's controllers have seen the claim, so the simulated ones do not bind it at once."""
 
@@ -82,7 +82,7 @@ class StorageClass(Stored):
 
 @frozen(kw_only=True)
 class CSINode(Stored):
-    """By driver: ``allocatable.count`` where there is one, and the topology keys of every installed driver."""
+    """A node's CSI drivers: each one's ``allocatable.count``, if it has one, and its topology keys."""
 
     limits: Mapping[str, int] = {}
     topology_keys: Mapping[str, tuple[str, ...]] = {}

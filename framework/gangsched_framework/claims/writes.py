@@ -52,7 +52,7 @@ class ProvisionVolume:
 
 @frozen
 class ReserveClaim:
-    """Write the ResourceClaim's allocation unless it has it, and add the pod to ``status.reservedFor``."""
+    """Write the ResourceClaim's allocation if it is missing, and add the pod to ``status.reservedFor``."""
 
     claim: str
     claim_uid: str

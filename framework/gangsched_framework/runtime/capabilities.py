@@ -21,10 +21,10 @@ from gangsched_framework.profile import Profile
 
 @frozen
 class NodePlugin:
-    """A plugin asked about nodes: whether it filters, its score weight (0 = it does not score).
+    """A plugin that filters or scores nodes. Its ``weight`` is 0 if it does not score.
 
-    ``columnar`` is the plugin if its columnar form may be used: it has one, and where it filters or scores the profile
-    also runs its PreFilter or PreScore, as that form assumes.
+    ``columnar`` is the plugin itself if its columnar form may be used. That form assumes that the profile runs the
+    plugin's PreFilter together with its Filter, and its PreScore together with its Score.
     """
 
     plugin: Plugin
@@ -53,7 +53,7 @@ class Capabilities:
     node_plugins: tuple[NodePlugin, ...]
     """Every plugin that filters or scores nodes, in Filter order."""
     particular: tuple[ParticularColumns, ...]
-    """Those whose columns depend on more than the pod's spec."""
+    """The node plugins whose columns depend on more than the pod's spec."""
     pod_judges: tuple[JudgesPodAlone, ...]
     """PreFilter plugins that never read nodes. They run even when columns choose the node."""
     reserves: bool
@@ -78,7 +78,10 @@ class Capabilities:
     reserves_always: bool
     """No Reserve plugin ever fails, so Reserve need not run in the placements that lose."""
     refuses_by_kind: bool
-    """Given columns, equal answers from ``pod_judges`` and one search start, equal trees fail alike on equal nodes."""
+    """A tree's failure may be reused for an equal tree.
+
+    That needs columns, equal nodes, equal answers from ``pod_judges``, and the same start of the node search.
+    """
 
     for_spec: Mapping[PodSpec, Capabilities] = field(repr=False)
     """The capabilities for pods of one spec: plugins whose ``applies_to`` is False for it switch nothing off."""

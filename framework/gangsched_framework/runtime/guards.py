@@ -1,8 +1,7 @@
-"""Guards around plugins of others: what one raises, or returns against its contract, becomes one clear error.
+"""Guards for third-party plugins. They turn an exception or an invalid return value into one clear error.
 
-What joins by ``Registry.register`` is guarded, in a subclass made when it is built; the plugins a registry begins with,
-those of the house, are called as they are. The functions of a columnar form may raise, too; what they return is not
-looked at.
+A plugin added by ``Registry.register`` is built as a guarded subclass. In-tree plugins are called directly. The
+functions of a columnar form are guarded against exceptions, but their results are not checked.
 """
 
 from __future__ import annotations
@@ -113,10 +112,11 @@ def _is_events(found: object) -> bool:
 
 @frozen
 class Method:
-    """``parameters``: how many arguments it is given. ``allowed``, ``fits``: what it may return, in words, as a test.
+    """The contract of one plugin method.
 
-    ``scores_in_place``: its last argument is a list of integers that it may change, but not their number.
-    ``convert`` turns what it returns into what the engine computes with, before the test.
+    ``parameters`` is its number of arguments. ``allowed`` describes the valid results, and ``fits`` tests for them.
+    ``convert`` turns a result into the engine's types before that test. With ``scores_in_place``, the last argument is
+    a list of integers whose values the method may change, but not its length.
     """
 
     parameters: int
@@ -190,7 +190,7 @@ CONTRACT: Mapping[str, Method] = {
     "column_key": _of(Hashable, 2, "something hashable"),
     "column_version": _of(Hashable, 1, "something hashable"),
 }
-"""Every method by which a plugin may be asked."""
+"""Every plugin method that the engine may call."""
 
 _PER_NODE = {"filter": type(None), "score": int, "reserve": type(None), "unreserve": type(None)}
 """Methods that run for many nodes per pod, with the type of answer that needs no check."""
@@ -200,7 +200,7 @@ _COLUMNAR = (Columns, FilterColumn, ScoreColumn, DomainFilter, DomainScore)
 
 @frozen
 class Guard:
-    """Around one plugin: its name, its class, and who must know that it broke its contract."""
+    """Guards one plugin. It holds the plugin's name and class, and a callback for when it breaks its contract."""
 
     name: str
     cls: type[Any]
@@ -238,7 +238,7 @@ class Guard:
             return lambda *arguments: self._columnar(form(*arguments))
         if method != "events_to_register":
             return self._checked(method, contract, call)
-        # a generator runs to its end here, and a hint is asked long after
+        # Consume a generator inside the guard. The hints are called much later, so each needs its own guard.
         asked = self._checked(method, contract, lambda *arguments: tuple(call(*arguments)))
 
         def events(*arguments: Any) -> tuple[ClusterEventWithHint, ...]:
@@ -317,14 +317,15 @@ class Guard:
 
     @contextmanager
     def blaming(self, where: str, *passed: type[Exception]) -> Iterator[None]:
-        """What the plugin raises inside, as PluginError with the place of the raise, chained to what was raised.
+        """Turn an exception from the plugin into a PluginError that says where it was raised, and chain the two.
 
-        ``passed`` may be raised.
+        Exceptions of the types in ``passed`` go through unchanged.
         """
         try:
             yield
         except (Exception, SystemExit) as failure:
-            if isinstance(failure, (PluginError, InvariantError, *passed)):  # the former of whom it called back
+            # A PluginError comes from another plugin that this one called.
+            if isinstance(failure, (PluginError, InvariantError, *passed)):
                 raise
             text = on_one_line(f"{type(failure).__name__}: {failure}".removesuffix(": "))
             raise self._broken(f"{where} raised {text}{_place(failure, self.cls)}") from failure
@@ -337,7 +338,7 @@ class Guard:
 
 @frozen
 class _OfColumns:
-    """A function of a columnar form. Two around one function are equal, as kinds of pods share ``facts`` by that."""
+    """A guarded function of a columnar form. Two guards of one function are equal, so columns can share ``facts``."""
 
     _guard: Guard
     _call: Callable[..., Any]

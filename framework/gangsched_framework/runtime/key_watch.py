@@ -36,7 +36,10 @@ class WatchedClock:
 
 
 class KeyWatch:
-    """``timed`` turns True when a watched key reads the clock. From then on, each new time calls ``on_expiry``."""
+    """Watches whether sort keys read the clock.
+
+    Once one does, ``timed`` is True, and every change of the time calls ``on_expiry``.
+    """
 
     def __init__(self, clock: WatchedClock) -> None:
         self.timed = False
@@ -46,7 +49,10 @@ class KeyWatch:
         self._clock = clock
 
     def watched(self, key_of: Callable[[_Subject], _Key], plugin: Plugin | None = None) -> Callable[[_Subject], _Key]:
-        """Give the ``plugin`` for a job's key, to which its ``stable_key`` applies."""
+        """Wrap ``key_of`` to detect reads of the clock.
+
+        For a job's key, pass ``plugin``, so that its ``stable_key`` counts.
+        """
         clock = self._clock
 
         def ask(subject: _Subject) -> _Key:

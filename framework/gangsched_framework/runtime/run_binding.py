@@ -1,4 +1,4 @@
-"""Phase binding: Reserve, Permit, PreBind, Bind of one pod at submit."""
+"""Runs the binding points for one pod: Reserve, Permit, PreBind and Bind."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def run_reserve(plugins: Sequence[ReservePlugin], state: CycleState, pod: Pod, n
 
 
 def run_unreserve(plugins: Sequence[ReservePlugin], state: CycleState, pod: Pod, node_name: str) -> None:
-    """Give back, in reverse order."""
+    """Run Unreserve, in reverse order."""
     for plugin in reversed(plugins):
         plugin.unreserve(state, pod, node_name)
 
@@ -49,7 +49,7 @@ def run_pre_bind(plugins: Sequence[PreBindPlugin], state: CycleState, pod: Pod, 
 
 
 def run_bind(plugins: Sequence[BindPlugin], state: CycleState, pod: Pod, node_name: str) -> Status | None:
-    """The first plugin that does not Skip decides; nobody deciding is an Error."""
+    """The first plugin that does not return Skip decides. If all skip, the result is an Error."""
     for plugin in plugins:
         status = plugin.bind(state, pod, node_name)
         if status is None or status.ok:

@@ -1,4 +1,4 @@
-"""Phase pod: PreFilter, Filter, PostFilter, PreScore, Score of one pod."""
+"""Runs the scheduling points for one pod: PreFilter, Filter, PostFilter, PreScore and Score."""
 
 from __future__ import annotations
 
@@ -21,12 +21,16 @@ from gangsched_framework.objects import Pod
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.status import Code, Status, error, unresolvable
 
-_SKIP, _UNRESOLVABLE = Code.SKIP, Code.UNSCHEDULABLE_AND_UNRESOLVABLE  # as in status.py
+_SKIP, _UNRESOLVABLE = Code.SKIP, Code.UNSCHEDULABLE_AND_UNRESOLVABLE  # a module constant is faster than an enum member
 
 
 @frozen
 class PreFilterOutcome:
-    """``names`` None = no narrowing; ``status`` None = go on; ``plugins`` narrowed or rejected (rejector set)."""
+    """The combined result of the PreFilter plugins.
+
+    ``names`` has the only nodes worth filtering, or None for all. ``status`` is None if the pod passed. ``plugins``
+    names the plugins that narrowed the nodes or rejected the pod.
+    """
 
     names: frozenset[str] | None = None
     status: Status | None = None
@@ -35,8 +39,10 @@ class PreFilterOutcome:
 
 @frozen
 class Unprepared:
-    """Stands in for a plugin without the state it reads: an Error for every pod, as upstream (configuration files
-    that do this are accepted)."""
+    """Replaces a plugin whose PreFilter or PreScore is disabled, so that its cycle state is missing.
+
+    As upstream, such a configuration is accepted, and every pod then gets an Error.
+    """
 
     name: str
     complaint: str
@@ -51,7 +57,7 @@ class Unprepared:
 def run_pre_filter(
     plugins: Sequence[PreFilterPlugin], state: CycleState, pod: Pod, nodes: Sequence[NodeInfo]
 ) -> PreFilterOutcome:
-    """PreFilter of every plugin; narrowed sets are intersected. The state learns who skipped."""
+    """Run every PreFilter plugin, and intersect their node sets. ``state`` records which plugins returned Skip."""
     skipped: list[str] = []
     outcome = _ask_pre_filter(plugins, state, pod, nodes, skipped)
     state.skip_filter, state.prepared = frozenset(skipped), True
@@ -93,7 +99,7 @@ def _no_common_node(narrowed: list[str]) -> Status:
 
 
 def run_filter(plugins: Sequence[FilterPlugin], state: CycleState, pod: Pod, node: NodeInfo) -> Status | None:
-    """The first refusal of the not-skipped plugins, signed; an unexpected status becomes an Error."""
+    """Run the Filter plugins that did not skip. Returns the first rejection; an unexpected status becomes an Error."""
     skipped = state.skip_filter
     for plugin in plugins:
         if plugin.name in skipped:
@@ -124,7 +130,7 @@ def run_extension(
 def run_post_filter(
     plugins: Sequence[PostFilterPlugin], state: CycleState, pod: Pod, statuses: Mapping[str, Status]
 ) -> tuple[PostFilterResult | None, Status | None]:
-    """Ask until one succeeds or answers UU; Unschedulable reasons are collected."""
+    """Run the plugins until one returns Success or UnschedulableAndUnresolvable. Collects the Unschedulable reasons."""
     reasons: list[str] = []
     kept: PostFilterResult | None = None
     rejector = ""

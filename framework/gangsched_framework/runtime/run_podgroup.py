@@ -1,4 +1,4 @@
-"""Phase group: scores of placements, and the post-filter of a root."""
+"""Runs the points for a group: PlacementScore, and PodGroupPostFilter for a root."""
 
 from __future__ import annotations
 
@@ -24,13 +24,13 @@ Candidate = tuple[PlacementCycleState, Placement, Sequence[Assignment]]
 
 @frozen
 class PlacementScores:
-    """``totals`` of the candidates, and for each plugin its weight and the normalised scores they are made of."""
+    """The total score of each candidate placement, and each plugin's weight and normalised scores."""
 
     totals: list[int]
     by_plugin: Mapping[str, tuple[int, list[int]]]
 
     def text(self, at: int) -> str:
-        """How the total of one candidate came about."""
+        """One candidate's total as a sum of weighted scores, for a trace."""
         parts = (f"{name} {scores[at]}×{weight}" for name, (weight, scores) in self.by_plugin.items())
         return f"{self.totals[at]} = {' + '.join(parts)}"
 
@@ -65,7 +65,7 @@ def run_placement_score(
 def weigh_placement_score(
     plugin: PlacementScorePlugin, weight: int, state: PodGroupCycleState, scores: list[int]
 ) -> list[int] | Status:
-    """Normalise (in place) and weigh the raw scores of the candidates by one plugin."""
+    """Normalise one plugin's raw placement scores in place, and apply its weight."""
     normalize = getattr(plugin, "normalize_placement_score", None)  # isinstance of protocols is slow
     if normalize is not None:
         status = normalize(state, scores)
@@ -84,7 +84,10 @@ def run_pod_group_post_filter(
     root: PoppedPodGroupInfo,
     schedule: SchedulingFunction,
 ) -> tuple[PodGroupPostFilterResult | None, Status | None]:
-    """In order: Success or UU ends, Unschedulable reasons are collected, anything else is an Error."""
+    """Run the plugins until one returns Success or UnschedulableAndUnresolvable.
+
+    The reasons of Unschedulable results are collected. Any other status is an Error.
+    """
     reasons: list[str] = []
     for plugin in plugins:
         result, status = plugin.pod_group_post_filter(state, root, schedule)

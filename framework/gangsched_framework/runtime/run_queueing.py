@@ -1,4 +1,4 @@
-"""Phase queueing: PreEnqueue and the registrations of events and hints."""
+"""Runs PreEnqueue, and collects the events and hints that plugins register."""
 
 from __future__ import annotations
 
@@ -31,12 +31,15 @@ Question = tuple[str, Callable[[Pod], Status | None]]
 
 
 def questions_of(plugins: Sequence[PreEnqueuePlugin]) -> tuple[Question, ...]:
-    """What PreEnqueue asks. The methods are bound once: to look up one name on objects of many classes is slow."""
+    """Each plugin's name and ``pre_enqueue`` method. Binding the methods once saves a slow lookup at every call."""
     return tuple((plugin.name, plugin.pre_enqueue) for plugin in plugins)
 
 
 def run_pre_enqueue(questions: Sequence[Question], pod: Pod, first: str = "") -> Status | None:
-    """The first refusal, signed; None lets the pod pass. ``first``: asked before all others, as it gated last time."""
+    """The first rejection, with its plugin's name; None if the pod passes.
+
+    ``first`` names the plugin that gated the pod last time. It runs before the others.
+    """
     if first:
         questions = sorted(questions, key=lambda question: question[0] != first)
     for name, ask in questions:
@@ -47,7 +50,10 @@ def run_pre_enqueue(questions: Sequence[Question], pod: Pod, first: str = "") ->
 
 
 def registrations_of(plugins: Sequence[Plugin]) -> dict[str, tuple[ClusterEventWithHint, ...]]:
-    """Plugin name -> the events it registered; one that may reject a pod and does not say hears of all, as upstream."""
+    """The registered events by plugin name.
+
+    As upstream, a plugin that can reject pods but has no ``events_to_register`` gets all events.
+    """
     found: dict[str, tuple[ClusterEventWithHint, ...]] = {}
     for plugin in plugins:
         if isinstance(plugin, EnqueueExtensions):

@@ -1,7 +1,7 @@
 """A log of changes, and the cursors with which caches follow it.
 
-A cache keeps one cursor. Before it answers, it reads the cursor: it rebuilds on ``None`` and otherwise repairs what the
-entries name.
+A cache keeps one cursor. Before it answers, it reads the cursor. If the read returns None, the cache rebuilds itself.
+Otherwise it repairs only the entries that were returned.
 """
 
 from __future__ import annotations
@@ -82,7 +82,7 @@ class Cursor(Generic[T]):
         return entries[start:]
 
     def unread(self) -> int | None:
-        """How many entries ``read`` would return, or None as it would. Moves nothing and triggers no deferred work."""
+        """How many entries ``read`` would return; None if it would return None. Has no side effect."""
         entries = self._log.entries
         return len(entries) - self._position if entries is self._entries else None
 

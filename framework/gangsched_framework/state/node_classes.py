@@ -1,7 +1,7 @@
-"""Nodes grouped by what their API objects say, so that a rule is asked once per kind of node and not once per node.
+"""Groups equal nodes into classes, so that a plugin checks one node of each class instead of every node.
 
-A cluster has few distinct taint lists and few distinct combinations of the labels a pod asks about. A plugin whose
-verdict reads only those asks its per-node form for one representative of each class; numpy spreads the answers.
+A cluster has few distinct taint lists, and few distinct combinations of the labels that a pod selects. A plugin that
+reads only these runs its per-node form on one node of each class, and numpy copies the result to the others.
 """
 
 from __future__ import annotations
@@ -25,9 +25,9 @@ class NodeClass:
 
 
 class NodeClasses:
-    """Classes of the nodes of one table, made when first asked for; renewed when a node's object changes.
+    """The node classes of one table. Each is built on first use, and all are dropped when a Node object changes.
 
-    ``version`` counts the renewals: what was derived from an older version is stale.
+    ``version`` counts those changes. A value derived from an older version is stale.
     """
 
     def __init__(self, nodes: Sequence[Node], version: int) -> None:
@@ -55,14 +55,14 @@ class NodeClasses:
         return self._by(keys, (lambda node: tuple(map(node.labels.get, keys))) if keys else None)
 
     def _by(self, name: Hashable, kind: Callable[[Node], Hashable] | None) -> NodeClass:
-        """Numbered in the order of their first nodes, which represent them; without ``kind`` all nodes are alike."""
+        """Group the nodes by ``kind``, or into one class if it is None. Each class's first node represents it."""
         known = self._known.get(name)
         if known is None:
             nodes = self._nodes
             kinds = [None] if kind is None else list(map(kind, nodes))
             numbers = {each: number for number, each in enumerate(dict.fromkeys(kinds))}
             if len(numbers) > 1:
-                first = dict(zip(reversed(kinds), reversed(nodes), strict=True))  # what is written last stays
+                first = dict(zip(reversed(kinds), reversed(nodes), strict=True))  # reversed, so the first node wins
                 ids = np.fromiter(map(numbers.__getitem__, kinds), np.int32, len(nodes))
                 known = NodeClass(ids, tuple(map(first.__getitem__, numbers)))
             else:

@@ -1,4 +1,4 @@
-"""Which images the nodes hold: one size per name for the whole cluster."""
+"""Which images the nodes hold. An image name has one size for the whole cluster."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ class ImageIndex:
                         del self._images[name]
 
     def export_state(self) -> State:
-        """A size may come from a node that is gone, so the nodes alone do not give it."""
+        """Saves the sizes too: a size may have come from a node that no longer exists."""
         return {name: (image.size, list(image.nodes)) for name, image in self._images.items()}
 
     def restore_state(self, state: State) -> None:

@@ -8,7 +8,7 @@ from gangsched_framework.objects import Node
 from gangsched_framework.state.node_table import NodeTable
 
 NodeOrder = Callable[[NodeTable], Sequence[int]]
-"""Rows of a settled table in search order."""
+"""Returns the table's rows in search order. Call it after ``NodeTable.settle``."""
 
 _REGION = ("failure-domain.beta.kubernetes.io/region", "topology.kubernetes.io/region")
 _ZONE = ("failure-domain.beta.kubernetes.io/zone", "topology.kubernetes.io/zone")

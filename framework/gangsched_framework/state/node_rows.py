@@ -23,12 +23,14 @@ T = TypeVar("T")
 FIXED = (CPU, MEMORY, EPHEMERAL_STORAGE, PODS)
 
 MANY = 50
-"""Noted changes from which a pass over whole columns is cheaper (measured: 40 at 5,000 nodes, 75 at 15,000)."""
+"""From this many noted changes on, updating whole columns is faster (measured: 40 at 5,000 nodes, 75 at 15,000)."""
 
 
 class NodeRows:
-    """Per row: ``pods`` by key, ``affinity_pods`` and ``ports`` (both sparse), and the columns of sums (``used`` by
-    resource, ``nonzero_cpu``, ``nonzero_memory``).
+    """The pods of each row, and the sums of their requests.
+
+    ``pods`` has each row's pods by key. ``affinity_pods`` and ``ports`` are sparse. The sums are the columns ``used``
+    (by resource), ``nonzero_cpu`` and ``nonzero_memory``.
 
     ``noted`` lists the changes that the sums do not include yet: ``row`` where a pod that requests ``kind`` arrived,
     ``~row`` where one left. Nothing is noted once a ``large`` pod has arrived, because a sum could overflow unseen.
@@ -53,9 +55,9 @@ class NodeRows:
         return self
 
     def count(self, row: int, usage: PodRequests, sign: int) -> None:
-        """A pod comes (1) or leaves (-1), and is counted at once; nothing is noted then.
+        """Add (1) or subtract (-1) a pod's requests at once, after applying the noted changes.
 
-        Raises OverflowError when a sum would grow too large; the row is to be counted anew then.
+        Raises OverflowError if a sum would overflow. The caller must then ``recount`` the row.
         """
         if self.noted:
             self.catch_up()
@@ -104,7 +106,7 @@ class NodeRows:
         return True
 
     def catch_up(self) -> None:
-        """Count what is noted. O(noted), or with many a pass over the columns."""
+        """Add the noted changes to the sums: one by one if they are few, else in one pass over the columns."""
         usage, noted = self.kind, self.noted
         assert usage is not None
         self.noted = []
@@ -133,13 +135,13 @@ class NodeRows:
                 sums += more * amount
 
     def column(self, resource: str) -> array[int]:
-        """The column of a resource, made when no pod named it yet."""
+        """The column of a resource. It is created on first use."""
         if resource not in self.used:
             self.used[resource] = array("q", bytes(8 * len(self.nonzero_cpu)))
         return self.used[resource]
 
     def recount(self, row: int) -> None:
-        """Count a row's pods anew, where a number grew too large halfway."""
+        """Recompute a row's sums from its pods, after an overflow left them half updated."""
         usages = [pod.usage for pod in self.pods[row].values()]
         for resource, column in self.used.items():
             column[row] = sum(_amount(usage, resource) for usage in usages)
@@ -147,7 +149,7 @@ class NodeRows:
         self.nonzero_memory[row] = sum(usage.nonzero_memory for usage in usages)
 
     def renumber(self, old: Sequence[int]) -> None:
-        """The rows are other ones now: ``old`` tells where each stood, -1 = nowhere."""
+        """Reorder the rows after nodes were added or removed. ``old`` has each row's previous number, or -1 if new."""
         if self.noted:
             self.catch_up()
         self.pods = [self.pods[o] if o >= 0 else {} for o in old]
@@ -215,7 +217,7 @@ class Vacancy:
         self.leaves: dict[EntityKey, int] = {}
 
     def set_row(self, source: NodeRows, row: int, leaving: Sequence[Pod]) -> None:
-        """Of the pods that ``source`` has on a row now, these leave."""
+        """Set which pods leave a row. ``source`` has the pods that are on the row now."""
         rows = self.rows
         for pod in self.leaving.pop(row, ()):
             self.priorities.remove(pod.priority)

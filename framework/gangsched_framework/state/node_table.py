@@ -1,8 +1,8 @@
-"""The node table: the one owner of node state.
+"""The node table, which owns all node state.
 
-Columns over rows, rows in name order. Amounts live in ``array('q')`` so that scalar code reads them at list speed and
-numpy sees them without a copy. Every change of a row is logged in ``row_log``; adding or removing nodes starts a new
-epoch in which rows are renumbered, done once per batch (``settle``).
+Each node is a row, in name order. Amounts are ``array('q')`` columns: Python reads them as fast as lists, and numpy
+reads them without a copy. ``row_log`` records every change of a row. After nodes are added or removed, ``settle``
+renumbers the rows once for the whole batch, and starts a new epoch.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ Move = tuple[Pod, int, int]
 
 @frozen(eq=False)
 class KeptRow:
-    """Copies of what a tentative step may lose of a row: orders, and which ports were in use."""
+    """The parts of a row that reverting a step cannot recompute: the order of its pods, and its used ports."""
 
     pods: dict[str, Pod]
     affinity_pods: dict[str, Pod]
@@ -41,10 +41,11 @@ class KeptRow:
 class NodeTable:
     """Nodes and the pods on them.
 
-    Attributes are for reading: ``names``, ``row_of``, ``nodes``, ``infos`` (by row); ``allocatable`` and ``used``
-    (resource -> column), ``nonzero_cpu`` / ``nonzero_memory`` (columns); ``pods`` (row -> pods by key);
-    ``affinity_pods`` and ``ports`` (sparse, row -> ...); ``images``; ``priorities`` of the counted pods; ``epoch``
-    (numbering of the rows); ``classes`` (nodes grouped by what their objects say).
+    The attributes are read-only. ``names``, ``nodes``, ``infos`` and ``pods`` are lists by row, and ``row_of`` finds a
+    node's row. ``affinity_pods`` and ``ports`` are sparse dicts by row. ``allocatable`` and ``used`` have a column for
+    each resource, and ``nonzero_cpu`` and ``nonzero_memory`` are columns too. ``priorities`` counts the pods'
+    priorities. ``epoch`` changes when the rows are renumbered. ``classes`` groups equal nodes, and is replaced when a
+    Node object changes.
 
     A cache follows the table with a cursor: ``row_cursor`` for the rows that changed, ``move_cursor`` for the pods that
     arrived or left. A column of sums that a cache holds on to is up to date after each read of a row cursor.
@@ -80,7 +81,7 @@ class NodeTable:
         return self._log_moves().cursor()
 
     def _log_moves(self) -> ChangeLog[Move]:
-        """Moves are logged only once something follows them."""
+        """The log of moves. It is created for its first reader, so that nothing is logged without one."""
         if self.move_log is None:
             self.move_log = ChangeLog()
         return self.move_log
@@ -123,7 +124,7 @@ class NodeTable:
         return self._rows.counted().nonzero_memory
 
     def column(self, resource: str) -> tuple[array[int], array[int]]:
-        """The (used, allocatable) columns of a resource, made when no node or pod named it yet."""
+        """The (used, allocatable) columns of a resource. They are created on first use."""
         if resource not in self.allocatable:
             self.allocatable[resource] = array("q", bytes(8 * len(self.names)))
         return self._rows.counted().column(resource), self.allocatable[resource]
@@ -131,7 +132,7 @@ class NodeTable:
     # --- nodes --------------------------------------------------------------------------------------------------
 
     def add_node(self, node: Node) -> None:
-        """A node appears; its row exists after the next ``settle``. O(1)."""
+        """Add a node. It gets its row at the next ``settle``. O(1)."""
         self._known[node.name] = node
         self.images.add(node)
         self._stale = True
@@ -150,7 +151,7 @@ class NodeTable:
             self._replace(row, node)
 
     def remove_node(self, name: str) -> None:
-        """A node vanishes; pods on it are remembered but count nowhere. O(pods of the node), rows at ``settle``."""
+        """Remove a node. Its pods move to ``on_unknown_nodes``, and its row goes at the next ``settle``."""
         self.images.remove(self._known.pop(name))
         row = self.row_of.get(name)
         if row is not None:
@@ -168,7 +169,7 @@ class NodeTable:
         return self._known.get(name)
 
     def settle(self) -> None:
-        """Give every known node a row, in name order, once per batch of changes; a log grown long starts anew."""
+        """Apply the added and removed nodes, so that each node has a row in name order. Restart overlong logs."""
         if self._stale:
             self._settle()
         if len(self.row_log.entries) > MAX_TOUCHES:
@@ -186,7 +187,7 @@ class NodeTable:
             self._renumber(names)
         for name in [n for n in self.on_unknown_nodes.pods if n in self.row_of]:
             pods, ports = self.on_unknown_nodes.move_out(name)
-            ports = {**self.ports.get(self.row_of[name], {}), **ports}  # some may have come to the row already
+            ports = {**self.ports.get(self.row_of[name], {}), **ports}  # the row may have pods already
             for pod in pods.values():
                 self.add_pod(pod, name)
             self._set_ports(self.row_of[name], ports)
@@ -227,7 +228,7 @@ class NodeTable:
                 self.allocatable[resource][row] = amounts.scalars[resource]
 
     def touch(self, node_name: str) -> None:
-        """Something outside the table that bears on a node changed: whoever follows the log looks at its row again."""
+        """Log a node's row as changed, because something outside the table affects it. Caches then read it again."""
         row = self.row_of.get(node_name)
         if row is not None:
             self.row_log.entries.append(row)
@@ -235,9 +236,10 @@ class NodeTable:
     # --- pods ---------------------------------------------------------------------------------------------------
 
     def add_pod(self, pod: Pod, node_name: str, row: int | None = None) -> None:
-        """Count a pod on a node; one of an unknown node waits for it. O(its resources).
+        """Add a pod to a node, or to ``on_unknown_nodes`` if the node is unknown. O(the pod's resources).
 
-        ``row``: of the node, told by a plan; then more like it may follow, and nobody looks meanwhile.
+        A caller that places pods from a plan passes the node's ``row``. Equal pods are then likely to follow, so the
+        update of the sums may be deferred.
         """
         planned = row is not None
         if row is None:
@@ -268,7 +270,7 @@ class NodeTable:
             self.move_log.entries.append((pod, row, 1))
 
     def remove_pod(self, pod: Pod, node_name: str) -> Pod:
-        """Take back what ``add_pod`` counted under the pod's key; returns the object that stood there."""
+        """Remove the pod with this key from a node. Returns the object that was stored there."""
         if pod.key in self.on_unknown_nodes.of(node_name):
             return self.on_unknown_nodes.take(node_name, pod.key)
         row = self.row_of.get(node_name)
@@ -277,9 +279,10 @@ class NodeTable:
         return self._take(row, pod.key)
 
     def replace_pod(self, pod: Pod, node_name: str, like: Pod | None = None) -> None:
-        """Count ``pod`` in place of the object under its key there; free when amounts are equal (a confirmed bind).
+        """Replace the stored pod with the same key. This is cheap if the amounts are equal, as after a binding.
 
-        ``like``: an object from which ``pod`` differs in its node and its status only, of that not in the amounts.
+        ``like`` is an object that differs from ``pod`` only in its node and its status, but not in the status's
+        amounts.
         """
         key, row = pod.key, self.row_of.get(node_name)
         old = self.pods[row].get(key) if row is not None else None
@@ -291,7 +294,7 @@ class NodeTable:
         changed = False
         if old is not like:
             changed = old.labels is not pod.labels or old.deletion_timestamp != pod.deletion_timestamp
-            again = changed and pod.spec.host_ports  # which another that left may have taken along
+            again = changed and pod.spec.host_ports  # a pod that left may have freed a port that this one uses
             resized = (old.status.allocated or pod.status.allocated) and old.usage != pod.usage
             if old.spec is not pod.spec or old.priority != pod.priority or resized or again:
                 self._take(row, key)
@@ -323,7 +326,7 @@ class NodeTable:
         if spec.host_ports and row in self.ports:
             ports = self.ports[row]
             for port in spec.host_ports:
-                ports.pop(port, None)  # a set upstream: one leaving pod frees the triple
+                ports.pop(port, None)  # as upstream, ports are a set: the first pod to leave frees the port
             if not ports:
                 del self.ports[row]
         if self.move_log is not None:
@@ -363,7 +366,7 @@ class NodeTable:
         if self.move_log is not None:
             self.move_log.entries += chain.from_iterable(vacancy.moves[sign].values())
 
-    # --- what sums cannot undo --------------------------------------------------------------------------------------
+    # --- state that a rollback cannot recompute ---------------------------------------------------------------------
 
     def keep(self, node_name: str) -> KeptRow | None:
         """The order of a node's pods and its set of ports, for ``restore``. O(pods of the node)."""
@@ -373,7 +376,7 @@ class NodeTable:
         return KeptRow(dict(self.pods[row]), dict(self.affinity_pods.get(row, {})), dict(self.ports.get(row, {})))
 
     def restore(self, node_name: str, kept: KeptRow) -> None:
-        """Give a node, whose pods are again those of ``keep``, their order and the ports as they were."""
+        """Restore the pod order and ports that ``keep`` saved. The node must have the same pods again."""
         row = self.row_of[node_name]
         self.pods[row] = kept.pods
         if kept.affinity_pods:

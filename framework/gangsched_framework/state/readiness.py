@@ -1,8 +1,8 @@
-"""Readiness (quorum) of groups: counters that move only when a threshold is crossed.
+"""Counters for the readiness (quorum) of groups. They change only when a group crosses its minimum.
 
-A leaf is ready when it knows at least M pods, waiting or scheduled; a composite group when at least M direct children
-are ready. A crossing changes the parent's counter by one and may travel on: O(depth). A cycle of parents is harmless,
-because every crossing fires once.
+A leaf is ready when it has its minimum of pods, waiting or scheduled. A composite group is ready when its minimum of
+direct children are. A crossing changes the parent's counter by one and may continue upwards, in O(depth). A cycle of
+parents is harmless, because every crossing fires once.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ _by_order = attrgetter("order")
 
 @define(eq=False)
 class Record:
-    """State of one group key. ``group`` None = placeholder, known only from pods or children (M counts as 1)."""
+    """The state of one group. ``group`` is None for a placeholder, which only pods or children have named so far."""
 
     key: EntityKey
     group: Group | None = None
@@ -35,26 +35,26 @@ class Record:
     terminating: frozenset[str] = frozenset()
     """UIDs of the pods that are being deleted."""
     succeeded: dict[str, Pod] | None = None
-    """By ``namespace/name``. They are not among ``pods``."""
+    """The succeeded members by ``namespace/name``. They are not in ``pods``."""
     ready_children: int = 0
     ready: bool = False
     is_leaf: bool = field(init=False, default=Factory(lambda record: record.key.startswith(POD_GROUP), takes_self=True))
     children: list[Record] = field(
         init=False, default=Factory(lambda record: _CHILDLESS if record.is_leaf else [], takes_self=True)
     )
-    """In order; a leaf never has any, so all leaves share one empty list."""
+    """The child groups in order. All leaves share one empty list."""
     required: int = field(init=False, default=1)
-    """M."""
+    """The group's minimum; 1 for a placeholder."""
     alone: PodGroupInfo | None = field(init=False, default=None)
-    """The tree of the group while it has no children."""
+    """The cached tree of a group that has no children."""
 
     def observe(self, group: Group | None) -> None:
-        """Take the group's object, None when it is not known any more."""
+        """Set the group's object; None if it was deleted."""
         self.group = group
         self.required = group.required if group is not None else 1
 
     def adopt(self, child: Record) -> None:
-        """Take a child in at the place of its ``order``."""
+        """Insert a child, sorted by its ``order``."""
         insort(self.children, child, key=_by_order)
 
     def disown(self, child: Record) -> None:
@@ -69,7 +69,7 @@ class Record:
         return self.group is not None and self.group.api_group == VOLCANO_GROUP_API
 
     def count(self) -> int:
-        """What is compared with M: known pods of a leaf, ready children of a composite group."""
+        """The number to compare with the minimum: a leaf's pods, or a composite group's ready children."""
         if (self.terminating or self.succeeded) and self.counts_as_volcano:
             return len(self.pods) - len(self.terminating) + len(self.succeeded or ())
         return len(self.pods) if self.is_leaf else self.ready_children
@@ -108,9 +108,9 @@ def tree_of(root: Record) -> PodGroupInfo:
     if not root.children:
         return _childless(root)
     records = [root]
-    for record in records:  # level by level, so that the children of one stand in a row
+    for record in records:  # breadth first, so that each group's children are adjacent
         records += record.children
-    infos: list[PodGroupInfo] = []  # from the last record on
+    infos: list[PodGroupInfo] = []  # built in reverse order of `records`
     used = 0
     for record in reversed(records):
         count = len(record.children)
@@ -125,7 +125,7 @@ def tree_of(root: Record) -> PodGroupInfo:
 
 
 def _childless(record: Record) -> PodGroupInfo:
-    """The tree of a group without children, the same one as long as its object is the same."""
+    """The tree of a group without children. It is cached until the group's object changes."""
     assert record.group is not None
     if record.alone is None or record.alone.group is not record.group:
         record.alone = PodGroupInfo(record.group, (), record.key, record.is_leaf)

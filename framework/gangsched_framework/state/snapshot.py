@@ -1,8 +1,7 @@
-"""Snapshot: the world of one cycle, with one undo log.
+"""Snapshot: the cluster as one cycle sees it, with an undo log.
 
-It reads the node table itself: nothing is copied. While a cycle runs the engine keeps cluster events away from the
-table, so the snapshot is frozen but for the cycle's own tentative steps, which ``rollback`` takes back, last in first
-out.
+It reads the node table directly, without a copy. The engine holds cluster events back while a cycle runs, so only the
+cycle's own tentative steps change the table. ``rollback`` undoes these, newest first.
 """
 
 from __future__ import annotations
@@ -25,7 +24,7 @@ ALL_NODES = Placement("")
 """The placement that restricts nothing."""
 
 Trial = tuple[int, Mark[int], Mark[Move] | None]
-"""Where the undo log and the table's logs stood."""
+"""The positions of the undo log and the table's logs when a trial began."""
 
 Step = tuple[int, Pod, str, KeptRow | None]
 """A tentative step: +1 assumed or -1 removed, the pod, its node, and what to restore when it is undone."""
@@ -46,7 +45,7 @@ class Snapshot:
         self.placement = ALL_NODES
         self.cycle = 0
         self.followed = False
-        """Whether somebody reads the undo log: then ``vacate`` writes a step for each pod."""
+        """True if the undo log has a reader. ``vacate`` then logs a step for each pod."""
         self._order = order
         self._undo: list[Step] = []
         self._claim_steps: list[tuple[int, str]] = []  # length of the undo log, and the pod whose claims were assumed
@@ -56,7 +55,7 @@ class Snapshot:
     # --- reading --------------------------------------------------------------------------------------------------
 
     def refresh(self) -> None:
-        """Begin a cycle: take in nodes that came or went."""
+        """Begin a cycle: apply the nodes that were added or removed."""
         self.cycle += 1
         self.table.settle()
         self._nodes = None
@@ -119,10 +118,10 @@ class Snapshot:
         self._undo.append((1, pod, node_name, kept))
 
     def assume_alike(self, pods: Sequence[Pod], rows: Sequence[int]) -> list[str]:
-        """Put like pods, of one group or of none, each on its row; returns the names of their nodes.
+        """Assume similar pods in bulk, each on its row. Returns the names of their nodes.
 
-        Their specs request the same, and whether they have affinity terms and host ports is the same; they are of one
-        priority and have no status amounts.
+        The pods must have the same group (or none), priority and requests, and no status amounts. Either all or none of
+        them must have affinity terms, and likewise host ports.
         """
         if not self.table.add_pods(pods, rows):
             return self._assume_each(pods, rows)
@@ -203,12 +202,12 @@ class Snapshot:
             self._shift(leaf, sign * count)
 
     def begin_trial(self) -> Trial:
-        """Begin tentative steps that nobody who follows the table's logs should look at before ``end_trial``."""
+        """Begin a series of tentative steps. No cache should read the table's logs until ``end_trial``."""
         moves = self.table.move_log
         return len(self._undo), self.table.row_log.mark(), None if moves is None else moves.mark()
 
     def end_trial(self, trial: Trial, *, unseen: bool = True) -> None:
-        """Undo the steps of a trial. ``unseen``: the logs forget them, for the rows are as they were."""
+        """Undo the steps of a trial. With ``unseen``, also drop them from the table's logs, as no row has changed."""
         mark, rows, moves = trial
         self.rollback(mark)
         if not unseen:
@@ -218,13 +217,13 @@ class Snapshot:
             self.table.move_log.rewind(moves)
 
     def commit(self) -> None:
-        """Make the tentative steps the world's: what is assumed stays, and there is nothing left to roll back."""
+        """Make the tentative steps permanent. The assumed pods stay, and the undo log is cleared."""
         self._undo.clear()
         self._claim_steps.clear()
         self._group_delta.clear()
 
     def follow(self) -> Sequence[Step]:
-        """The undo log, for somebody who reads it from now on: a stack, the newest step last."""
+        """Register a reader of the undo log, and return the log. The newest step comes last."""
         self.followed = True
         return self._undo
 
@@ -246,7 +245,7 @@ class Snapshot:
     # --- placement ------------------------------------------------------------------------------------------------
 
     def enter(self, placement: Placement) -> Placement:
-        """Restrict the node list; returns the placement to give back to ``enter`` afterwards."""
+        """Restrict the nodes to a placement. Returns the previous one; pass it to ``enter`` to restore it."""
         previous, self.placement = self.placement, placement
         self._nodes = None
         return previous

@@ -1,4 +1,4 @@
-"""Tally: how often each number occurs, with the smallest at hand."""
+"""Tally: counts how often each number occurs, and finds the smallest."""
 
 from __future__ import annotations
 

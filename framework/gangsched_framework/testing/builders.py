@@ -90,7 +90,7 @@ def _uid(kind: str, namespace: str, name: str) -> str:
 
 
 def _amounts(quantities: Mapping[str, Quantity], *more: str) -> dict[str, int]:
-    """Nano-units by resource; ``more`` are resources beyond those that pods may request."""
+    """Nano-units by resource. ``more`` names further allowed resources, which pods cannot request."""
     names = {name: _SHORT_NAMES.get(name, name) for name in quantities}
     if "gpu" in names and GPU in names:
         raise GangschedError(f"gpu and {GPU} name the same resource; give only one")
@@ -176,7 +176,7 @@ class _PodShape:
         containers = self._spec.containers or (Container("main"),)
         return self._with_spec(containers=(*containers[:-1], evolve(containers[-1], **changes)))
 
-    # what it needs
+    # Resources
 
     def requests(self, **quantities: Quantity) -> Self:
         """Set the requests of the last container, as in ``requests(cpu="500m", gpu=1)``.
@@ -186,7 +186,7 @@ class _PodShape:
         return self._with_container(requests=_amounts(quantities))
 
     def container(self, image: str = "", **quantities: Quantity) -> Self:
-        """One more container; later ``requests`` and ``host_port`` are about it."""
+        """Add a container. Later calls of ``requests`` and ``host_port`` apply to it."""
         containers = self._spec.containers
         name = f"container-{len(containers)}"
         return self._with_spec(containers=(*containers, Container(name, image, _amounts(quantities))))
@@ -214,7 +214,7 @@ class _PodShape:
         """Image of the current container."""
         return self._with_container(image=image)
 
-    # where it may run
+    # Constraints
 
     def node_selector(self, key: str, value: str) -> Self:
         return self._with_spec(node_selector={**(self._spec.node_selector or {}), key: value})
@@ -259,7 +259,7 @@ class _PodShape:
         toleration = Toleration(key, operator or ("Equal" if value else "Exists"), value, effect)
         return self._with_spec(tolerations=(*self._spec.tolerations, toleration))
 
-    # what it is
+    # Identity
 
     def in_group(self, group: str | PodGroup) -> Self:
         """Member of a PodGroup of its namespace."""
@@ -291,7 +291,7 @@ class _PodShape:
     def created(self, time: int | timedelta) -> Self:
         return self._with(creation_timestamp=nanoseconds(time))
 
-    # where it is
+    # Node and status
 
     def node(self, name: str) -> Self:
         """Assigned to a node."""

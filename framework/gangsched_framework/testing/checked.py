@@ -1,4 +1,4 @@
-"""Calls of builders, checked by their annotations: a mistake is told where it is made, and not by a cycle later on."""
+"""Checks builders' arguments against their annotations, so that a mistake fails at the call, not in a cycle."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ _TEXTS: dict[object, str] = {
 
 
 def checked(builder: type[_Builder]) -> type[_Builder]:
-    """A class whose public methods refuse arguments that are not as annotated, see ``checked_call``."""
+    """Class decorator: apply ``checked_call`` to every public method."""
     for name, method in list(vars(builder).items()):
         if isfunction(method) and not name.startswith("_"):
             setattr(builder, name, checked_call(method))
@@ -36,10 +36,9 @@ def checked(builder: type[_Builder]) -> type[_Builder]:
 
 
 def checked_call(function: _Function) -> _Function:
-    """A function that raises GangschedError for an unknown keyword and for an argument that is not as annotated.
+    """Decorator: raise GangschedError for an unknown keyword, or an argument that does not match its annotation.
 
-    An annotation is made of classes, unions, ``Literal`` (all words there are) and ``Mapping[str, str]``; True and
-    False are no numbers.
+    Annotations may use classes, unions, ``Literal`` and ``Mapping[str, str]``. True and False do not count as numbers.
     """
     kinds = {name: each.kind for name, each in signature(function).parameters.items()}
     positional = [name for name, kind in kinds.items() if kind is Parameter.POSITIONAL_OR_KEYWORD]
@@ -58,7 +57,7 @@ def checked_call(function: _Function) -> _Function:
 
     @wraps(function)
     def call(*args: Any, **keywords: Any) -> Any:
-        if not kinds_of:  # annotations may name what stands further below in the module
+        if not kinds_of:  # resolved late, because annotations may name classes defined further down
             kinds_of.update({name: _Kind.of(hint) for name, hint in get_type_hints(function).items()})
         values = list(args)
         names = chain(positional, repeat(more)) if more else positional

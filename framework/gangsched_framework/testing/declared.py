@@ -105,7 +105,7 @@ class _Check:
             snapshot.rollback(mark)
 
     def idleness(self, pod: Pod) -> None:
-        """Check the two declarations that promise no refusal."""
+        """Check ``applies_to`` and ``reserves_always``, which both promise that the plugin rejects nothing."""
         plugin, snapshot = self._plugin, self._snapshot
         idle = bool(self._at("applies_to")) and not plugin.applies_to(pod.spec)
         if not idle and not getattr(plugin, "reserves_always", False):

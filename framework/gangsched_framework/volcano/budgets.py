@@ -9,7 +9,7 @@ from gangsched_framework.volcano.infos import TaskInfo
 
 
 def counts_for(budget: PodDisruptionBudget, pod: Pod) -> bool:
-    """Whether the budget selects the pod, and does not count it as gone already."""
+    """Whether the budget selects the pod, and does not already list it as disrupted."""
     near = pod.namespace == budget.namespace and pod.name not in budget.disrupted
     return near and budget.selector is not None and budget.selector.matches(pod.labels)
 

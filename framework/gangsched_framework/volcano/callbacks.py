@@ -92,7 +92,7 @@ class Callbacks:
         return (*[key(task) for _, _, key in self.callbacks["task_order"]], task)
 
     def victim_queue(self, victims: Iterable[TaskInfo], preemptor: TaskInfo) -> Heap[TaskInfo]:
-        """Victims in eviction order: what would be served last goes first (BuildVictimsPriorityQueue)."""
+        """The victims in eviction order, the reverse of scheduling order (BuildVictimsPriorityQueue)."""
 
         def before(left: TaskInfo, right: TaskInfo) -> bool:
             if left.job.queue is not right.job.queue:
@@ -154,7 +154,7 @@ class Callbacks:
         self._add("job_enqueueable", "enableJobEnqueued", vote)
 
     def add_job_pipelined(self, vote: Callable[[JobInfo], Vote]) -> None:
-        """May a job that is not ready keep what it has found?"""
+        """May a job that is not ready keep the nodes that its tasks have found?"""
         self._add("job_pipelined", "enableJobPipelined", vote)
 
     def add_job_starving(self, check: Callable[[JobInfo], bool]) -> None:
@@ -177,11 +177,11 @@ class Callbacks:
         return None
 
     def job_starving(self, job: JobInfo) -> bool:
-        """Whether all plugins of the first tier that has this callback say so."""
+        """Whether the job is starving, according to all plugins of the first tier that has this callback."""
         checks = self.callbacks["job_starving"]
         return bool(checks) and all(check(job) for _, tier, check in checks if tier == checks[0][1])
 
-    # --- victims: the first tier whose plugins agree on somebody decides --------------------------------------------
+    # --- victims: the first tier whose plugins agree on a victim decides --------------------------------------------
 
     def add_preemptable(self, choose: VictimFilter) -> None:
         """``choose(preemptor, candidates of one node)`` returns those that may be evicted, or None to abstain."""
@@ -230,9 +230,10 @@ class Callbacks:
         self._add("pre_predicate", "enablePredicate", check)
 
     def add_predicate(self, check: Callable[[TaskInfo, NodeInfo], Status | None], wraps: Sequence[Any] = ()) -> None:
-        """Evictions may cure ``unschedulable(…)``, never ``unresolvable(…)``.
+        """Add a node filter. It returns ``unschedulable(…)`` if evictions may help, and ``unresolvable(…)`` if not.
 
-        ``wraps`` lets an in-tree plugin name the kube Filter plugins behind ``check``, for their columnar forms.
+        With ``wraps``, an in-tree plugin names the kube Filter plugins behind ``check``, so that their columns can be
+        used.
         """
         if self._add("predicate", "enablePredicate", check):
             self.filter_plugins += wraps
@@ -253,9 +254,9 @@ class Callbacks:
         self._add("row_order", "enableNodeOrder", scores)
 
     def add_task_kind(self, kind: Callable[[TaskInfo], Hashable]) -> None:
-        """For in-tree plugins: what their predicate and node order read besides the node and the pod's spec.
+        """For in-tree plugins: a cache key for what their predicate and node order read besides the node and pod spec.
 
-        Tasks of one kind share their verdicts. None means that a node's verdict depends on other nodes.
+        Tasks with the same key share their results. None means that a node's result depends on other nodes.
         """
         self.task_kinds.append(kind)
 
@@ -320,7 +321,7 @@ class Callbacks:
         return (*[key(sub_job) for _, _, key in self.callbacks["sub_job_order"]], sub_job.index, sub_job.name)
 
     def sub_job_ready(self, sub_job: SubJobInfo) -> bool:
-        """Without a subgroup policy, the one subgroup stands for its job."""
+        """Whether a subgroup is ready. A job without a subgroup policy has one, which is ready when the job is."""
         if not sub_job.job.group.sub_groups:
             return self.job_ready(sub_job.job)
         return all(check(sub_job) for _, _, check in self.callbacks["sub_job_ready"])

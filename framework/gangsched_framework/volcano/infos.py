@@ -94,7 +94,7 @@ class TaskInfo:
         return True
 
     def __lt__(self, other: TaskInfo) -> bool:
-        """The order of tasks that no plugin tells apart: index, then age, then name (Volcano's CompareTask)."""
+        """The order of tasks when the plugins tie: index, then age, then name (Volcano's CompareTask)."""
         if self.index is not None and other.index is not None and self.index != other.index:
             return self.index < other.index
         return (self.pod.creation_timestamp, self.uid) < (other.pod.creation_timestamp, other.uid)

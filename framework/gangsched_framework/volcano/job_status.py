@@ -27,7 +27,7 @@ _SCHEDULED = (RUNNING, BOUND, *_FINISHED)
 
 
 def scheduled_count(job: JobInfo) -> int:
-    """Tasks that have or had a node. Those bound in this session count from the next one on."""
+    """How many tasks have or had a node. Tasks bound in this session count only from the next session."""
     return len([t for t in job.tasks if t.status in _SCHEDULED or (t.status == RELEASING and t.node_name)])
 
 

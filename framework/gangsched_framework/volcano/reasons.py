@@ -12,13 +12,13 @@ from gangsched_framework.values import value
 
 
 def natural(resource: str, amount: float) -> float:
-    """An amount in Volcano's units as CPUs, bytes or pieces."""
+    """Convert an amount from Volcano's units to CPUs, bytes or a plain count."""
     return amount if resource in (MEMORY, PODS) else amount / 1000
 
 
 @value
 class Limit:
-    """A limit that a request would pass, in CPUs, bytes or pieces. ``queue`` is '' for the whole cluster.
+    """A limit that a request would exceed, in CPUs, bytes or a plain count. ``queue`` is '' for the whole cluster.
 
     ``name`` is ``deserved``, ``capability``, ``realCapability`` (the cluster less other queues' guarantees) or
     ``overcommit``. ``used`` includes the tasks of the same gang that were placed before the refusal.
@@ -71,7 +71,7 @@ class FitErrors:
 
     @classmethod
     def of(cls, nodes: int, refusals: list[tuple[Status, int]]) -> FitErrors:
-        """From each status and the number of nodes that gave it."""
+        """Build it from pairs of a status and the number of nodes that gave it."""
         reasons: dict[str, int] = {}
         for status, count in refusals:
             for reason in status.reasons:
@@ -79,7 +79,7 @@ class FitErrors:
         return cls(nodes, reasons, tuple(sorted({status.plugin for status, _ in refusals if status.plugin})))
 
     def __str__(self) -> str:
-        """Volcano's text, whose "unavailable" means "available"."""
+        """Volcano's message. Upstream says "unavailable" where it means "available"."""
         parts = ", ".join(sorted(f"{count} {reason}" for reason, count in self.reasons.items()))
         return f"0/{self.nodes} nodes are unavailable" + (f": {parts}." if parts else "")
 

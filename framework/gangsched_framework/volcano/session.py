@@ -22,7 +22,7 @@ _uid = attrgetter("uid")
 
 @define(eq=False)
 class ClusterInfo:
-    """What a session opens on. ``nodes`` are in name order, ``tasks`` by ``namespace/name``."""
+    """The cluster state with which a session opens. ``nodes`` are in name order, ``tasks`` by ``namespace/name``."""
 
     resources: tuple[str, ...]
     total: Vector
@@ -95,7 +95,7 @@ class Session(Callbacks):
 
     @property
     def disruption_budgets(self) -> list[PodDisruptionBudget]:
-        """With what they still allow after the evictions of earlier sessions."""
+        """The budgets, with the evictions of earlier sessions deducted from ``disruptions_allowed``."""
         used = self._cluster.disruptions
         return [
             evolve(each, disruptions_allowed=max(0, each.disruptions_allowed - used[each.namespace, each.name]))
@@ -105,7 +105,7 @@ class Session(Callbacks):
         ]
 
     def amounts(self, vector: Sequence[float]) -> dict[str, float]:
-        """An amount by resource name, in CPUs, bytes and pieces. Zeros are left out."""
+        """A vector as amounts by resource name, in CPUs, bytes or plain counts. Zeros are left out."""
         return {name: natural(name, amount) for name, amount in zip(self.resources, vector, strict=True) if amount}
 
     def node(self, name: str) -> NodeInfo | None:
@@ -148,7 +148,7 @@ class Session(Callbacks):
             self.trace(f"job {job.uid} refused: {refusal}")
 
     def warn(self, job: JobInfo, subject: str, text: str) -> None:
-        """Tell the user that a surprising rule decides about the job. A run reports each ``subject`` once."""
+        """Warn the user that a surprising rule of Volcano affects the job. A run reports each ``subject`` once."""
         if job in self.changed and text not in self.changed[job].warnings:
             self.changed[job].warnings.append(text)
             self.warnings.setdefault((subject, job.uid), text)

@@ -168,5 +168,5 @@ def _account(session: Session, task: TaskInfo, node: NodeInfo, status: str) -> N
     task.status, task.node_name = status, node.name
     job.count(task, 1)
     session.notify("allocate" if takes else "deallocate", task)
-    if status == PENDING:  # only now: the handlers need the node
+    if status == PENDING:  # cleared last, because the handlers need the node
         task.node_name = ""

@@ -43,9 +43,9 @@ Gradients = Sequence[Sequence[HyperNodeInfo]]
 
 
 def capped(gradients: Gradients, limit: int) -> Gradients:
-    """The gradients that the first ``limit`` HyperNodes reach into.
+    """The gradients that contain the first ``limit`` HyperNodes.
 
-    Volcano cuts the last of them at random in each session, so sooner or later it tries all its HyperNodes.
+    The last one is kept whole. Volcano cuts it at random in each session, so it tries all its HyperNodes in the end.
     """
     return [gradient for at, gradient in enumerate(gradients) if sum(map(len, gradients[:at])) < limit]
 
