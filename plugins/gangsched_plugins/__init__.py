@@ -1,1 +1,4 @@
-"""The in-tree plugins: one module (or package) each, strangers to one another; ``default_registry`` names them all."""
+"""The in-tree plugins, each in its own module or package.
+
+They do not import each other; ``default_registry`` lists them.
+"""

@@ -22,5 +22,5 @@ class DefaultBinder:
         pass
 
     def bind(self, state: CycleState, pod: Pod, node_name: str) -> Status | None:
-        """Always the host's: the engine emits the ``Bind`` decision."""
+        """Accept every pod. The engine then emits the ``Bind`` decision, which the host carries out."""
         return None

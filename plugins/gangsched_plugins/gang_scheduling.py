@@ -63,7 +63,7 @@ class GangScheduling:
         try:
             root, ready = self._forest.quorum(leaf)
         except HierarchyError as problem:
-            if not self._composite:  # then each group is a root, and nothing but itself can be missing
+            if not self._composite:  # without CompositePodGroups, only the pod's own group can be missing
                 return unresolvable(f'waiting for pods\'s pod group "{pod.group_name}" to appear in scheduling queue')
             return unresolvable(f"failed to build hierarchy snapshot: {problem}")
         if ready:
@@ -97,7 +97,7 @@ class GangScheduling:
     # --- hints ------------------------------------------------------------------------------------------------------
 
     def events_to_register(self) -> Iterable[ClusterEventWithHint]:
-        """Whatever may complete a quorum; a lowered ``minGroupCount`` is our addition."""
+        """The events that may complete a quorum. Unlike upstream, they include a lowered ``minGroupCount``."""
         yield _within_tree(Resource.UNSCHEDULED_POD, Action.ADD, self._after_pod_added)
         yield _within_tree(Resource.ASSIGNED_POD, Action.ADD, self._after_pod_added)
         yield _within_tree(Resource.POD_GROUP, Action.ADD, self._after_group_added)

@@ -32,21 +32,21 @@ class ImageLocality:
 
     def __init__(self, args: Mapping[str, Any], handle: Handle) -> None:
         self._handle = handle
-        # The spec scored last and its images: a pod asks for thousands of nodes in a row.
+        # Caches the images of the last spec, because one pod is scored on thousands of nodes in a row.
         self._spec: PodSpec | None = None
         self._images: tuple[str, ...] = ()
 
     def score(self, state: CycleState, pod: Pod, node: NodeInfo) -> int | Status:
-        """Bytes of the pod's images on the node, each weighed by the share of nodes that hold it, on a scale of 0…100.
+        """Score the bytes of the pod's images on the node, each weighted by the fraction of nodes that hold it.
 
-        Between 23 MiB and 1000 MiB per image; nodes that are not feasible count in the share.
+        The scale from 0 to 100 runs from 23 MiB to 1000 MiB per image. The fraction counts infeasible nodes too.
         """
         if pod.spec is not self._spec:
             self._spec, self._images = pod.spec, images_of(pod.spec)
         return _score(self._images, node, self._handle.snapshot.table)
 
     def columns(self, pod: Pod, table: NodeTable) -> Columns | None:
-        """Silent while no node holds an image of the pod; else the per-node scores, which only nodes can change."""
+        """No column if no node holds one of the pod's images. Otherwise the scores, fixed until a node changes."""
         images = images_of(pod.spec)
         if not any(table.images.spread(image) for image in images):
             return SILENT

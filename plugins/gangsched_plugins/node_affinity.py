@@ -131,17 +131,17 @@ class NodeAffinity:
     def normalize_score(
         self, state: CycleState, pod: Pod, nodes: Sequence[NodeInfo], scores: list[int]
     ) -> Status | None:
-        """Per cent of the highest sum."""
+        """Scale the scores so that the highest becomes 100."""
         normalize_by_maximum(scores)
         return None
 
     # --- columns ----------------------------------------------------------------------------------------------------
 
     def columns(self, pod: Pod, table: NodeTable) -> Columns | None:
-        """One verdict and one sum per combination of the labels the rules ask about.
+        """Filter and score one node for each combination of the labels that the rules read.
 
-        Rules about the node's name narrow the search, and a malformed preference is an Error: both are left to the
-        per-node form.
+        Two cases need the per-node form: rules on the node's name, which narrow the search, and a malformed preference,
+        which is an Error.
         """
         affinity = pod.spec.node_affinity
         required = (affinity.required if affinity is not None else None) or ()
@@ -162,7 +162,7 @@ class NodeAffinity:
     # --- hints ------------------------------------------------------------------------------------------------------
 
     def events_to_register(self) -> Iterable[ClusterEventWithHint]:
-        """A node that begins to match."""
+        """Retry when a node that matches is added, or a node's labels begin to match."""
         node = ClusterEvent(Resource.NODE, Action.ADD | Action.UPDATE_NODE_LABEL)
         yield ClusterEventWithHint(node, self._after_node_change)
 
@@ -177,7 +177,7 @@ class NodeAffinity:
 
 
 def _fails(spec: PodSpec, rules: _Rules, node: Node) -> bool:
-    """Whether asking about a node that does not match is an error: a malformed term could not be asked.
+    """Whether checking a node that does not match gives an error, because a term is malformed.
 
     A hint that fails counts as Queue.
     """
@@ -196,7 +196,7 @@ def _weight_of(preferences: Preferences, node: Node) -> int:
 
 
 def _named_nodes(terms: Iterable[NodeSelectorTerm]) -> frozenset[str] | None:
-    """Union over the terms of the node names each allows; None when there is no term or one allows any name."""
+    """The node names that any term allows; None if there is no term, or if a term allows every name."""
     union: frozenset[str] | None = None
     for term in terms:
         lists = [r.values for r in term.match_fields if r.key == NAME_FIELD and r.operator == "In"]
@@ -224,7 +224,7 @@ def _compile_preferences(preferred: Sequence[PreferredNodeTerm]) -> tuple[Prefer
 
 
 def _read_affinity(written: Mapping[str, Any]) -> NodeAffinityRules:
-    """A core/v1 NodeAffinity as it stands in a configuration file."""
+    """Read a core/v1 NodeAffinity from a configuration file."""
     required = written.get(_REQUIRED)
     preferred = written.get(_PREFERRED) or ()
     return NodeAffinityRules(

@@ -39,9 +39,9 @@ class NodeName:
         return _OTHER_NODE if pod.node_name and pod.node_name != node.name else None
 
     def columns(self, pod: Pod, table: NodeTable) -> Columns | None:
-        """Silent unless the pod names a node; then the search is narrowed, which columns cannot do."""
+        """No column is needed unless the pod names a node. That narrows the search, which needs the per-node form."""
         return None if pod.node_name else SILENT
 
     def events_to_register(self) -> Iterable[ClusterEventWithHint]:
-        """Any new node may bear the name."""
+        """Retry when a node is added, because it may be the named one."""
         yield ClusterEventWithHint(ClusterEvent(Resource.NODE, Action.ADD))

@@ -45,12 +45,12 @@ class NodePorts:
         return None, None if pod.spec.host_ports else skip()
 
     def filter(self, state: CycleState, pod: Pod, node: NodeInfo) -> Status | None:
-        """Refuse a node where a wanted port is taken. The pod's own ports are not compared with each other."""
+        """Reject a node on which a wanted port is taken. The pod's own ports are not compared with each other."""
         used = node.used_ports
         return _refusal(pod.spec.host_ports) if used and _conflict(pod.spec.host_ports, used) else None
 
     def columns(self, pod: Pod, table: NodeTable) -> Columns | None:
-        """Only nodes with host ports in use are looked at."""
+        """The filter column. It checks only the nodes that have host ports in use."""
         wanted = pod.spec.host_ports
         if not wanted:
             return SILENT
@@ -81,7 +81,7 @@ class NodePorts:
         return Columns(FilterColumn(mask, refusals, test, room=room, beside=beside, one_per_node=apart))
 
     def events_to_register(self) -> Iterable[ClusterEventWithHint]:
-        """A pod that leaves and had a wanted port, and any new node."""
+        """Retry when a pod with a wanted port is deleted, or a node is added."""
         yield ClusterEventWithHint(ClusterEvent(Resource.ASSIGNED_POD, Action.DELETE), _after_pod_deleted)
         yield ClusterEventWithHint(ClusterEvent(Resource.NODE, Action.ADD))
 

@@ -30,7 +30,7 @@ _MIDDLE = MAX_NODE_SCORE // 2
 Asked = tuple[tuple[str, int], ...]
 """(resource, amount the pod asks) for each resource that counts, in configured order."""
 Standing = tuple[float, float, float, float, int]
-"""Of a node: what is used of two resources, what there is of them, and 150 less its balance."""
+"""For one node: the used amounts of two resources, their capacities, and 150 minus its current balance."""
 
 
 class NodeResourcesBalancedAllocation:
@@ -52,7 +52,7 @@ class NodeResourcesBalancedAllocation:
         return None
 
     def score(self, state: CycleState, pod: Pod, node: NodeInfo) -> int | Status:
-        """75 = the pod leaves the balance as it is, up to 100 = improves it, down to 50 = worsens it."""
+        """75 if the pod leaves the balance unchanged, up to 100 if it improves it, and down to 50 if it worsens it."""
         asked: Asked | None = state.read(_STATE)
         if asked is None:
             asked = self._asked(pod)
@@ -62,7 +62,7 @@ class NodeResourcesBalancedAllocation:
         return _score((node.requested(r), amount, _amount(allocatable, r)) for r, amount in asked)
 
     def columns(self, pod: Pod, table: NodeTable) -> Columns | None:
-        """Silent for a pod that asks none of the resources; two resources that every node has are vectorised."""
+        """No column for a pod that requests none of the resources. Two resources on every node are vectorised."""
         asked = self._asked(pod)
         if not any(amount for _, amount in asked):
             return SILENT
@@ -89,7 +89,7 @@ class NodeResourcesBalancedAllocation:
 
 
 def _score(parts: Iterable[tuple[int, int, int]]) -> int:
-    """From (used, asked, capacity) of each resource; one the node has not is left out."""
+    """The score from (used, requested, capacity) of each resource. One that the node lacks is left out."""
     before: list[float] = []
     after: list[float] = []
     for used, amount, capacity in parts:
@@ -107,10 +107,10 @@ def _on_every_node(capacity: array[int]) -> bool:
 
 
 class _Pair:
-    """Two resources with capacity on every node, for one ``classes`` of the table: the same float operations in the
-    same order, for all nodes at once.
+    """Scores all nodes at once, for two resources that every node has. Valid until a Node object changes.
 
-    How balanced the nodes are as they stand is all one to the pod: it is kept, and followed row by row.
+    It uses the same float operations as the per-node form, in the same order. A node's current balance does not depend
+    on the pod, so it is cached and updated row by row.
     """
 
     def __init__(self, resources: tuple[str, str], table: NodeTable) -> None:
@@ -123,10 +123,10 @@ class _Pair:
         self._used = FloatColumns(table, (self._used_a, self._used_b))
         self._scratch, self._one = np.zeros_like(self._whole), np.ones(len(table.names))
         self._cursor = table.row_cursor()
-        self._before: array[int] = array("i", [0]) * len(table.names)  # 150 less the balance of the node as it stands
+        self._before: array[int] = array("i", [0]) * len(table.names)  # 150 minus the node's current balance
 
     def column(self, asked_a: int, asked_b: int) -> ScoreColumn:
-        """The score for a pod that asks so much."""
+        """The score column for a pod with these two requests."""
 
         asked = np.array([[asked_a], [asked_b]], np.float64)
 
@@ -167,7 +167,7 @@ class _Pair:
         return ScoreColumn(vector, one, ahead=ahead, facts=self.facts)
 
     def facts(self, row: int) -> Standing:
-        """How a node stands."""
+        """The node's used amounts, capacities and current balance."""
         now_a, now_b = float(self._used_a[row]), float(self._used_b[row])
         all_a, all_b = self._all_a[row], self._all_b[row]
         a = now_a / all_a if now_a < all_a else 1.0
@@ -175,7 +175,7 @@ class _Pair:
         return now_a, now_b, all_a, all_b, 3 * _MIDDLE - int((2.0 - abs(a - b)) * _MIDDLE)
 
     def _follow(self) -> None:
-        """Bring the balance of the nodes as they stand up to date. O(touched rows), or one vector pass."""
+        """Update each node's current balance: row by row if few rows changed, else in one vector pass."""
         rows = self._cursor.read(MANY)
         if rows is None:
             np.subtract(3 * _MIDDLE, self._balances(np.zeros((2, 1))), out=np.frombuffer(self._before, np.int32))
@@ -184,7 +184,7 @@ class _Pair:
                 self._before[row] = self.facts(row)[-1]
 
     def _balances(self, asked: NDArray[np.float64]) -> NDArray[np.int32]:
-        """How balanced each node would be with so much more on it."""
+        """Each node's balance if ``asked`` were added to it."""
         shares = np.add(self._used.now(), asked, out=self._scratch)
         shares /= self._whole
         np.minimum(shares, self._one, out=shares)

@@ -17,7 +17,7 @@ from gangsched_plugins.common.tolerations import comparison_operators, tolerated
 from gangsched_plugins.names import NODE_UNSCHEDULABLE
 
 _CORDONED = Taint("node.kubernetes.io/unschedulable", "", "NoSchedule")
-"""The taint a cordoned node is judged by, whether or not it carries it."""
+"""The taint that a pod must tolerate to run on a cordoned node, whether or not the node has it."""
 _REFUSED = unresolvable("node(s) were unschedulable", plugin=NODE_UNSCHEDULABLE)
 
 
@@ -38,7 +38,7 @@ class NodeUnschedulable:
         return None, None
 
     def filter(self, state: CycleState, pod: Pod, node: NodeInfo) -> Status | None:
-        """Refuse a cordoned node unless the pod tolerates the taint that stands for it."""
+        """Reject a cordoned node, unless the pod tolerates the unschedulable taint."""
         return self._verdict(pod, node.node)
 
     def _verdict(self, pod: Pod, node: Node) -> Status | None:
@@ -54,7 +54,7 @@ class NodeUnschedulable:
         return tolerated(_CORDONED, pod.spec.tolerations, self._comparison)
 
     def events_to_register(self) -> Iterable[ClusterEventWithHint]:
-        """A node that is or becomes open, and a toleration of the pod's own."""
+        """Retry when an uncordoned node is added, a node is uncordoned, or the pod gains the toleration."""
         node = ClusterEvent(Resource.NODE, Action.ADD | Action.UPDATE_NODE_TAINT)
         yield ClusterEventWithHint(node, _after_node_change)
         toleration = ClusterEvent(Resource.TARGET_POD, Action.UPDATE_POD_TOLERATION)

@@ -42,7 +42,7 @@ class NodeDeclaredFeatures:
         return SILENT
 
     def events_to_register(self) -> Iterable[ClusterEventWithHint]:
-        """A node that comes or declares other features; a pod's requirements never change here."""
+        """Retry when a node is added or declares other features. A pod's requirements never change here."""
         node = ClusterEvent(Resource.NODE, Action.ADD | Action.UPDATE_NODE_DECLARED_FEATURE)
         yield ClusterEventWithHint(node, _after_node_change)
         yield ClusterEventWithHint(ClusterEvent(Resource.TARGET_POD, Action.UPDATE), _never)

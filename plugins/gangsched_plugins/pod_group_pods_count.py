@@ -31,7 +31,7 @@ class PodGroupPodsCount:
         return self._scheduled(group) + len(assignments)
 
     def score_pods(self, group: PodGroupInfo, placement: Placement, pods: Sequence[Pod]) -> int:
-        """The same, for it is all one where the pods are."""
+        """As ``score_placement``. It does not matter which node each pod gets."""
         return self._scheduled(group) + len(pods)
 
     def _scheduled(self, group: PodGroupInfo) -> int:

@@ -77,7 +77,7 @@ class TaintToleration:
         )
 
     def events_to_register(self) -> Iterable[ClusterEventWithHint]:
-        """A node that becomes free of hard taints the pod minds, and any change of the pod's own tolerations."""
+        """Retry when a node has no untolerated hard taint any more, or the pod's tolerations change."""
         node = ClusterEvent(Resource.NODE, Action.ADD | Action.UPDATE_NODE_TAINT)
         yield ClusterEventWithHint(node, self._after_node_change)
         toleration = ClusterEvent(Resource.TARGET_POD, Action.UPDATE_POD_TOLERATION)

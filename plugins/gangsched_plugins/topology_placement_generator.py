@@ -26,7 +26,7 @@ Placements = tuple[Placement, ...]
 class TopologyPlacementGenerator:
     """Splits the parent's nodes by the value of the group's topology key. Takes no arguments.
 
-    The same parent and key give the same placements, the objects too, until a node changes.
+    For the same parent and key it returns the same Placement objects, until a node changes.
     """
 
     name = names.TOPOLOGY_PLACEMENT_GENERATOR
@@ -42,7 +42,8 @@ class TopologyPlacementGenerator:
     ) -> tuple[Placements, Status | None]:
         """Placements named by label value, in byte order; the parent itself for a group without constraint.
 
-        Pods of the subtree that already run pin their domain. Error when they stand in two or in none.
+        If pods of the subtree already run, only their domain is proposed. It is an Error if they are in two domains, or
+        in none.
         """
         key = group.group.topology_key
         if not key:
@@ -104,7 +105,7 @@ class TopologyPlacementGenerator:
 
 
 def _too_deep(group: PodGroupInfo, levels: int) -> EntityKey | None:
-    """The first group that stands ``levels`` below: v1.37.2 looks for running pods no further down."""
+    """The first group ``levels`` below this one, if any. v1.37.2 does not look that deep for running pods."""
     if not levels:
         return group.key
     below = (_too_deep(child, levels - 1) for child in group.children)

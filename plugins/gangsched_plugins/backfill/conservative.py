@@ -20,7 +20,7 @@ from gangsched_plugins import names
 from gangsched_plugins.backfill.plan import Plan, PlannedJob, Promise
 from gangsched_plugins.backfill.reserving import ReservingBackfill
 
-# These refuse no planned node to a pod without affinity terms, spread constraints or claims.
+# These filters accept every planned node, if the pod has no affinity terms, spread constraints or claims.
 _KNOWN_FILTERS = {
     *(names.NODE_NAME, names.NODE_UNSCHEDULABLE, names.TAINT_TOLERATION, names.NODE_AFFINITY, names.NODE_PORTS),
     *(names.NODE_RESOURCES_FIT, names.POD_TOPOLOGY_SPREAD, names.INTER_POD_AFFINITY, names.DYNAMIC_RESOURCES),
@@ -48,7 +48,7 @@ class ConservativeBackfill(ReservingBackfill):
         """Reservations from a checkpoint or an earlier plan, until ``_follow_jobs`` books them."""
         self._released = False
         self._starting: list[str] = []
-        """The keys of the pods whose reservation the last cycle was to use."""
+        """The keys of the pods that the last cycle should have started on their reserved nodes."""
 
     def export_state(self) -> State:
         return {"promises": self._promises(), "released": self._released, "starting": self._starting}
@@ -77,7 +77,7 @@ class ConservativeBackfill(ReservingBackfill):
         self._released = True
 
     def plan_jobs(self, waiting: Sequence[WaitingJob]) -> Iterator[WaitingJob]:
-        """The jobs that are due, then the new ones that can start at once or can get no reservation."""
+        """Yield the jobs whose reservation is due, then new jobs that can start now or cannot get a reservation."""
         if self._handle.snapshot.mark():  # an open cycle's assumed pods may yet be reverted
             return
         if not waiting:
@@ -93,14 +93,14 @@ class ConservativeBackfill(ReservingBackfill):
                 yield job.waiting
 
     def _update(self, waiting: Sequence[WaitingJob]) -> Plan:
-        """Take in what has changed, and move the reservations accordingly."""
+        """Apply the changes to jobs and pods, and move the reservations accordingly."""
         now = self._handle.clock.time
         plan, promised = self._follow_jobs(waiting)
         unplanned_use = plan.follow_pods(now)
         reserved = [job for key, job in self._jobs.items() if job.rows or key in promised]
         missed = any(job.start < now or not job.rows for job in reserved)
         if missed or ((unplanned_use or promised) and plan.conflicts(reserved)):
-            # A pod has overrun, or a node has gone. Whoever was due first chooses first.
+            # A pod has overrun, or a node has gone. Plan again, starting with the job that was due first.
             reserved.sort(key=lambda job: promised.get(job.waiting.job.key, job.start))
             for job in reserved:
                 plan.cancel(job)
@@ -112,7 +112,7 @@ class ConservativeBackfill(ReservingBackfill):
         return plan
 
     def _follow_jobs(self, waiting: Sequence[WaitingJob]) -> tuple[Plan, dict[str, int]]:
-        """Make ``_jobs`` equal ``waiting``. Returns the plan, and the start of each promise it had to book again."""
+        """Update ``_jobs`` to match ``waiting``. Returns the plan, and the start of each reservation booked again."""
         space, plan, old = self._space(waiting[0].shape), self._plan, self._jobs
         if plan is not None and plan.classes is space.table.classes and waiting == [j.waiting for j in old.values()]:
             return plan, {}
@@ -142,14 +142,14 @@ class ConservativeBackfill(ReservingBackfill):
     # --- the cycle ----------------------------------------------------------------------------------------------------
 
     def popped(self, job: Sortable, ahead_of: JobShape | None) -> None:
-        """A job that has waited takes its reserved nodes. Any other may take those that nobody else needs in time."""
+        """Restrict the job to its reserved nodes, or else to the nodes that no reservation needs while it runs."""
         planned, plan, now = self._jobs.pop(job.key, None), self._plan, self._handle.clock.time
         self._restrict(job, None)
         if planned is None or plan is None:
             return
         rows: list[int] | None = planned.rows
         self._starting = [pod.key for pod in planned.pods] if rows else []
-        if not rows and len(planned.demands) > 1:  # by score, one pod might take the only node of another
+        if not rows and len(planned.demands) > 1:  # by score, one pod might take the only node that fits another
             rows = plan.timeline.place(planned.demands, now, planned.length)
         if rows and self._plan_suffices(planned, rows):
             if planned.rows:

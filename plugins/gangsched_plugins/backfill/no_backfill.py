@@ -23,7 +23,7 @@ class NoBackfill:
         self._free_space: FreeSpace | None = None
 
     def never_fits(self, shape: JobShape, just_failed: bool) -> bool:
-        """The job is too large for the empty cluster, or has just failed on it for another reason."""
+        """True if the job is too large for the empty cluster, or has just failed on an empty cluster."""
         if not self._space(shape).fits_empty_cluster(shape):
             return True
         return just_failed and not any(self._handle.snapshot.table.pods)
@@ -35,7 +35,7 @@ class NoBackfill:
         pass
 
     def _space(self, own: JobShape) -> FreeSpace:
-        if self._free_space is None:  # the profile is not built yet when the plugin is
+        if self._free_space is None:  # created late: the profile does not exist yet when the plugin is built
             self._free_space = FreeSpace(self._handle, own.scheduler_name)
         self._free_space.refresh()
         return self._free_space

@@ -35,7 +35,7 @@ class PlannedJob:
         self.start = FOREVER
         self.rows: list[int] = []
         self.searched_at = -1
-        """The plan's ``gains`` when it last looked for an earlier start."""
+        """The value of ``Plan.gains`` when this job last searched for an earlier start."""
 
     @property
     def end(self) -> int:
@@ -70,7 +70,7 @@ class Plan:
         by_end: dict[tuple[int, int], list[tuple[int, Request]]] = {}
         for key, row, pod in self._changes.read(self._running):
             old, new = self._running.pop(key, None), None
-            if pod is not None:  # one that has overrun its estimate is expected to end at any moment
+            if pod is not None:  # a pod that has overrun its estimate is expected to end at any moment
                 end = max(now + 1, end_of(pod, estimate_of(pod), now))
                 new = self._running[key] = end, row, request_of(pod.usage.requested)
             for booking, sign in ((old, -1), (new, 1)):
@@ -114,7 +114,7 @@ class Plan:
             self.timeline.book(job.start, job.end, zip(job.rows, job.requests, strict=True), sign)
 
     def conflicts(self, jobs: Sequence[PlannedJob]) -> bool:
-        """Whether a node lacks what is reserved on it."""
+        """Whether some node has too few resources for these jobs' reservations."""
         if not self.timeline.is_overbooked():
             return False
         for job in jobs:
@@ -128,7 +128,7 @@ class Plan:
         return job.start, {pod.uid: self._names[row] for pod, row in zip(job.pods, job.rows, strict=True)}
 
     def keep(self, job: PlannedJob, promise: Promise) -> None:
-        """Book a promise again, unless the job has other pods now, or a node no longer accepts its pod."""
+        """Book a saved reservation again, unless the job's pods have changed or a node no longer accepts its pod."""
         start, nodes = promise
         rows = [self._table.row_of.get(nodes.get(pod.uid, ""), -1) for pod in job.pods]
         ceilings = (demand.ceiling for demand in job.demands for _ in range(demand.need.count))

@@ -29,7 +29,7 @@ _PREEMPTING = Status(Code.SUCCESS, ("preemption: waiting for jobs with more time
 
 
 class RemainingTimePreemption(NoBackfill):
-    """PostFilter and PodGroupPostFilter; as Backfill it leaves out the retries that no eviction can help.
+    """PostFilter, PodGroupPostFilter and Backfill. As Backfill, it skips the retries that no eviction can help.
 
     With DurationSort this is shortest remaining time first. Jobs are evicted whole, whatever their priority. One
     without a duration neither evicts nor is evicted. Takes no arguments.
@@ -42,7 +42,7 @@ class RemainingTimePreemption(NoBackfill):
         super().__init__(args, handle)
         self._running_jobs: RunningJobs | None = None
         self._hopeless: dict[JobShape, int] = {}
-        """Since the last release: the duration from which a job of this shape finds too few victims."""
+        """For each shape, the shortest duration for which a job has found too few victims since the last release."""
 
     def _running(self, shape: JobShape) -> RunningJobs:
         self._handle.snapshot.table.settle()
@@ -66,7 +66,7 @@ class RemainingTimePreemption(NoBackfill):
     # --- Backfill -----------------------------------------------------------------------------------------------------
 
     def plan_jobs(self, waiting: Sequence[WaitingJob]) -> Iterator[WaitingJob]:
-        """A job that has evicted others goes first, so that they cannot take their nodes back."""
+        """A job that has evicted others goes first, so that its victims cannot take their nodes back."""
         yield from (each for each in waiting if each.nominated)
         if self._handle.oracle or self._handle.snapshot.mark():  # an open cycle's assumed pods may yet be reverted
             yield from waiting
@@ -126,7 +126,7 @@ class RemainingTimePreemption(NoBackfill):
     def _preempt(
         self, key: EntityKey, pods: Sequence[Pod], minimum: int, place: Callable[[], Nominations]
     ) -> PodGroupPostFilterResult | None:
-        """Take off the longest jobs until the pods fit, then reprieve those that can stay, shortest first."""
+        """Remove the longest jobs until the pods fit. Then reprieve as many as possible, shortest first."""
         if any(pod.preemption_policy == "Never" for pod in pods):
             return None
         if nominations := self._being_emptied(pods):
@@ -136,7 +136,7 @@ class RemainingTimePreemption(NoBackfill):
         if not longer or not self._fits_without(shape, longer):
             return None
         count = bisect_left(range(len(longer)), True, 1, key=lambda count: self._fits_without(shape, longer[:count]))
-        while not (nominations := self._place_without(longer[:count], place)):  # a rule other than resources objects
+        while not (nominations := self._place_without(longer[:count], place)):  # a filter other than resources rejects
             if count == len(longer):
                 return None
             count = min(2 * count, len(longer))

@@ -29,7 +29,7 @@ class ExpectedEnds:
         self._ends: SortedList[End] = SortedList()
         self._by_pod: dict[str, End] = {}
         self._unstarted: dict[str, int] = {}
-        """Key -> row of the pods without a start time. The table does not log that they get one."""
+        """The row of each pod without a start time, by key. The table logs no change when a pod gets one."""
 
     def __iter__(self) -> Iterator[End]:
         moves = self._cursor.read()
@@ -91,7 +91,10 @@ class Reservation:
         return FOREVER
 
     def _free_then(self, taken: Request = (), times: Column | int = 1) -> Space:
-        """The space at ``time`` if each node also holds ``taken`` so many times. Exact for what ``first`` requests."""
+        """The free space at ``time`` if each node also holds ``times`` × ``taken``.
+
+        Exact for the resources of ``first``.
+        """
         amounts = dict(taken)
         return lambda name: self._space.free(name) + self._released[name] - amounts.get(name, 0) * times
 
@@ -109,7 +112,10 @@ class Reservation:
         return all(self._most_beside(own, need) >= need.count for own in self._first.needs for need in other.needs)
 
     def _most_beside(self, own: Need, other: Need) -> int:
-        """An upper bound: the pods that cost ``own`` no slot, and more on as many nodes as it has slots to spare."""
+        """An upper bound on the ``other`` pods that can start and still leave the first job its ``own`` need.
+
+        It counts the pods that cost ``own`` no slot, plus further pods on as many nodes as ``own`` has spare slots.
+        """
         space = self._space
         slots, now = space.slots(own, self._free_then()), space.slots(other, space.free)
         spare = int(slots.sum()) - own.count

@@ -1,4 +1,4 @@
-"""What the plugins that reserve nodes share: a PreFilter that keeps the popped job off the reserved ones."""
+"""The base of the plugins that reserve nodes. Its PreFilter keeps the popped job off the reserved nodes."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ class ReservingBackfill(NoBackfill):
         self._allowed = AllowedNodes()
 
     def _restrict(self, job: Sortable, mask: Callable[[Pod], Mask] | None) -> None:
-        """Keep the job's pods to the rows of ``mask``, unless nodes come or go first. None lifts the restriction."""
+        """Restrict the job's pods to the rows of ``mask``, until a node is added or removed. None lifts that."""
         self._allowed.mask = None
         if mask is not None:
             table = self._handle.snapshot.table
@@ -55,5 +55,5 @@ class ReservingBackfill(NoBackfill):
         return Columns(guard=self._allowed)
 
     def events_to_register(self) -> Iterable[ClusterEventWithHint]:
-        """None: the queue retries every rejected job on a release."""
+        """No events: the queue retries every rejected job after a release anyway."""
         return ()

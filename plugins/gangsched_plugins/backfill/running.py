@@ -27,7 +27,10 @@ class PodChanges:
         """Key -> row of the pods that the next ``read`` returns even if they have not changed."""
 
     def read(self, known: Iterable[str]) -> list[tuple[str, int, Pod | None]]:
-        """Key, row and pod of each that may have changed; None for one that has gone. ``known``: the owner's keys."""
+        """(key, row, pod) for each pod that may have changed; pod is None if it is gone.
+
+        ``known`` has the owner's keys.
+        """
         pods, moves = self._table.pods, self._cursor.read()
         if moves is None:
             rows = dict.fromkeys(known, -1) | {key: row for row, on_node in enumerate(pods) for key in on_node}

@@ -49,7 +49,7 @@ class RunningJobs:
             if pod is None or pod.scheduler_name != self._scheduler_name:
                 continue
             root = pod.entity_key if pod.group_key is None else self._handle.forest.root(pod.group_key)
-            if root is None:  # its group may still come
+            if root is None:  # its group may not have arrived yet
                 self._changes.again[key] = row
                 continue
             self._job_of[key] = root

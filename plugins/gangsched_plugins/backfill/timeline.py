@@ -73,7 +73,7 @@ class Timeline:
         return bool(self._free.min(initial=0) < 0)
 
     def possible_starts(self, demands: Sequence[Demand], length: int, before: int = FOREVER) -> list[int]:
-        """The starts earlier than ``before`` that counting does not rule out. It ignores the time from then on."""
+        """The start times earlier than ``before`` at which the job may fit, judged by slot counts up to ``before``."""
         steps = bisect_left(self._times, before)
         possible = np.ones(steps, np.bool_)
         for demand in demands:
@@ -82,7 +82,7 @@ class Timeline:
             if not enough.any():
                 return []
             times = np.array(self._times[:steps])[:, None]
-            # A node only helps if it keeps a slot, and the cluster enough of them, for the job's whole length.
+            # A node counts only if, for the job's whole length, it has a free slot and the cluster has enough slots.
             lacking = np.where((slots > 0) & enough[:, None], FOREVER, times)
             until = np.minimum.accumulate(lacking[::-1])[::-1]
             lasts = until >= np.minimum(times, FOREVER - length) + length

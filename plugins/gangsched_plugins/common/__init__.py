@@ -1,1 +1,1 @@
-"""What several plugins compute alike: selectors, tolerations, label syntax, normalising, integer arithmetic."""
+"""Helpers that several plugins share: selectors, tolerations, label syntax, normalising, integer arithmetic."""

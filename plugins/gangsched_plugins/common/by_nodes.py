@@ -1,4 +1,4 @@
-"""What is derived from the nodes of a table is kept as long as these stay as they are."""
+"""A cache for values derived from a table's Node objects. It is cleared when one of them changes."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ Derived = TypeVar("Derived")
 
 
 class ByNodes(Generic[Key, Derived]):
-    """The results of ``derive``, for one ``classes`` of the table."""
+    """Caches the results of ``derive`` until the table's ``classes`` are replaced."""
 
     def __init__(self, derive: Callable[[Key, NodeTable], Derived]) -> None:
         self._derive = derive
@@ -21,7 +21,7 @@ class ByNodes(Generic[Key, Derived]):
         self._known: dict[Key, Derived] = {}
 
     def of(self, key: Key, table: NodeTable) -> Derived:
-        """What ``derive`` says of the nodes of the settled table."""
+        """The result of ``derive`` for the table's nodes. The table must have no pending node changes."""
         if self._classes is not table.classes:
             self._known.clear()
             self._classes = table.classes

@@ -39,7 +39,7 @@ class ClaimPlugin:
         return None if self.applies_to(pod.spec) else SILENT
 
     def _prepare(self, pod: Pod) -> Any:
-        """What ``_check`` needs, or the Status of PreFilter: Skip or a refusal."""
+        """The data that ``_check`` needs, or else PreFilter's status: Skip or a rejection."""
         raise NotImplementedError
 
     def _check(self, prepared: Any, node: NodeInfo) -> Status | None:
@@ -73,9 +73,10 @@ class ClaimWriter(ClaimPlugin):
         raise NotImplementedError
 
     def reserve(self, state: CycleState, pod: Pod, node_name: str) -> Status | None:
-        """A gang is reserved again when it is committed, maybe in another order.
+        """Assume the pod's writes to its claims.
 
-        Each pod then repeats its choice, because a new one could take what a later member needs.
+        A gang is reserved again when it is committed, maybe in another order. Each pod then repeats its earlier choice,
+        because a new choice could take what a later member needs.
         """
         if not self.applies_to(pod.spec):
             return None

@@ -1,4 +1,4 @@
-"""Columns of the node table as floats, kept in step row by row: vector passes spare the conversion of whole columns."""
+"""Float copies of the node table's columns. Updating them row by row saves converting whole columns for every pod."""
 
 from __future__ import annotations
 
@@ -11,19 +11,18 @@ from numpy.typing import NDArray
 from gangsched_framework.state.node_table import NodeTable
 
 MANY = 50
-"""Touched rows from which converting whole columns is cheaper."""
+"""Above this many changed rows, converting whole columns is faster."""
 
 EXACT = 2**53
-"""Below it floats hold every whole number."""
+"""A float represents every integer below this exactly."""
 
 Floats = NDArray[np.float64]
 
 
 class FloatColumns:
-    """Float copies of ``columns``, for one ``classes`` of the table; with ``capacities`` of what is left of these,
-    ``times`` over.
+    """Float copies of ``columns``, valid until a Node object changes.
 
-    Exact for amounts below ``EXACT``; larger ones are rounded.
+    With ``capacities``, they hold ``(capacity - column) * times`` instead. Amounts from ``EXACT`` on are rounded.
     """
 
     def __init__(
@@ -44,7 +43,7 @@ class FloatColumns:
         self._cursor = table.row_cursor()
 
     def now(self) -> Floats:
-        """The columns as they are now, one below the other; valid until something is asked again. O(touched rows)"""
+        """The current columns, stacked in one matrix that is valid until the next call. O(changed rows)."""
         rows = self._cursor.read(MANY)
         if rows:
             self._follow(rows)

@@ -37,7 +37,7 @@ def _value(pod: Pod, key: Key) -> Hashable:
 
 
 class SelectorIndex(Generic[T]):
-    """Items that select pods. Each is filed under the one of its requirements that has the fewest items so far."""
+    """Items that select pods. Each is indexed under one of its requirements: the one with the fewest items so far."""
 
     def __init__(self) -> None:
         self._items: list[T] = []
@@ -76,7 +76,10 @@ class PodIndex:
         self._by_key: dict[Key, dict[Hashable, Bucket]] = {}
 
     def candidates(self, selectors: Sequence[Requirements]) -> list[Bucket]:
-        """Buckets that hold every pod that meets one of ``selectors``, none of which is empty. Buckets may overlap."""
+        """Buckets, possibly overlapping, that hold every pod matching one of ``selectors``.
+
+        No selector may be empty.
+        """
         self._sync()
         found: list[Bucket] = []
         for requirements in selectors:

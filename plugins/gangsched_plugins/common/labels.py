@@ -1,4 +1,4 @@
-"""Syntax of label keys and values, with the real scheduler's complaints (they show up in statuses and in events)."""
+"""Validates label keys and values with upstream's messages, which appear in statuses and events."""
 
 from __future__ import annotations
 
@@ -76,6 +76,6 @@ def not_supported(path: str, value: str, supported: Iterable[str]) -> str:
 
 
 def joined(errors: Sequence[str]) -> str:
-    """Several complaints as one text: each once, in brackets when they are two or more."""
+    """Join errors as upstream does: without repeats, and in brackets if there are several."""
     distinct = list(dict.fromkeys(errors))
     return distinct[0] if len(distinct) == 1 else f"[{', '.join(distinct)}]"

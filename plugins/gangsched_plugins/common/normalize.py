@@ -6,9 +6,9 @@ from gangsched_framework.interface import MAX_NODE_SCORE
 
 
 def normalize_by_maximum(scores: list[int], *, reverse: bool = False) -> None:
-    """Scale ``scores`` (non-negative) in place so that the largest becomes 100; ``reverse`` then turns them round.
+    """Scale non-negative ``scores`` in place so that the largest becomes 100. ``reverse`` subtracts each from 100.
 
-    With all scores 0 every score stays 0, or becomes 100 when reversed.
+    If all scores are 0, they stay 0, or become 100 when reversed.
     """
     highest = max(scores, default=0)
     if highest == 0:

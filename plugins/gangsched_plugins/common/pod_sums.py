@@ -1,7 +1,7 @@
-"""Sums over the pods of each node and of each topology domain, kept in step by the node table's log of moves.
+"""Sums over the pods of each node and each topology domain, updated from the node table's log of moves.
 
-A measure maps a pod to a number that depends on the pod alone. A pod that comes or goes costs one measure for each sum
-that is asked for again, whatever the number of nodes, pods and domains.
+A *measure* maps a pod to a number that depends only on the pod. Adding or removing a pod costs one call of the measure
+for each sum still in use, however many nodes, pods and domains there are.
 """
 
 from __future__ import annotations
@@ -73,19 +73,19 @@ class DomainSums:
         return cls(ids, sums, np.frombuffer(sums, np.int64))
 
     def fill(self, counts: array[int]) -> None:
-        """Sum anew. O(nodes)."""
+        """Recompute the sums from the rows' counts. O(nodes)."""
         found = np.bincount(self._ids, np.frombuffer(counts, np.int64), len(self._sums))
         self.totals[:] = found.astype(np.int64)
 
     def add(self, row: int, amount: int) -> None:
-        """Something came to a row."""
+        """Add ``amount`` to the sum of a row's domain."""
         self._sums[self._ids.item(row)] += amount
 
 
 class Cells:
-    """Rows told apart by kind and by a sum that is never negative: kind k and sum s are the cell ``k * width + s``.
+    """Groups rows by their kind and by a non-negative sum. Kind k with sum s is the *cell* ``k * width + s``.
 
-    ``ids``: the cell of each row. ``held``: how many rows each cell holds. ``width`` is above every sum.
+    ``ids`` has the cell of each row, and ``held`` the number of rows in each cell. ``width`` exceeds every sum.
     """
 
     def __init__(self, kinds: NDArray[np.intp], count: int) -> None:
@@ -99,18 +99,18 @@ class Cells:
 
     @property
     def held(self) -> Totals:
-        """Valid until something is added."""
+        """The number of rows in each cell. Valid until the next ``add``."""
         return np.frombuffer(self._held, np.int64)
 
     def fill(self, counts: array[int]) -> None:
-        """Tell them apart anew. O(nodes)."""
+        """Recompute the cell of every row. O(nodes)."""
         sums = np.frombuffer(counts, np.int64)
         self._sums, self.width = counts, 2 * int(sums.max(initial=0)) + 4
         self.ids[:] = self._kinds * self.width + sums
         self._held = array("q", np.bincount(self.ids, minlength=self._count * self.width).astype(np.int64).tobytes())
 
     def add(self, row: int, amount: int) -> None:
-        """Something came to a row, which counts already."""
+        """Move a row to its new cell. The row's sum must include ``amount`` already."""
         if self._sums[row] >= self.width:
             self.fill(self._sums)
             return
@@ -120,10 +120,9 @@ class Cells:
 
 
 class RowSums:
-    """The sum of ``measure`` over the pods of each row, and per domain or cell for those who asked.
+    """The sum of ``measure`` over the pods of each row, and on request by domain or cell. Call ``sync`` before reading.
 
-    ``candidates`` returns every pod whose measure may be other than 0; without it all pods are measured.
-    All that is read is in step after ``sync``.
+    ``candidates`` returns every pod whose measure may be other than 0. Without it, all pods are measured.
     """
 
     def __init__(
@@ -144,7 +143,7 @@ class RowSums:
         return np.frombuffer(self.counts, np.int64)
 
     def by_domain(self, key: Hashable, domains: Domains, counting: Mask | None = None) -> DomainSums:
-        """Sums per domain, made once for each ``key``: it tells ``domains`` and ``counting`` apart."""
+        """The sums by domain, cached under ``key``. The key must identify ``domains`` and ``counting``."""
         self._keep_up()
         known = self._domains.get(key)
         if known is None:
@@ -153,7 +152,10 @@ class RowSums:
         return known
 
     def by_cell(self, key: Hashable, kinds: NDArray[np.intp], count: int) -> Cells:
-        """Rows by kind, one of ``count``, and sum, made once for each ``key``: it tells ``kinds`` apart."""
+        """The rows grouped into cells, cached under ``key``.
+
+        The key must identify ``kinds``, of which there are ``count``.
+        """
         self._keep_up()
         known = self._cells.get(key)
         if known is None:
@@ -168,7 +170,7 @@ class RowSums:
             self._forget()
 
     def _forget(self) -> None:
-        """They are of nodes as they were."""
+        """Drop the sums by domain and by cell, because the nodes have changed."""
         self._domains.clear()
         self._cells.clear()
 
@@ -217,7 +219,7 @@ class RowSums:
 
 
 class SumsCache:
-    """The sums of the ``limit`` measures asked for last."""
+    """An LRU cache of the sums of up to ``limit`` measures."""
 
     def __init__(self, limit: int = 512) -> None:
         self._limit = limit

@@ -1,7 +1,7 @@
-"""How many pods of each node satisfy a condition, kept in step through the node table's log of touched rows.
+"""Counts the pods of each node that satisfy a condition, and updates the counts from the node table's row log.
 
-Spreading and affinity ask the same few conditions for every pod of a template; between two questions only the rows
-of the last placements have changed, so a question costs what has changed and not a scan over all pods.
+Spreading and affinity test the same few conditions for every pod of a template. Between two pods only a few rows
+change, so only these are counted again.
 """
 
 from __future__ import annotations
@@ -24,21 +24,22 @@ class _Column:
 
 
 class RowCounts:
-    """Columns of counts for the ``limit`` conditions asked last."""
+    """An LRU cache of the counts for up to ``limit`` conditions."""
 
     def __init__(self, limit: int = 128) -> None:
         self._limit = limit
         self._columns: dict[Hashable, _Column] = {}
 
     def column(self, table: NodeTable, key: Hashable, condition: Condition) -> Sequence[int]:
-        """Count per row of the settled ``table``; ``key`` must be equal exactly for conditions of equal meaning.
+        """The count for each row of ``table``, valid until the table changes.
 
-        The answer is valid until the table changes. O(rows touched since the last question), first O(pods).
+        Conditions must have equal keys exactly if they mean the same. The table must have no pending node changes. The
+        first call takes O(pods), and later ones O(changed rows).
         """
         column = self._columns.pop(key, None) or _Column([], table.row_cursor())
         if len(self._columns) >= self._limit:
             del self._columns[next(iter(self._columns))]
-        self._columns[key] = column  # the youngest stands last
+        self._columns[key] = column  # the most recently used comes last
         changed = column.cursor.read(limit=len(table.pods) - 1)
         if changed is None:
             column.counts = [0] * len(table.pods)

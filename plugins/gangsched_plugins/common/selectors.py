@@ -36,7 +36,7 @@ def parse_int64(text: str) -> int | None:
 
 
 class LabelMatcher:
-    """A compiled label selector: ``equal`` pairs that must stand in the labels, and further ``tests``, all ANDed.
+    """A compiled label selector: the labels must contain all ``equal`` pairs and pass all ``tests``.
 
     ``one_of`` repeats the ``In`` requirements among the tests as (key, values), for indexes.
     """
@@ -69,7 +69,7 @@ class LabelMatcher:
         return not self.equal and not self.tests
 
     def also(self, other: LabelMatcher) -> LabelMatcher:
-        """The matcher of both."""
+        """A matcher that requires both this one and ``other``."""
         return LabelMatcher(self.equal + other.equal, self.tests + other.tests, self.one_of + other.one_of)
 
 
@@ -104,11 +104,10 @@ def compile_label_selector(selector: LabelSelector | None) -> LabelMatcher:
 
 
 class NodeTerm:
-    """A compiled node selector term: ``expressions`` on labels and ``fields``
-    (key, value, whether it must be equal), all ANDed.
+    """A compiled node selector term. A node must pass all ``tests`` on its labels, and match all ``fields``.
 
-    ``errors`` is non-empty for a malformed term, which never matches. A term without expressions and fields matches
-    nothing either.
+    A field is (key, value, whether it must be equal). ``errors`` is non-empty for a malformed term, which never
+    matches. Nor does an empty term.
     """
 
     __slots__ = ("empty", "errors", "fields", "tests")
@@ -151,7 +150,7 @@ def compile_node_terms(terms: tuple[NodeSelectorTerm, ...]) -> tuple[NodeTerm, .
 
 @lru_cache(maxsize=4096)
 def some_malformed(terms: tuple[NodeSelectorTerm, ...]) -> bool:
-    """Whether a required term is malformed: where none matches, that is an error and no refusal."""
+    """Whether a required term is malformed. If no term matches then, the result is an error, not a rejection."""
     return any(NodeTerm(term).errors for term in terms if term.match_expressions or term.match_fields)
 
 
@@ -198,7 +197,7 @@ def _label_test(requirement: Requirement) -> Test:
 
 
 def _requirement_errors(prefix: str, requirement: Requirement) -> list[str]:
-    """Complaints about one requirement on labels whose operator is known; ``prefix`` ends in a dot or is empty."""
+    """The errors in a label requirement with a known operator. ``prefix`` ends in a dot or is empty."""
     path, values = f"{prefix}values", requirement.values
     errors = _key_errors(f"{prefix}key", requirement.key)
     if requirement.operator in ("In", "NotIn"):

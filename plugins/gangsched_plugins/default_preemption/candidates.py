@@ -24,8 +24,9 @@ class Candidate:
     def rank(self) -> tuple[int, int, int, int, int]:
         """Sort key, best first; every number counts pods, not units.
 
-        Fewest budget violations, lowest top priority, smallest sum of priorities (each counted from the lowest
-        possible, so that more victims never weigh less), fewest victims, youngest among the most important ones.
+        It prefers the fewest budget violations, then the lowest top priority, the smallest sum of priorities, the
+        fewest victims, and the latest start among the top-priority victims. Priorities are summed from the lowest
+        possible value, so that more victims never weigh less.
         """
         top = max(unit.priority for unit in self.victims)
         total = sum(len(unit.pods) * (unit.priority - _LOWEST_PRIORITY) for unit in self.victims)

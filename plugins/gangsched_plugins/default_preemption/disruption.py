@@ -14,7 +14,8 @@ from gangsched_plugins.default_preemption.units import Unit
 class Budgets:
     """The budgets, compiled and indexed by label. Immutable.
 
-    kube-scheduler ignores an empty selector and a pod without labels. The eviction API does not, nor does ``strict``.
+    kube-scheduler ignores an empty selector and a pod without labels. With ``strict`` both count, as in the eviction
+    API.
     """
 
     def __init__(self, budgets: Sequence[PodDisruptionBudget], strict: bool = False) -> None:
@@ -25,7 +26,7 @@ class Budgets:
             try:
                 matcher = compile_label_selector(budget.selector)
             except SelectorError:
-                continue  # a malformed budget protects nobody
+                continue  # a malformed budget protects no pod
             if strict or not matcher.everything:
                 self._index.add(requirements_of(matcher, [budget.namespace]), len(self._budgets))
                 self._budgets.append((matcher, budget))
@@ -56,7 +57,7 @@ class Budgets:
     def _draw(self, pod: Pod, left: dict[int, int]) -> bool:
         """Take one disruption from each budget that selects the pod. True at the first budget that has none left.
 
-        A budget ignores a pod that it lists as disrupted, and a pod without labels [1.37].
+        A budget ignores a pod that it lists as disrupted, and, as in Kubernetes 1.37, a pod without labels.
         """
         if not pod.labels and not self._strict:
             return False
@@ -71,5 +72,5 @@ class Budgets:
 
 @lru_cache(maxsize=1)
 def compile_budgets(budgets: tuple[PodDisruptionBudget, ...], strict: bool = False) -> Budgets:
-    """Attempts share the index for as long as the budgets stay the same."""
+    """The compiled budgets, cached so that attempts share them until a budget changes."""
     return Budgets(budgets, strict)

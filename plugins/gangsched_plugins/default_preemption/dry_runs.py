@@ -18,7 +18,7 @@ from gangsched_plugins.default_preemption.units import Unit, UnitFinder
 Answer = Candidate | Status
 
 GroupPriorities = tuple[tuple[EntityKey, int | None], ...]
-"""Pod groups whose pods are evicted one by one, each with its priority. None means that each pod's own counts."""
+"""Pod groups whose pods are evicted one by one, each with its priority. None: each pod keeps its own."""
 
 
 @frozen(eq=False)
@@ -30,7 +30,7 @@ class DryRun:
 
     @classmethod
     def of(cls, answer: Answer, pods: Iterable[Pod], units: Sequence[Unit], finder: UnitFinder) -> DryRun | None:
-        """None if a unit may have pods on other nodes. ``pods`` are all the pods on this one."""
+        """A cacheable result; None if a unit may have pods on other nodes. ``pods`` are all pods of this node."""
         priorities = group_priorities(pods, finder)
         return None if priorities is None or any(unit.key.kind != POD for unit in units) else cls(answer, priorities)
 

@@ -61,9 +61,9 @@ class GroupPreemption:
         return answer if rules is None or answer[0] is None else self._cheapest(rules, schedule)
 
     def _cheapest(self, rules: VictimRules, schedule: SchedulingFunction) -> Answer:
-        """Upstream places the tree without regard to where the victims ran, so it may evict although nodes are free.
+        """Evict only the cheapest units that are needed to place as many pods as removing all units would.
 
-        This removes only as many of the cheapest units as give the same number of pods a node.
+        Upstream places the tree without regard to where the victims ran, so it may evict although nodes are free.
         """
         units = rules.cheapest_first(self._units.everywhere(self._root.priority))
 
@@ -154,7 +154,7 @@ class GroupPreemption:
             # Pods of a failed leaf may have been assigned the same room, so no unit can be reprieved.
             return list(potential.units())
         beside = potential.on(preemptor.node.row for preemptor in preemptors)
-        # If every Filter reads only one node, the units on other nodes than the preemptor's are sure to stay.
+        # If every Filter reads only one node, the units on nodes that the preemptor does not use are sure to stay.
         units = beside if local and not self._handle.oracle else potential.units()
         if budgets.any:
             looked_at = {unit.key: None for unit in units}

@@ -14,7 +14,7 @@ from gangsched_plugins.default_preemption.disruption import compile_budgets
 from gangsched_plugins.default_preemption.units import Unit, pods_of
 
 NOT_CACHED = PodGroupPostFilterResult({})
-"""Goes with a guard's refusal. A failure without a result is cached, but a guard's answer changes with time."""
+"""The result to return with a guard's refusal. It prevents caching the failure, as the guard's answer may change."""
 _OVERDUE = 60 * 10**9
 """A pod that outlasts its grace period by this long may never go."""
 _MIRROR = "kubernetes.io/config.mirror"
@@ -29,7 +29,7 @@ class Guard(Protocol):
         ...
 
     def refusal(self, preemptor_uid: str) -> str:
-        """Why this pod or group may evict nobody now; '' if it may."""
+        """Why this pod or group may not evict any pod now; '' if it may."""
         ...
 
 
@@ -82,9 +82,10 @@ class VictimRules:
         return max(1 if deadline is None else 2 * (now > deadline + _OVERDUE) for deadline in deadlines)
 
     def _gang(self, pod: Pod, taken: Counter[str]) -> tuple[int, str]:
-        """The minimum and the root of the gang that needs the pod. A loose pod has 0, a surplus member 1.
+        """The cost of evicting a pod from its gang: the gang's minimum, and its root.
 
-        ``taken`` counts each group's earlier victims, which use up its surplus. This adds the pod to it.
+        The cost is 0 for a pod without a gang, and 1 for a surplus member. ``taken`` counts each group's earlier
+        victims, which use up its surplus. This call adds the pod to it.
         """
         forest = self._handle.forest
         group = None if pod.group_key is None else forest.group(pod.group_key)

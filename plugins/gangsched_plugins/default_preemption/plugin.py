@@ -87,7 +87,7 @@ class DefaultPreemption:
             return PostFilterResult(nominated_node=""), refusal
         if self._asynchronous and result is not None and result.victims:
             if all(victim.deleting for victim in result.victims):
-                result = evolve(result, cleared=())  # upstream then skips clearing nominations too [1.37]
+                result = evolve(result, cleared=())  # Kubernetes 1.37 then clears no nominations either
             elif not self._handle.rehearsal:
                 self._gate.close(pod.entity_key, result.victims)
         return result, status

@@ -90,7 +90,7 @@ class PodPreemption:
 
     @cached_property
     def _local(self) -> bool:
-        """Whether a dry run reads the node alone."""
+        """Whether a dry run depends only on its own node."""
         return is_local(self._framework, self._state) and self._framework.judges_clear(self._pod)
 
     def _load_dry_runs(self) -> None:
@@ -102,7 +102,8 @@ class PodPreemption:
             return
         self._cached, self._may_cache = dry_runs.of((pod.scheduler_name, pod.spec, pod.priority)), True
         own = self._snapshot.node(handle.nominations.nominated_node(pod))
-        if own is not None:  # the pod's own nomination takes no room from it
+        # The pod's own nomination does not count against it, so that node's cached result does not apply.
+        if own is not None:
             self._cached = {row: run for row, run in self._cached.items() if row != own.row}
             self._may_cache = False
 
@@ -137,7 +138,7 @@ class PodPreemption:
         if pod.preemption_policy == "Never":
             return "not eligible due to preemptionPolicy=Never."
         node = self._snapshot.node(pod.status.nominated_node_name)
-        # A nominated node that no eviction can open is not worth waiting for.
+        # Do not wait for a nominated node that no eviction can make feasible.
         if node is None or self._status_code(node) is Code.UNSCHEDULABLE_AND_UNRESOLVABLE:
             return ""
         for other in node.pods.values():

@@ -49,7 +49,7 @@ class PotentialVictims(Protocol):
 
 @define(eq=False)
 class UnitByUnit:
-    """The plain form, which works for any units."""
+    """Removes and restores the units one at a time. This plain form works for any units."""
 
     trial: Trial
     _units: Sequence[Unit]
@@ -82,7 +82,7 @@ class _LowerPods:
 
 @define(eq=False)
 class AllAtOnce:
-    """Units that do not overlap. They are built only for the rows that the caller asks about."""
+    """Removes all units in one step; they must not overlap. Units are built only for the rows that are asked for."""
 
     _snapshot: snapshots.Snapshot
     _finder: UnitFinder
@@ -118,7 +118,7 @@ class AllAtOnce:
 
 @define(eq=False)
 class _Leaf:
-    """A PodGroup with running pods: their nodes by UID, and what ``UnitFinder.climb`` last said of the group."""
+    """A PodGroup with running pods: their nodes by UID, and the group's last result of ``UnitFinder.climb``."""
 
     nodes: dict[str, str] = field(factory=dict)
     ancestry: tuple[EntityKey | None, int | None] | None = None
@@ -202,8 +202,8 @@ class LowerPriorityUnits:
     def _units_are_disjoint(self) -> bool:
         """True if every running pod is in exactly one unit.
 
-        That fails for a group that is evicted as a whole if its tree is deeper than upstream priorities, or if a member
-        came or went during this cycle: the forest knows of that before the node table does.
+        That fails for a group that is evicted as a whole if its tree exceeds the depth that upstream allows, or if a
+        member came or went during this cycle: the forest knows of that before the node table does.
         """
         forest, none = self._handle.forest, _Leaf()
         leaves = [self._leaves[key] for key in self._unchecked]

@@ -42,7 +42,7 @@ class Refused:
 
 
 def is_local(framework: PluginRunner, state: CycleState) -> bool:
-    """Whether every Filter that is asked about the pod looks at one node alone."""
+    """Whether every Filter that runs for the pod reads only the node that it checks."""
     return all(
         getattr(plugin, "locality", "global") == "node"
         for plugin in framework.filter_plugins
@@ -51,7 +51,7 @@ def is_local(framework: PluginRunner, state: CycleState) -> bool:
 
 
 class Trial:
-    """Changes only the snapshot. The caller must roll it back afterwards."""
+    """Tries out the removal of victims. It changes only the snapshot, which the caller must roll back afterwards."""
 
     def __init__(self, framework: PluginRunner, handle: Handle) -> None:
         self._framework = framework
@@ -96,9 +96,9 @@ class Trial:
     def reprieve(
         self, units: Iterable[Unit], preemptors: Sequence[PreemptorPod], *, anywhere: bool = False
     ) -> list[Unit] | Status:
-        """Add the units back one by one. One that displaces a preemptor pod is removed again, and is a victim.
+        """Add the units back one by one, and return the victims: the units that would displace a preemptor pod.
 
-        ``anywhere``: some units may be on nodes that no preemptor pod is assigned to.
+        ``anywhere`` is True if some units may be on nodes that the preemptor does not use.
         """
         local = (
             anywhere

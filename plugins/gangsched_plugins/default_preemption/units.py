@@ -62,7 +62,7 @@ def pods_of(units: Sequence[Unit]) -> tuple[Pod, ...]:
 
 
 def terminating_by_preemption(pod: Pod) -> bool:
-    """Whether a preemption of ours is already taking the pod away."""
+    """Whether the pod is terminating because the scheduler preempted it."""
     condition = pod.condition("DisruptionTarget")
     return (
         pod.deleting
@@ -83,7 +83,7 @@ class UnitFinder:
         self._whole: dict[EntityKey, Unit] = {}
 
     def keep_pods(self) -> None:
-        """Go on finding the pods that are on the nodes now, even after ``Snapshot.vacate`` has swapped them out."""
+        """Save the nodes' current pods, so that this finder still sees them after ``Snapshot.vacate``."""
         self._pods = list(self._pods)
 
     def priority(self, pod: Pod) -> int:
@@ -117,7 +117,7 @@ class UnitFinder:
                 elif group.key not in seen:
                     seen[group.key] = None
                     unit = self._unit_of(group, rank)
-                    if unit.pods:  # else its pods have gone from the forest already, not from the held table
+                    if unit.pods:  # empty if its pods were deleted during this cycle, which only the forest shows yet
                         yield unit
 
     def _climb(self, pod: Pod) -> tuple[Group | None, int | None]:
@@ -143,7 +143,7 @@ class UnitFinder:
         """An Error when a unit with a pod on one of ``nodes`` has another on an unknown node (v1.37.2)."""
         if not self.any_on_unknown_node():
             return None
-        rowless = self._snapshot.table.on_unknown_nodes  # the forest may already hold a pod that came during this cycle
+        rowless = self._snapshot.table.on_unknown_nodes  # the forest may hold a pod that arrived during this cycle
         groups = dict.fromkeys(self._climb(pod)[0] for node in nodes for pod in node.pods.values())
         members = (pod for group in groups if group is not None for pod in self._members(group))
         name = next((pod.node_name for pod in members if pod.key in rowless.of(pod.node_name)), None)

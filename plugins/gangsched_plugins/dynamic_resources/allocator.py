@@ -21,7 +21,7 @@ from gangsched_framework.pod_spec import NodeSelectorTerm, Requirement
 from gangsched_plugins.dynamic_resources.inventory import NodeDevices
 
 MAX_STEPS = 20_000
-"""Devices tried on one node. It replaces upstream's ``filterTimeout``, which would make results depend on the clock."""
+"""The most devices to try on one node. It replaces upstream's ``filterTimeout``, which depends on the wall clock."""
 
 
 class AllocationError(Exception):
@@ -57,9 +57,10 @@ class Allocator:
         return True
 
     def _has_enough(self) -> bool:
-        """Requests that compete for too few devices fail here, not after every way to share them was tried.
+        """Whether there are enough free devices. This fails fast, before the search tries every combination.
 
-        For the free devices of each request, and for those of all: the requests confined to them must not need more.
+        It checks each request's set of free devices, and the union of these sets. The requests that can use only the
+        devices of a set must not need more than it holds.
         """
         needs: dict[frozenset[Hashable], int] = {}
         for claim, alternatives in self._requests:
@@ -89,7 +90,7 @@ class Allocator:
         return free if len(free) == len(selected) else []
 
     def _ways(self, claim: ResourceClaim, alternatives: Sequence[DeviceRequest]) -> Iterator[bool]:
-        """Yields once for each way to meet a request, while its devices stand in ``_chosen``."""
+        """Yield once for each way to meet a request. At each yield, ``_chosen`` holds that way's devices."""
         held = sum(owner is claim for owner, _, _ in self._chosen)
         for request in alternatives:
             free = self._free(claim, request)
@@ -98,7 +99,7 @@ class Allocator:
                 yield from self._pick(claim, request, free, count)
 
     def _pick(self, claim: ResourceClaim, request: DeviceRequest, free: list[Device], count: int) -> Iterator[bool]:
-        """Each set of ``count`` devices once: their order within a request does not matter."""
+        """Yield once for each set of ``count`` devices; their order within a request does not matter."""
         if claim.spec.constraints:
             free = self._constrained(claim, request, free, count)
         errors = self._node.select(request, self._classes).errors
@@ -118,7 +119,7 @@ class Allocator:
     def _constrained(
         self, claim: ResourceClaim, request: DeviceRequest, free: list[Device], count: int
     ) -> list[Device]:
-        """Those of ``free`` that the claim's constraints allow beside the chosen devices."""
+        """The ``free`` devices that the claim's constraints allow together with the chosen ones."""
         for rule in claim.spec.constraints:
             if request.is_among(rule.requests):
                 name = rule.attribute

@@ -18,7 +18,7 @@ from gangsched_plugins.dynamic_resources.cel_functions import FUNCTIONS, Optiona
 from gangsched_plugins.dynamic_resources.cel_overloads import OPERATORS, accepts, type_name
 
 MAX_ITERATIONS = 1000
-"""Of all macros (``all``, ``exists``, ``map`` …) in one evaluation."""
+"""The limit on the iterations of all macros (``all``, ``exists``, ``map`` …) in one evaluation."""
 _MAX_RESULTS = 100_000
 _PLAIN_READ = re.compile(
     r"""\bdevice\.(?:driver\b|(?:attributes|capacity)\[["']([\w.-]+)["']\]\.\??(\w+)\b(?!\s*\())"""
@@ -106,7 +106,7 @@ class _Evaluator(Evaluator):
         return BoolType(bool(field.held) if isinstance(holder, OptionalValue) else True)
 
     def mapinits(self, tree: Any) -> Any:
-        """The library would keep an error as an entry."""
+        """Build a map literal. Return an entry's error, which the library would store in the map."""
         parts = self.visit_children(tree)
         if errors := [part for part in parts if isinstance(part, CELEvalError)]:
             return errors[0]
@@ -157,7 +157,7 @@ class _Evaluator(Evaluator):
         return [item for item in self._items(target) if self._holds(name, item, condition)]
 
     def _any_is(self, deciding: bool, target: Any, name: Any, condition: Any) -> Any:
-        """An item that decides the result absorbs the errors of the others."""
+        """Evaluate ``exists`` or ``all``. If one item decides the result, the errors of other items are ignored."""
         errors = []
         for item in self._items(target):
             try:
@@ -171,7 +171,7 @@ class _Evaluator(Evaluator):
         return self.sub_evaluator(body).evaluate({str(next(name.find_data("ident")).children[0]): value})
 
     def function_eval(self, name_token: Any, exprlist: Any = None) -> Any:
-        """The names of conversions also name types, so they cannot be replaced in the table of functions."""
+        """Handle conversions here: their names also name types, so the function table cannot override them."""
         arguments = exprlist if exprlist is None or isinstance(exprlist, CELEvalError) else list(exprlist)
         if isinstance(arguments, list) and not any(isinstance(each, CELEvalError) for each in arguments):
             if (refusal := _refusal(str(name_token), arguments)) is not None:
@@ -197,7 +197,7 @@ def _environment() -> celpy.Environment:
 
 
 class Selector:
-    """One expression. Devices that agree in all that it reads share one evaluation."""
+    """One CEL expression. Devices with equal values for everything that it reads share one evaluation."""
 
     def __init__(self, expression: str) -> None:
         self._expression = _without_optional_syntax(expression)

@@ -41,7 +41,7 @@ _TOO_FINE = "times finer than a microsecond are not supported"
 class Quantity:
     nano: int
     fractional: bool = field(default=False, eq=False)
-    """It was written in parts of a unit, as 1000m or 1.5Gi are. Go's Quantity.AsInt64 refuses those."""
+    """True if it was written with a fraction, like 1000m or 1.5Gi. Go's Quantity.AsInt64 refuses those."""
 
     @property
     def is_integer(self) -> bool:
@@ -206,7 +206,7 @@ def _untyped_number(value: Any) -> Any:
 
 
 def _comparable(a: Any, b: Any) -> tuple[Any, Any]:
-    """cel-go rounds an int that meets a double. Python compares them exactly."""
+    """Convert an int to a double if it is compared with one, as cel-go does. Python would compare exactly."""
     a, b = _untyped_number(a), _untyped_number(b)
     return (float(a), float(b)) if {type(a), type(b)} == {int, float} else (a, b)
 
@@ -259,7 +259,7 @@ def _ordering(compare: Callable[[Any, Any], Any]) -> Callable[..., Any]:
 
 
 def _plus(a: Any, b: Any) -> Any:
-    """The library returns Python's own types here, which lack CEL's methods."""
+    """Add two values, and convert the sum to a CEL type. The library returns Python types without CEL's methods."""
     total = _bounded(a + b)
     types: dict[type, Any] = {str: StringType, bytes: BytesType, list: ListType, float: DoubleType}
     return types[type(total)](total) if type(total) in types else total
@@ -333,7 +333,7 @@ FUNCTIONS: dict[str, Callable[..., Any]] = {
 
 
 def _bounded(total: Any) -> Any:
-    """Nested ``cel.bind`` calls can double a string or a list at each level. A duration has 64 bits in Go."""
+    """Limit the size of a sum: nested ``cel.bind`` calls can double a string or list, and Go's durations are 64-bit."""
     if isinstance(total, timedelta) and abs(total // _MICROSECOND) * 1000 >= 2**63:
         return CELEvalError("integer overflow")
     if isinstance(total, str | bytes | list) and len(total) > _MAX_LENGTH:

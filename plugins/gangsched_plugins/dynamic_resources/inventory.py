@@ -22,7 +22,7 @@ from gangsched_plugins.common.claims import selects
 from gangsched_plugins.common.tolerations import untolerated_hard_taint
 
 _MAX_REQUESTS = 64
-"""Selections kept for a node."""
+"""The most selections that are cached for a node."""
 
 
 @frozen
@@ -76,7 +76,7 @@ class Inventory:
             self.versions, self._nodes, self._pools, self._reached_from = versions, {}, {}, {}
 
     def nodes_near(self, keys: Iterable[Hashable]) -> set[str]:
-        """The nodes asked about so far that reach the pool of any device id among ``keys``.
+        """The cached nodes that can reach the pool of any device id in ``keys``.
 
         The whole pool counts, because its devices may share counters.
         """

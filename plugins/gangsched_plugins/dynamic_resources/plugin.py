@@ -159,7 +159,7 @@ class DynamicResources(ClaimWriter):
     def post_filter(self, state: CycleState, pod: Pod, statuses: Mapping[str, Status]) -> tuple[None, Status]:
         """Frees an unused allocation that kept the pod from some node.
 
-        If PreFilter ended before this plugin's turn, upstream fails with ``not found``, and its message shows that.
+        If an earlier PreFilter plugin rejected the pod, this fails with ``not found``, as upstream does.
         """
         if state.prepared and state.read(self._key) is None:
             return None, error("not found", plugin=self.name)
@@ -170,7 +170,7 @@ class DynamicResources(ClaimWriter):
     def pod_group_post_filter(
         self, state: PodGroupCycleState, root: PoppedPodGroupInfo, schedule: SchedulingFunction
     ) -> tuple[None, Status]:
-        """Frees the unused allocations of the members. Upstream's Error for a group refused early is not copied."""
+        """Free the members' unused allocations. Unlike upstream, this gives no Error for a group rejected early."""
         if not self._handle.lister(ResourceClaim).all():
             return None, _NO_HELP
         pods = [info.pod for info in root.members() if info.pod.spec.has_claims]
@@ -187,7 +187,7 @@ class DynamicResources(ClaimWriter):
         return status
 
     def powerless(self, priority: int) -> bool:
-        """It never frees space on a node."""
+        """Always True, because this post-filter never frees space on a node."""
         return True
 
     def events_to_register(self) -> Iterable[ClusterEventWithHint]:
@@ -207,7 +207,7 @@ def _signature(claim: ResourceClaim) -> Hashable:
 
 
 def _claim_helps(pod: Pod, old: ResourceClaim | None, new: ResourceClaim | None) -> bool:
-    """Some claim gave up its devices, or one of the pod's own came or changed."""
+    """True if some claim released its devices, or one of the pod's own claims was added or changed."""
     if old is not None and old.allocation is not None:
         if new is None or new.allocation is None or new.allocation.devices != old.allocation.devices:
             return True

@@ -1,4 +1,5 @@
-"""Fair sharing as pure maths: resources, shares and what tenants deserve.
+"""Fair sharing: resource amounts, shares, and what each tenant deserves.
 
-Nothing here knows a queue, a plugin or an engine; every file holds one formula and names where it comes from.
+The formulas are pure functions, one to a file, with their sources. The ``*_book.py`` modules apply them to the engine's
+accounts.
 """

@@ -1,7 +1,8 @@
-"""Amounts of resources as fair sharing counts them.
+"""Resource amounts as fair sharing counts them.
 
-cpu in milli, memory in bytes, every other resource in milli, except ``pods`` in whole units. All are doubles;
-whole numbers may be ints. "No map of scalars" and "an empty map" are equal, but some rules tell them apart.
+Memory is in bytes, ``pods`` in whole units, and every other resource in thousandths. All amounts are doubles, though
+whole numbers may be ints. A missing map of scalars compares equal to an empty one, but some of Volcano's rules treat
+the two differently.
 """
 
 from __future__ import annotations
@@ -20,12 +21,12 @@ EPSILON = 0.1
 UNLIMITED = sys.float_info.max
 
 Missing = Literal["zero", "infinity"]
-"""What a scalar counts as that one side of a comparison does not name."""
+"""How a comparison treats a scalar that one side lacks."""
 
 
 @frozen(unsafe_hash=False)
 class Amounts:
-    """An amount of each resource; ``scalars`` None = no map at all."""
+    """An amount of each resource. ``scalars`` is None if there is no map of scalars at all."""
 
     cpu: float = 0
     memory: float = 0
@@ -33,7 +34,7 @@ class Amounts:
 
     @classmethod
     def of(cls, resources: Resources, pods: int = 0) -> Amounts:
-        """Integer resources in the units of this module. ``pods``: what a task adds to its request."""
+        """Convert integer resources to this module's units, and add ``pods`` to the resource of that name."""
         return cls.named(stored_amounts(resources, pods))
 
     @classmethod
@@ -44,7 +45,7 @@ class Amounts:
 
     @classmethod
     def written(cls, nano_units: Mapping[str, int] | None) -> Amounts | None:
-        """What an API object says, in nano-units by name; None = nothing."""
+        """Convert an API object's resource list, given in nano-units by name. None stays None."""
         return None if nano_units is None else cls.named(written_amounts(nano_units))
 
     def get(self, name: str) -> float:
@@ -67,7 +68,7 @@ class Amounts:
 
     @property
     def is_empty(self) -> bool:
-        """Whether nothing counts; ``pods`` is not looked at."""
+        """Whether every amount is below ε, ignoring ``pods``."""
         return (
             self.cpu < EPSILON
             and self.memory < EPSILON
@@ -85,7 +86,7 @@ class Amounts:
         return Amounts(self.cpu + other.cpu, self.memory + other.memory, scalars if named else None)
 
     def minus(self, other: Amounts) -> Amounts:
-        """The difference, which may be negative; without a map of its own, ``other``'s scalars are ignored."""
+        """The difference, which may be negative. If ``self.scalars`` is None, the scalars of ``other`` are ignored."""
         scalars = self.scalars
         if scalars is not None and other.scalars:
             scalars = dict(scalars)
@@ -101,7 +102,8 @@ class Amounts:
     def capped_by(self, limit: Amounts, missing: Missing) -> Amounts:
         """The minimum of every resource.
 
-        cpu and memory missing in ``limit`` really are 0; a scalar missing there is 0, or no limit for ``infinity``.
+        If ``limit`` lacks cpu or memory, that limit is 0. If it lacks a scalar, ``missing`` says whether that means 0
+        or unlimited.
         """
         scalars = self.scalars
         if scalars:
@@ -125,6 +127,6 @@ NO_AMOUNTS = Amounts()
 
 
 def capability_of(written: Amounts) -> Amounts:
-    """A capability as it limits: cpu and memory of 0 or less, or absent, are unlimited."""
+    """A written capability as a limit: cpu and memory are unlimited if they are absent, 0 or negative."""
     cpu = written.cpu if written.cpu > 0 else UNLIMITED
     return Amounts(cpu, written.memory if written.memory > 0 else UNLIMITED, written.scalars)

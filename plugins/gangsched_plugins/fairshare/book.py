@@ -1,4 +1,4 @@
-"""What the live forms of the policies have in common: the accounts, and amounts by name."""
+"""The base class of the *books*. A book keeps one policy's shares up to date with the engine's accounts."""
 
 from __future__ import annotations
 
@@ -12,14 +12,14 @@ from gangsched_plugins.fairshare.amounts import Amounts
 
 
 def readable(name: str, amount: float) -> str:
-    """A stored amount as people write it: cpus, gibibytes, units."""
+    """A stored amount as text, in CPUs, gibibytes or whole units."""
     if name == MEMORY:
         return f"{amount / 2**30:g}Gi"
     return f"{amount if name == PODS else amount / 1000:g}"
 
 
 class Book:
-    """Reads and translates the accounts. A policy listens to what it looks at, and keeps what it derives from it."""
+    """Converts the accounts' vectors to ``Amounts``. A subclass listens to the accounts and caches what it derives."""
 
     def __init__(self, accounts: Accounts) -> None:
         self.accounts = accounts
@@ -31,7 +31,10 @@ class Book:
         return Amounts.named(dict(zip(self.accounts.names, vector, strict=False)))
 
     def total(self) -> Amounts:
-        """What all nodes have together; a resource of which they have nothing is not named (some rules ask that)."""
+        """The total of all nodes.
+
+        A resource with a total of 0 is left out, because some rules test for its presence.
+        """
         return Amounts.named({name: a for name, a in zip(self.accounts.names, self.accounts.total, strict=False) if a})
 
     def padded(self, vector: Vector) -> list[float]:

@@ -1,4 +1,4 @@
-"""Fixed quotas: what a tenant deserves is written down, nothing is water-filled."""
+"""Fixed quotas: each Queue states what it deserves, so there is no water-filling."""
 
 from __future__ import annotations
 
@@ -6,13 +6,13 @@ from gangsched_plugins.fairshare.amounts import Amounts
 from gangsched_plugins.fairshare.entitlement import share_of_deserved
 
 CapacityRank = tuple[float, bool]
-"""(share, whether nothing is deserved): smaller is served first."""
+"""(share, whether the tenant deserves nothing). The smaller rank is served first."""
 
 
 def quota(deserved: Amounts, real_capability: Amounts, guarantee: Amounts) -> Amounts:
-    """What a tenant deserves: as written, at most its real capability, at least its guarantee.
+    """What a tenant deserves: the written amount, capped by its real capability and raised to its guarantee.
 
-    Its request does not limit it; weights are not used.
+    Its request and its weight play no part.
     """
     return deserved.capped_by(real_capability, "infinity").raised_to(guarantee)
 
@@ -23,5 +23,5 @@ def capacity_share(allocated: Amounts, deserved: Amounts) -> float:
 
 
 def capacity_rank(allocated: Amounts, deserved: Amounts) -> CapacityRank:
-    """Lower share first; of equal ones the tenant that deserves something."""
+    """The sort key: lower share first. On a tie, a tenant that deserves something goes first."""
     return capacity_share(allocated, deserved), deserved.is_empty

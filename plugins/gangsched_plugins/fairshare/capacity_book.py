@@ -1,4 +1,4 @@
-"""Capacity, live: written quotas, of single tenants or of a hierarchy."""
+"""Keeps the Capacity policy's quotas and shares up to date, for a flat list or a hierarchy of tenants."""
 
 from __future__ import annotations
 
@@ -18,10 +18,10 @@ from gangsched_plugins.fairshare.entitlement import real_capability, total_of
 
 
 class CapacityBook(Book):
-    """What each tenant deserves and may have at most; both change with Queues and nodes only.
+    """What each tenant deserves and may have at most. Both change only when Queues or nodes do.
 
-    ``hierarchical``: quotas form a tree by ``parent``, ancestors count what is below them. An ancestor's share is
-    always that of its present allocation (upstream's is stale).
+    With ``hierarchical``, the quotas form a tree by ``parent``, and each ancestor counts the tenants below it. An
+    ancestor's share always follows its current allocation, whereas upstream's goes stale.
     """
 
     def __init__(self, accounts: Accounts, *, hierarchical: bool) -> None:
@@ -49,9 +49,10 @@ class CapacityBook(Book):
         self._branches = None
 
     def _touch(self, name: str, grew: bool) -> None:
-        """What a tenant holds moves itself; in a hierarchy its ancestors too, and so all who stand below these.
+        """Mark the tenants whose order may change when this tenant's allocation does.
 
-        The root's share orders nobody, so those outside its child are concerned only if its capability frees room.
+        In a hierarchy, these are all tenants below the same child of the root. The root's share does not affect the
+        order, so the other tenants are marked only if room is freed under the root's capability.
         """
         self._touched[name] = None
         branch = (self._branches or {}).get(name)
@@ -71,7 +72,7 @@ class CapacityBook(Book):
         return (-branch.quota.priority, *branch.rank)
 
     def refusal(self, tenant: str) -> str:
-        """Why nobody is served, or this tenant is not; '' = it is."""
+        """Why the tenant is not served: the hierarchy is broken, or the tenant is not a leaf. '' if it is served."""
         branch = self.branches().get(tenant)
         if self._not_ready:
             return f"the hierarchy of queues is not ready: {self._not_ready}"
@@ -82,7 +83,7 @@ class CapacityBook(Book):
         branch = self.branches().get(tenant.name)
         if branch is None:
             return ""
-        # a tree has one tenant
+        # all pods of a tree belong to one tenant, so no other has tentative amounts
         asked = plus(request, self.accounts.tentative.of(tenant.name)) if tentative else request
         for each in reversed(branch.path()) if self.hierarchical else [branch]:
             held, most = each.demand.allocated, each.real_capability
@@ -95,17 +96,17 @@ class CapacityBook(Book):
         return ""
 
     def sates(self, tenant: TenantAccount) -> bool:
-        """Quotas do not look at what is asked for."""
+        """Always False: a quota does not depend on the tenant's request, so it promises nothing."""
         return False
 
     def room(self, tenant: str) -> Hashable:
-        """What a tenant and its ancestors hold and may hold: all that ``beyond`` looks at, tentative amounts aside."""
+        """A cache key for ``beyond``: the committed allocations and the limits of the tenant and its ancestors."""
         branch = self.branches().get(tenant)
         path = [] if branch is None else branch.path() if self.hierarchical else [branch]
         return tuple((each.name, self._row(each.demand.allocated), self._row(each.real_capability)) for each in path)
 
     def _row(self, amounts: Amounts) -> tuple[float | None, ...]:
-        """An amount of each resource, None of scalars that are not named."""
+        """The amount of each resource, with None for a missing scalar."""
         fixed = {CPU: amounts.cpu, MEMORY: amounts.memory}
         return tuple(fixed.get(name, amounts.others.get(name)) for name in self.accounts.names)
 
@@ -116,7 +117,8 @@ class CapacityBook(Book):
         if self._branches is None:
             self._branches = self._build()
             self._touched.clear()
-            for name in (*self.accounts.tenants, *self._branches):  # one may wait whose pods count nowhere any more
+            # A tenant without counted pods may still have a job in the queue.
+            for name in (*self.accounts.tenants, *self._branches):
                 self.accounts.moved.note(name, grew=True)
         elif self._touched:
             touched, self._touched = self._touched, {}
@@ -125,7 +127,7 @@ class CapacityBook(Book):
         return self._branches
 
     def settle(self) -> None:
-        """Bring the quotas up to date; everybody moves when they were read anew."""
+        """Bring the quotas up to date. If they had to be rebuilt, every tenant is marked as moved."""
         self.branches()
 
     def _build(self) -> dict[str, Branch]:
@@ -174,7 +176,7 @@ class CapacityBook(Book):
         return Demand(self.amounts(account.allocated))
 
     def _recount(self, name: str) -> None:
-        """What a tenant holds now, in it and in its ancestors."""
+        """Update a tenant's allocation, in its own branch and in its ancestors."""
         branch = (self._branches or {}).get(name)
         if branch is None:
             return

@@ -1,7 +1,7 @@
 """Quotas of a hierarchy of tenants.
 
-Jobs belong to leaves; an ancestor counts what is below it. A broken hierarchy is reported as a text, and then nobody is
-served (Volcano's "not ready").
+Jobs belong to leaves; an ancestor counts what is below it. A broken hierarchy is reported as a text, and then no tenant
+is served (Volcano's "not ready").
 """
 
 from __future__ import annotations
@@ -18,12 +18,12 @@ from gangsched_plugins.fairshare.entitlement import total_of
 
 ROOT = "root"
 UNLIMITED_SCALAR = 9223372036854775807
-"""How the root's capability of a scalar is recorded when nobody limits it."""
+"""The root's capability for a scalar that has no limit."""
 
 
 @frozen
 class Quota:
-    """What the specification of a tenant says. ``parent`` '' = the root."""
+    """A tenant's quota as its Queue states it. An empty ``parent`` is the root."""
 
     name: str
     parent: str = ""
@@ -35,7 +35,7 @@ class Quota:
 
 @define(eq=False)
 class Branch:
-    """A tenant in the hierarchy; amounts of an inner one include all below."""
+    """A tenant in the hierarchy. The amounts of an inner tenant include all tenants below it."""
 
     quota: Quota
     parent: Branch | None = None
@@ -105,7 +105,7 @@ def _check_path(branch: Branch) -> None:
 
 
 def _settle_root(root: Branch, cluster: Amounts) -> None:
-    """The root deserves and guarantees what its children do together; it is unlimited unless it says otherwise."""
+    """Give the root the sums of its children's deserved amounts and guarantees. By default it has no limit."""
     children = root.children.values()
     root.guarantee = total_of(_guarantee(child) for child in children)
     root.deserved = total_of(child.quota.deserved.raised_to(_guarantee(child)) for child in children)
@@ -130,7 +130,7 @@ def _guarantee(branch: Branch) -> Amounts:
 
 
 def _inherited(written: Amounts | None, parent: Amounts) -> Amounts:
-    """A capability, with the parent's where it says nothing; cpu and memory of 0 or less say nothing."""
+    """A capability that takes each missing resource from the parent. cpu or memory of 0 or less counts as missing."""
     if written is None:
         return parent
     return Amounts(

@@ -1,7 +1,7 @@
-"""When one amount is less than another.
+"""Comparisons of amounts, as Volcano makes them.
 
-The rules differ in what a missing scalar counts as, whether ε is allowed, and which resources are looked at. None
-tests ``pods`` where a list of requested resources is given.
+They differ in how they treat a missing scalar, whether they allow a tolerance ε, and which resources they compare.
+Those that take a request compare only the requested resources, and never ``pods``.
 """
 
 from __future__ import annotations
@@ -13,19 +13,19 @@ from gangsched_plugins.fairshare.amounts import EPSILON, Amounts, Missing
 
 
 def at_most(a: float, b: float) -> bool:
-    """``a ≤ b`` with tolerance ε, which itself is outside."""
+    """``a ≤ b``, where a difference of less than ε counts as equal."""
     return a < b or abs(a - b) < EPSILON
 
 
 def less_equal(left: Amounts, right: Amounts, missing: Missing) -> bool:
-    """Every resource at most, with ε. ``infinity``: a scalar only the right names makes it false."""
+    """Whether ``left ≤ right`` in every resource, within ε. With ``infinity``, a scalar that ``left`` lacks fails."""
     if missing == "infinity" and any(name not in left.others for name in right.others):
         return False
     return not exceeding(left, right, missing)
 
 
 def exceeding(left: Amounts, right: Amounts, missing: Missing) -> tuple[str, ...]:
-    """The resources in which the left is above the right, with ε; scalars only the right names are ignored."""
+    """The resources in which ``left`` exceeds ``right`` by ε or more. Scalars that ``left`` lacks are ignored."""
     return tuple(name for name, a, b in _common(left, right, missing) if not at_most(a, b))
 
 
@@ -37,9 +37,9 @@ def less(left: Amounts, right: Amounts, missing: Missing) -> bool:
 
 
 def exceeding_requested(left: Amounts, right: Amounts, requested: Amounts, tolerance: float = 0) -> tuple[str, ...]:
-    """The requested resources in which the left is above the right, by default strictly and without ε.
+    """The requested resources in which ``left`` exceeds ``right``.
 
-    ``tolerance`` EPSILON accepts what is above by less than that.
+    The comparison is strict by default. With a ``tolerance``, a smaller excess is accepted.
     """
     wanted = [name for name in _requested(requested) if name in (CPU, MEMORY) or left.scalars is not None]
     return tuple(name for name in wanted if _above(left.get(name), right.get(name), tolerance))
@@ -50,13 +50,19 @@ def _above(a: float, b: float, tolerance: float) -> bool:
 
 
 def less_equal_partly_requested(left: Amounts, right: Amounts, requested: Amounts) -> bool:
-    """Some requested resource at most, with ε, among those in which not both sides are nothing."""
+    """Whether ``left ≤ right``, within ε, in some requested resource.
+
+    Resources that are 0 on both sides are ignored.
+    """
     pairs = ((left.get(name), right.get(name)) for name in _requested(requested))
     return any(at_most(a, b) for a, b in pairs if a >= EPSILON or b >= EPSILON)
 
 
 def greater_partly_relevant(left: Amounts, right: Amounts, requested: Amounts) -> bool:
-    """Some requested resource strictly greater, among those the right has: cpu and memory from ε, named scalars."""
+    """Whether ``left > right`` in some requested resource that ``right`` has.
+
+    ``right`` has cpu or memory if the amount is at least ε, and a scalar if it lists it.
+    """
     spoken_of = {name for name in (CPU, MEMORY) if right.get(name) >= EPSILON} | right.others.keys()
     relevant = (name for name in _requested(requested) if name in spoken_of)
     return any(left.get(name) > right.get(name) for name in relevant)
@@ -69,7 +75,10 @@ def equal(left: Amounts, right: Amounts) -> bool:
 
 
 def _common(left: Amounts, right: Amounts, missing: Missing) -> Iterator[tuple[str, float, float]]:
-    """(resource, left, right) of cpu, memory and the left's scalars; for ``infinity`` those the right names too."""
+    """Yield (resource, left, right) for cpu, memory and the scalars of ``left``.
+
+    With ``infinity``, a scalar that ``right`` lacks is left out.
+    """
     yield CPU, left.cpu, right.cpu
     yield MEMORY, left.memory, right.memory
     others = right.others

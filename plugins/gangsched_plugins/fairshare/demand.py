@@ -9,7 +9,7 @@ from gangsched_plugins.fairshare.amounts import NO_AMOUNTS, Amounts
 
 @frozen
 class Demand:
-    """Of a job or a tenant. ``request`` includes ``allocated``."""
+    """What a job or tenant holds and requests. ``request`` includes ``allocated``."""
 
     allocated: Amounts = NO_AMOUNTS
     request: Amounts = NO_AMOUNTS

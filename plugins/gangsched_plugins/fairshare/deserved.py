@@ -1,8 +1,9 @@
 """What each tenant deserves: weighted water-filling with guarantees and limits.
 
-In rounds, what remains is offered to all tenants not yet met, by weight. A tenant keeps of its offer what its real
-capability and its request allow, but never less than its guarantee; what it did not take is offered again. This is the
-readable form; ``deserved_columns`` computes the same, bit for bit, for many tenants at once.
+Each round divides the remaining resources by weight among the tenants that still want more. A tenant keeps as much of
+its offer as its real capability and its request allow, but never less than its guarantee. The rest is offered again in
+the next round. This is the readable form; ``deserved_columns`` computes the same, bit for bit, for many tenants at
+once.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from gangsched_plugins.fairshare.differences import difference, excess
 
 @frozen
 class Claim:
-    """What one tenant brings to the division. ``weight`` is taken as it is: 0 and negative ones too."""
+    """One tenant's input to the water-filling. ``weight`` is used unchanged, even if it is 0 or negative."""
 
     name: str
     weight: int
@@ -29,7 +30,7 @@ class Claim:
 
 @frozen
 class Round:
-    """One round: what was offered to whom by which sum of weights, and who was met by it."""
+    """One round: the amount offered, the sum of the weights, the result, and the tenants that need no more."""
 
     offered: Amounts
     weights: int
@@ -39,7 +40,7 @@ class Round:
 
 @frozen
 class Division:
-    """``deserved`` by name; ``remaining`` is what nobody wanted or was allowed to take."""
+    """The result: ``deserved`` by tenant, and the ``remaining`` amount that no tenant wanted or could take."""
 
     deserved: Mapping[str, Amounts]
     remaining: Amounts
@@ -47,9 +48,10 @@ class Division:
 
 
 def divide(total: Amounts, claims: Sequence[Claim]) -> Division:
-    """Water-fill ``total``. Give the claims by name: their order moves last bits of sums.
+    """Divide ``total`` by water-filling. Pass the claims in name order, because the order affects float rounding.
 
-    A last bit may cost a round more, which moves less than ε of anything but ``pods``, for which no round waits.
+    A rounding difference may add a round. That round moves less than ε of each resource, except for ``pods``, whose
+    remainder never keeps the rounds going.
     """
     deserved = {claim.name: NO_AMOUNTS for claim in claims}
     unmet = list(claims)
@@ -76,7 +78,7 @@ def divide(total: Amounts, claims: Sequence[Claim]) -> Division:
 
 
 def _take(claim: Claim, before: Amounts, offer: Amounts) -> Amounts:
-    """Steps a-d of a round: the guarantee comes last, so it may exceed the request and even the capability."""
+    """Add a round's offer, and apply the limits. The guarantee comes last, so it overrides request and capability."""
     after = before.plus(offer)
     after = after.capped_by(claim.real_capability, "infinity")
     return after.capped_by(claim.request, "zero").raised_to(claim.guarantee)

@@ -1,7 +1,8 @@
 """Water-filling for many tenants at once: ``deserved`` over numpy columns, bit for bit.
 
-Rows are tenants in name order, columns resources. Whether a scalar is named at all matters to one rule (an amount that
-did not change means "met"), so a mask goes with every matrix; what is not named is 0.
+Rows are tenants in name order, columns resources. Each matrix has a mask of the scalars that are *named*, that is,
+present in Volcano's map; the others are 0. The mask is needed because a tenant is *met*, and leaves the rounds, when
+neither its amounts nor their names change.
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ Mask = NDArray[np.bool_]
 
 _any = np.logical_or.reduce
 _FEW = 64
-"""Divisions among more tenants than this rarely return, and would take much memory."""
+"""Divisions among more tenants than this are not cached: they rarely repeat, and would take much memory."""
 
 
 @lru_cache(1024)
@@ -34,9 +35,9 @@ def _division(*inputs: Hashable) -> list[tuple[Matrix, Matrix, bool]]:
 
 @define(eq=False)
 class DeservedTable:
-    """The claims of all tenants and what they deserve, which is worked out again only when it can have changed.
+    """The claims of all tenants, and what each deserves. The division is repeated only if its result may change.
 
-    ``names``: the resources, cpu and memory first; a claim may name no others. ``claims``: one a tenant.
+    ``names`` lists the resources, cpu and memory first; a claim may use no others. ``claims`` has one for each tenant.
     """
 
     names: tuple[str, ...]
@@ -52,15 +53,15 @@ class DeservedTable:
     _any_guarantee: bool = field(init=False)
     _total: Matrix = field(init=False)
     _fixed: Mask = field(init=False)
-    """cpu and memory, which every amount names."""
+    """Marks cpu and memory, which every amount has."""
     _counted: Mask = field(init=False)
-    """All but ``pods``: what is left of them does not keep the rounds going."""
+    """Marks every resource but ``pods``. The rounds go on only while one of these is left."""
     _named_at_first: tuple[Mask, Mask] = field(init=False)
-    """What the total names, and what tenants do before the first round."""
+    """The masks of the resources named in the total, and in the tenants' amounts before the first round."""
     _deserved: Matrix = field(init=False)
     _most: Matrix = field(init=False)
     _at_once: bool = field(init=False, default=False)
-    """All were met by the first round, and nobody by a guarantee: then ``_most`` is what each was offered."""
+    """True if the first round met all tenants without using a guarantee. ``_most`` then holds each one's offer."""
     _cells: NDArray[np.intp] = field(init=False)
     """Flat positions of each row's amounts with the resources in name order, which is the same for all tables."""
     _setting: Hashable = field(init=False)
@@ -93,11 +94,11 @@ class DeservedTable:
         self._ordinary = positive and not self._any_guarantee and self._real.min(initial=self._total.min()) >= 0
 
     def set_request(self, tenant: str, request: Sequence[float] | None) -> bool:
-        """What a tenant asks for changes; None = it takes no part, and deserves nothing. True = its row alone changed.
+        """Set a tenant's request; None means that it takes no part. Returns True if only its own row changed.
 
-        A change far above all it was ever offered changes nothing for anybody: before and after, the offer is what
-        counts, and the tenant is not met. So under contention arrivals cost nothing. Where all are met by the first
-        round, a tenant deserves what it asks for, and nobody else is concerned.
+        Two cases need no new division. If the old and the new request both exceed the most that the tenant was offered,
+        nothing changes, so arrivals cost nothing under contention. If the first round meets all tenants, this tenant
+        simply deserves its new request.
         """
         row = self.rows[tenant]
         present = request is not None
@@ -118,7 +119,7 @@ class DeservedTable:
         return alone
 
     def deserved(self) -> Matrix:
-        """What each tenant deserves of each resource; not to be changed."""
+        """What each tenant deserves of each resource. The caller must not change the matrix."""
         if self._stale:
             self._recall_or_divide()
             self._stale = False
@@ -127,7 +128,7 @@ class DeservedTable:
     # --- the rounds -------------------------------------------------------------------------------------------------
 
     def _recall_or_divide(self) -> None:
-        """The same requests return as jobs come and go, and a replay's report repeats each division of a session."""
+        """Divide, or reuse a cached division. Requests repeat as jobs come and go, and in a replay's report."""
         rows = self._present.nonzero()[0]
         if len(rows) > _FEW:
             self._divide()
@@ -183,7 +184,8 @@ class DeservedTable:
             given = _sum(np.maximum(after - before, 0.0))
             returned = _sum(np.maximum(before - after, 0.0))
             remaining = np.maximum((offered + returned) - given, 0.0)
-            remaining_named = (remaining > 0.0) | fixed  # a difference names what is left of something only
+            # A difference lists only the scalars of which something is left.
+            remaining_named = (remaining > 0.0) | fixed
             if max(remaining[self._counted].tolist()) < EPSILON:
                 break
             if remaining.tolist() == offered.tolist() and remaining_named.tolist() == offered_named.tolist():
@@ -192,7 +194,7 @@ class DeservedTable:
             first = False
 
     def _raise(self, after: Matrix, named: Mask, rows: NDArray[np.intp], fixed: Mask) -> tuple[Matrix, Mask]:
-        """Step d: the maximum with the guarantee, where negative scalars are dropped."""
+        """Raise the amounts to the guarantees, and drop negative scalars."""
         if not self._any_guarantee:
             return np.maximum(after, 0), named & ((after >= 0) | fixed)
         floor, floor_named = self._guarantee[rows], self._guaranteed[rows]
@@ -202,7 +204,7 @@ class DeservedTable:
         return np.where(named, raised, 0), named
 
     def _matrix(self, amounts: Sequence[Amounts], missing: float = 0) -> Matrix:
-        """Rows of amounts; ``missing`` stands for scalars they do not name."""
+        """One row for each of the amounts, with ``missing`` for an absent scalar."""
         columns = [
             [each.get(name) for each in amounts]
             if name in (CPU, MEMORY)

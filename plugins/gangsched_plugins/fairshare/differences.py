@@ -5,7 +5,7 @@ from __future__ import annotations
 from gangsched_plugins.fairshare.amounts import Amounts, Missing
 
 ABSENT = -1.0
-"""Marks a scalar that one side does not name, when a missing one counts as infinity."""
+"""Marks a scalar that one side lacks, when a missing scalar counts as infinity."""
 
 
 def difference(left: Amounts, right: Amounts, missing: Missing) -> tuple[Amounts, Amounts]:
@@ -34,7 +34,7 @@ def excess(left: Amounts, right: Amounts) -> Amounts:
 
 
 def share(part: float, whole: float) -> float:
-    """``part / whole``; of nothing, nothing is 0 and anything is 1."""
+    """``part / whole``. If ``whole`` is 0, the share is 0 for a part of 0, and 1 otherwise."""
     if whole == 0:
         return 0 if part == 0 else 1
     return part / whole

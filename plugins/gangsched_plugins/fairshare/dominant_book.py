@@ -1,4 +1,4 @@
-"""DRF, live: the dominant share of each job, by what its bound pods hold."""
+"""Keeps each job's dominant share (DRF) up to date with the requests of its bound pods."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from gangsched_plugins.fairshare.dominant_share import DominantShare, dominant_s
 
 
 class DominantBook(Book):
-    """A bind moves its own job alone; a change of the cluster moves those that hold anything."""
+    """A binding marks only its own job as moved. A change of the cluster's total marks every job with resources."""
 
     def __init__(self, accounts: Accounts) -> None:
         super().__init__(accounts)
@@ -22,7 +22,7 @@ class DominantBook(Book):
         self.accounts.moved.jobs.update(self.jobs_holding())
 
     def share(self, job: EntityKey) -> float:
-        """max over the cluster's resources of allocated / total."""
+        """The job's dominant share: the largest ratio of allocated to total over the cluster's resources."""
         account = self.accounts.jobs.get(job)
         if account is None or not account.allocated:
             return 0
@@ -33,7 +33,7 @@ class DominantBook(Book):
         return max((held[index] / total for index, total in totals if index < len(held)), default=0)
 
     def dominant(self, job: EntityKey) -> DominantShare:
-        """The share with the resource it is of."""
+        """The job's dominant share, and its dominant resource."""
         account = self.accounts.jobs.get(job)
         allocated = account.allocated if account is not None else ()
         return dominant_share(self.amounts(allocated), self.amounts(self.accounts.total))

@@ -1,4 +1,4 @@
-"""Dominant share: the largest part of any one resource somebody holds (Ghodsi et al. 2011)."""
+"""Dominant share: the largest fraction that a job or tenant holds of any one resource (Ghodsi et al. 2011)."""
 
 from __future__ import annotations
 

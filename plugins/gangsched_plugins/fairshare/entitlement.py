@@ -10,7 +10,7 @@ from gangsched_plugins.fairshare.differences import excess, share
 
 
 def total_of(amounts: Iterable[Amounts]) -> Amounts:
-    """Their sum: of the guarantees of **all** tenants, of the allocatable amounts of all nodes."""
+    """The sum of the amounts, such as all tenants' guarantees or all nodes' allocatable resources."""
     total = NO_AMOUNTS
     for each in amounts:
         total = total.plus(each)
@@ -20,11 +20,11 @@ def total_of(amounts: Iterable[Amounts]) -> Amounts:
 def real_capability(
     total: Amounts, guaranteed: Amounts, guarantee: Amounts, capability: Amounts | None, *, upstream: bool = False
 ) -> Amounts:
-    """What is left of ``total`` after everybody's guarantees, plus the tenant's own, at most its capability.
+    """The most that a tenant may have: ``total`` less the other tenants' guarantees, capped by its capability.
 
-    ``guaranteed``: the sum of all guarantees. ``capability`` as written; cpu and memory of 0 there are unlimited.
-    ``upstream``: a scalar of which nothing is left is not named at all, so it does not limit anybody, although
-    all of it is guaranteed to others; the default names it with 0.
+    ``guaranteed`` is the sum of all guarantees. In ``capability``, cpu or memory of 0 means unlimited. By default, a
+    scalar that is wholly guaranteed to others gets the limit 0. With ``upstream`` it is left out, as in Volcano, and so
+    has no limit.
     """
     own = excess(total, guaranteed).plus(guarantee)
     if not upstream:
@@ -33,7 +33,7 @@ def real_capability(
 
 
 def share_of_deserved(allocated: Amounts, deserved: Amounts) -> float:
-    """max over the resources of ``deserved`` of allocated / deserved; 0 when nothing is deserved."""
+    """The largest ratio of allocated to deserved over the deserved resources; 0 if nothing is deserved."""
     return max((share(allocated.get(name), deserved.get(name)) for name in deserved.names()), default=0)
 
 
@@ -43,9 +43,9 @@ def is_overused(allocated: Amounts, deserved: Amounts) -> bool:
 
 
 def beyond(allocated: Amounts, request: Amounts, limit: Amounts, *, upstream: bool = False) -> tuple[str, ...]:
-    """The requested resources in which ``allocated + request`` would exceed ``limit``; () = it may be taken.
+    """The requested resources in which ``allocated + request`` would exceed ``limit``; empty if the request fits.
 
-    ``pods`` is not looked at. ``upstream`` compares strictly, as Volcano does; the default forgives less than ε, or a
-    limit that water-filling left 1e-13 short would refuse a task for ever.
+    ``pods`` is ignored. With ``upstream`` the comparison is strict, as in Volcano. The default allows an excess below
+    ε, because otherwise a limit that water-filling left 1e-13 short would reject a task for ever.
     """
     return exceeding_requested(allocated.plus(request), limit, request, 0 if upstream else EPSILON)

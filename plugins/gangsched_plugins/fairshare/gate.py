@@ -1,4 +1,4 @@
-"""Whether a tenant may take one pod more, asked inside a cycle; and which events may change the answer."""
+"""Checks during a cycle whether a tenant may take one more pod, and lists the events that may change the answer."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _MAY_LEAVE_ROOM = (
 
 
 class Limits(Protocol):
-    """The book of a policy that limits tenants."""
+    """What the gate needs from a policy that limits tenants."""
 
     def beyond(self, tenant: TenantAccount, request: Vector, *, tentative: bool = False) -> str: ...
     def sates(self, tenant: TenantAccount) -> bool:
@@ -32,32 +32,35 @@ class Limits(Protocol):
         ...
 
     def room(self, tenant: str) -> Hashable:
-        """All that ``beyond`` looks at, tentative amounts aside."""
+        """A cache key for ``beyond``: everything that it reads, except the tentative amounts."""
         ...
 
 
 @define(eq=False)
 class TenantGate:
-    """``unsound``: why a tenant is not served at all, whatever it asks; '' = it is; None: always is."""
+    """Checks a tenant's limits at PreFilter.
+
+    ``unsound``, if given, returns why a tenant is not served at all, or '' if it is served.
+    """
 
     accounts: Accounts
     limits: Limits
     unsound: Callable[[str], str] | None = None
     nominations: Nominations | None = None
     _asked: JobAccount | None = None
-    """The job last asked about, as the accounts stood at ``_version``."""
+    """The job whose result ``_clear`` caches. It is valid while the accounts are at ``_version``."""
     _version: int = -1
     _clear: bool = False
 
     def status(self, pod: Pod) -> Status | None:
-        """A refusal by committed and tentative amounts; None = the pod may go on."""
+        """Reject the pod if it would exceed a limit, counting committed and tentative amounts. None lets it pass."""
         if self.clears(pod):
             return None
         reason = self._refusal(pod, tentative=True)
         return unschedulable(reason) if reason else None
 
     def clears(self, pod: Pod) -> bool:
-        """Whether the tenant may take all waiting pods of the pod's job; asked once a job, as the accounts stand."""
+        """Whether the tenant may take all waiting pods of the pod's job. Cached until the accounts change."""
         accounts = self.accounts
         job = accounts.job_of(pod.key)
         if self._asked is not job or self._version != accounts.version:
@@ -82,9 +85,9 @@ class TenantGate:
         return reserved
 
     def _may_take_all(self, job: JobAccount) -> bool:
-        """Whether all waiting pods of a job may be placed, and so each of them, whichever stand somewhere in thought.
+        """Whether the tenant has room for all waiting pods of a job, and so for each, whichever are already assumed.
 
-        For what is tentative in a tenant is of the one job that is tried, or takes something off.
+        Tentative amounts can be ignored: they belong to this job, or are victims that only free room.
         """
         tenant, limits = job.tenant, self.limits
         if self._shut(tenant):
@@ -92,7 +95,10 @@ class TenantGate:
         return limits.sates(tenant) or not limits.beyond(tenant, minus(job.request, job.allocated))
 
     def rests_on(self, pods: Sequence[Pod]) -> Hashable:
-        """Nothing when the tenant may take all of them together, and so any that find a node; else all its figures."""
+        """A cache key for the answers to these pods.
+
+        It is empty if their tenant may take them all. Otherwise it holds the tenant's limits and allocation.
+        """
         together: dict[str, tuple[TenantAccount, Vector, Vector]] = {}
         for pod in pods:
             job = self.accounts.job_of(pod.key)
@@ -107,7 +113,7 @@ class TenantGate:
         )
 
     def events(self) -> Iterable[ClusterEventWithHint]:
-        """Whatever may leave a tenant more room; the hint looks whether it did for this pod, by committed amounts."""
+        """The events that may give a tenant more room. The hint checks the pod against the committed amounts."""
 
         def hint(pod: Pod, old: object, new: object) -> Hint:
             return Hint.SKIP if self._refusal(pod, tentative=False) else Hint.QUEUE
@@ -117,13 +123,13 @@ class TenantGate:
     def _refusal(self, pod: Pod, *, tentative: bool) -> str:
         job = self.accounts.job_of(pod.key)
         if job is None:
-            return ""  # an orphan counts for nobody
+            return ""  # a pod without a job counts for no tenant
         tenant, vector = job.tenant, self.accounts.vector(pod)
         if tentative and (reserved := self._reserved(job)):
             vector = tuple(total if own else 0 for own, total in zip(vector, plus(vector, reserved), strict=False))
         return self._shut(tenant) or self.limits.beyond(tenant, vector, tentative=tentative)
 
     def _shut(self, tenant: TenantAccount) -> str:
-        """Why a tenant takes nothing, whatever its shares are; '' = it may."""
+        """Why the tenant may take no pod, whatever its share; '' if it may."""
         name, unsound = tenant.name, self.unsound
         return queue_refusal(name, tenant.queue) or (unsound(name) if unsound is not None else "")

@@ -1,13 +1,16 @@
 """Hierarchical DRF: the tree of shares (Bhattacharya et al. 2013).
 
-Leaves are jobs, inner nodes are tenants and departments. What a parent holds is the sum of its children, in which every
-child that still can use more is scaled down to the least share among these, so that a child with much of one resource
-does not speak for its siblings. ``upstream`` mode is Volcano's; ``paper`` mode follows the publication and differs in
-three points: scaling respects weights, shares of inner nodes leave out exhausted resources, and a job is blocked when
-it wants nothing more or something it wants is exhausted.
+Leaves are jobs, inner nodes are tenants and departments. A parent's allocation is the sum of its children's. In that
+sum, the unsaturated children are scaled down to the smallest share among them, so that a child with much of one
+resource does not penalise its siblings.
 
-An event costs O(children that hold something) a level; when a resource runs out or comes back, every inner node and
-every job that it may saturate is looked at. The result equals a newly built tree, bit for bit.
+``upstream`` mode is Volcano's; ``paper`` mode follows the publication and differs in three points: scaling respects
+weights, shares of inner nodes leave out exhausted resources, and a job is blocked when it wants nothing more or
+something it wants is exhausted.
+
+On each level, an event costs O(children that hold resources). When a resource runs out or becomes free again, every
+inner node is recomputed, and so is every job that the resource may saturate. The result equals a newly built tree, bit
+for bit.
 """
 
 from __future__ import annotations
@@ -27,7 +30,10 @@ Vector = list[float]
 
 @define(eq=False)
 class HdrfNode:
-    """``share`` and ``dominant`` as of the node's (scaled) ``allocated``; ``request`` is of jobs only."""
+    """A job or an inner node.
+
+    ``share`` and ``dominant`` follow its scaled ``allocated``. Only jobs have a ``request``.
+    """
 
     name: str
     weight: float
@@ -39,14 +45,14 @@ class HdrfNode:
     saturated: bool = False
     children: SortedDict[str, HdrfNode] = field(default=Factory(lambda: SortedDict()))
     holding: SortedDict[str, HdrfNode] = field(default=Factory(lambda: SortedDict()))
-    """Children that hold anything, but for saturated jobs: each is scaled by itself, or may come to be."""
+    """The children that hold resources, except saturated jobs. Each may need its own scale factor."""
     full: Vector = field(factory=list)
-    """The sum of the saturated jobs among the children: of integers, so it is exact in any order."""
+    """The sum of the saturated jobs among the children. The amounts are integers, so the order does not matter."""
     counted: Vector | None = None
     """What a job adds to ``full`` of its parent."""
     unsaturated: int = 0
     path: tuple[str, ...] = ()
-    """Names of the levels from below the root; of inner nodes only."""
+    """For an inner node, the names of its levels below the root."""
 
     @property
     def is_job(self) -> bool:
@@ -54,7 +60,7 @@ class HdrfNode:
 
 
 _NOBODY: SortedDict[str, HdrfNode] = SortedDict()
-"""The children of every job: dictionaries of their own would be most of what a job costs."""
+"""The empty ``children`` that all jobs share. A dict for each job would take most of its memory."""
 
 
 @define(eq=False)
@@ -105,7 +111,7 @@ class HdrfTree:
         return True
 
     def set_job(self, at: HdrfNode, job: str, request: Vector, allocated: Vector) -> None:
-        """A job appears under ``at``, or changes what it wants or holds."""
+        """Add a job under ``at``, or update its request and allocation."""
         leaf = at.children.get(job)
         if leaf is None:
             leaf = HdrfNode(job, 1, self._nothing, at, request, children=_NOBODY, holding=_NOBODY)
@@ -123,7 +129,7 @@ class HdrfTree:
         self._follow(leaf)
 
     def remove_job(self, job: str) -> None:
-        """A job leaves, and with it the inner nodes that had no other."""
+        """Remove a job, and the inner nodes that it leaves empty."""
         leaf = self._jobs.pop(job)
         self._growing.pop(job, None)
         parent = leaf.parent
@@ -141,7 +147,7 @@ class HdrfTree:
             parent = parent.parent
 
     def take_touched(self) -> list[tuple[str, ...]]:
-        """Paths of the inner nodes that came, went, or changed share or saturation since the last call."""
+        """The paths of the inner nodes that were added, removed, or changed share or saturation since the last call."""
         touched, self._touched = self._touched, {}
         return list(touched)
 
@@ -170,7 +176,7 @@ class HdrfTree:
             node = node.parent
 
     def _combine(self, node: HdrfNode) -> bool:
-        """Sum up one inner node. False when nothing came of it."""
+        """Recompute an inner node from its children. Returns False if nothing changed."""
         before = node.allocated, node.share, node.saturated
         holding: list[HdrfNode] = list(node.holding.values())
         least = min([self._weighed(child) for child in holding if child.share and not child.saturated], default=1.0)
@@ -194,7 +200,7 @@ class HdrfTree:
         return node.share if self.mode == "upstream" else node.share / node.weight
 
     def _score(self, node: HdrfNode, saturated: bool) -> None:
-        """Set share, dominant resource and saturation; tell the parent when the last changed."""
+        """Set the node's share, dominant resource and saturation, and update the parent's count of unsaturated."""
         node.share, node.dominant = 0, -1
         restricted = self.mode == "paper" and not node.is_job
         for index, (held, total) in enumerate(zip(node.allocated, self.total, strict=True)):
@@ -212,11 +218,11 @@ class HdrfTree:
         if self.mode == "paper":
             rest = [(wanted > held, free) for held, wanted, free in rows]
             return not any(more for more, _ in rest) or any(more and not free for more, free in rest)
-        # Only what is held is looked at, and one satisfied or exhausted resource is enough
+        # Only the resources that the job holds count. One satisfied or exhausted resource is enough.
         return any(held >= EPSILON and wanted != 0 and (held >= wanted or not free) for held, wanted, free in rows)
 
     def _find_demanding(self) -> list[bool]:
-        """Which resources the cluster has some of left."""
+        """For each resource, whether the cluster has some left."""
         pairs = zip(self.allocated, self.total, strict=True)
         return [total >= EPSILON and held < total for held, total in pairs]
 
@@ -225,7 +231,7 @@ class HdrfTree:
 
     @staticmethod
     def _hold(node: HdrfNode) -> None:
-        """Let the parent know what a node adds to it, once its amounts and, of a job, its saturation are known."""
+        """Update the node's entry in its parent's ``full`` or ``holding``. Set its amounts and saturation first."""
         parent = node.parent
         if parent is None:
             return
@@ -241,7 +247,7 @@ class HdrfTree:
 
 
 def _exchange(sum_: Vector, old: Vector | None, new: Vector | None) -> Vector:
-    """A sum in which another amount has taken the place of one."""
+    """The sum with ``old`` taken out and ``new`` added."""
     if old is not None:
         sum_ = [a - b for a, b in zip(sum_, old, strict=True)]
     return sum_ if new is None else [a + b for a, b in zip(sum_, new, strict=True)]

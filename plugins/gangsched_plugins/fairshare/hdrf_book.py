@@ -1,4 +1,4 @@
-"""Hierarchical DRF, live: the tree of all jobs, and the place of each tenant in it."""
+"""Keeps the HDRF tree of all jobs up to date with the accounts, and knows each tenant's path in it."""
 
 from __future__ import annotations
 
@@ -17,10 +17,10 @@ Path = tuple[tuple[str, ...], tuple[float, ...]]
 
 
 class HdrfBook(Book):
-    """Keeps the tree in step: an event costs the siblings that hold something, on the way up.
+    """Updates the tree after each change. On each level, that costs O(siblings that hold resources).
 
-    ``refusal`` says why a tenant has no place: its path runs through another tenant's, or gives a level another weight
-    than an earlier one by name did.
+    ``refusal`` says why a tenant's path is invalid: it runs through another tenant's, or it gives a level a different
+    weight than a tenant with an earlier name did.
     """
 
     def __init__(self, accounts: Accounts, mode: Mode) -> None:
@@ -68,7 +68,7 @@ class HdrfBook(Book):
     # --- bringing up to date ----------------------------------------------------------------------------------------
 
     def settle(self) -> None:
-        """Bring the tree up to date; tenants whose level changed have moved, and branches where one above did."""
+        """Update the tree. Mark a tenant as moved if its own level changed, and a branch if a level above did."""
         tree = self._tree
         if tree is not None and not self._changed:
             return
@@ -77,7 +77,8 @@ class HdrfBook(Book):
             known = self._paths
             tree = self._rebuild()
             self._changed.clear()
-            for name in (*known, *self.accounts.tenants):  # one may wait whose pods count nowhere any more
+            # A tenant without counted pods may still have a job in the queue.
+            for name in (*known, *self.accounts.tenants):
                 moved.note(name, grew=True)
             for below in self._branches_below.values():
                 moved.branches.update(below)
@@ -101,7 +102,7 @@ class HdrfBook(Book):
         return tree
 
     def _put(self, tree: HdrfTree, key: EntityKey) -> None:
-        """A job, as the accounts have it, at the place of its tenant; gone if they have it no more."""
+        """Copy a job from the accounts into the tree, under its tenant. Remove it if the accounts lack it."""
         job, home = self.accounts.jobs.get(key), self._home.get(key)
         path = self._path(job.tenant.name) if job is not None else None
         if home is not None and (path is None or path[0] != home):
@@ -112,7 +113,7 @@ class HdrfBook(Book):
             tree.set_job(tree.place(*path), key, self.padded(job.request), self.padded(job.allocated))
 
     def _path(self, tenant: str) -> Path:
-        """Where the jobs of a tenant stand; one whose Queue does not exist gets a level of its own."""
+        """The tenant's path in the tree. A tenant without a Queue gets its own level below the root."""
         path = self._paths.get(tenant)
         if path is None:
             path = self._paths[tenant] = (tenant,), (1.0,)
@@ -154,7 +155,7 @@ class HdrfBook(Book):
 
 
 def _written_path(name: str, queue: Queue | None) -> tuple[Path, str]:
-    """The path a Queue gives, and what is wrong with it; without one, a level of its own under the root."""
+    """The path in a Queue's annotations, and its error or ''. The default is a level of its own below the root."""
     weight = float(queue.weight) if queue is not None else 1.0
     own, annotations = ((name,), (weight,)), queue.annotations if queue is not None else {}
     try:

@@ -1,4 +1,4 @@
-"""Who is served first in hierarchical DRF."""
+"""The order in which hierarchical DRF serves the tenants."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ HdrfKey = tuple[tuple[bool, float], ...]
 def parse_hierarchy(path: str, weights: str) -> tuple[tuple[str, ...], tuple[float, ...]]:
     """The two annotations of a tenant, without the root: names of the levels and their weights.
 
-    A weight that is no number is 0, and 0 counts as 1 when the node is made. Raises ValueError when there are fewer
+    A weight that is not a number is read as 0, which the tree then raises to 1. Raises ValueError when there are fewer
     weights than levels, which crashes upstream.
     """
     names, written = path.split("/")[1:], weights.split("/")[1:]
@@ -29,10 +29,10 @@ def _number(text: str) -> float:
 
 
 def compare_paths(tree: HdrfTree, left: Sequence[str], right: Sequence[str]) -> float:
-    """< 0: left first, 0: no opinion, > 0: right first. ``left``, ``right``: levels below the root.
+    """Compare two paths below the root: negative if ``left`` goes first, positive if ``right`` does, else 0.
 
-    Not transitive for paths of different depth: those that tie at the shorter depth are left to age and name. It serves
-    the comparison with recorded orders; ``path_key`` orders.
+    This is Volcano's comparison. It is not transitive for paths of different depths, because paths that tie down to the
+    shorter depth count as equal. To sort, use ``path_key``.
     """
     steps = zip(levels(tree, left), levels(tree, right), strict=False)
     for (saturated, share), (other_saturated, other_share) in steps:
@@ -49,7 +49,7 @@ def path_key(tree: HdrfTree, path: Sequence[str]) -> HdrfKey:
 
 
 def levels(tree: HdrfTree, path: Sequence[str]) -> list[tuple[bool, float]]:
-    """(saturated, share / weight) of each level below the root; a level nobody made counts as (False, 0)."""
+    """(saturated, share / weight) of each level below the root; (False, 0) for a level that does not exist."""
     steps: list[tuple[bool, float]] = []
     node: HdrfNode | None = tree.root
     for name in path:

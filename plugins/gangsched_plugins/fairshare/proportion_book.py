@@ -1,4 +1,4 @@
-"""Proportion, live: what tenants deserve by water-filling, and what they may still take."""
+"""Keeps Proportion's deserved amounts up to date, and checks how much more each tenant may take."""
 
 from __future__ import annotations
 
@@ -20,11 +20,10 @@ _MOST_REQUESTS = 10_000
 
 
 class ProportionBook(Book):
-    """Deserved amounts and shares of every tenant with a Queue and pods; others deserve nothing.
+    """The deserved amounts and shares of the tenants. A tenant without a Queue or without pods deserves nothing.
 
-    Binding changes what a tenant holds and neither its request nor the division, so a bind costs one tenant's share.
-    The division is made anew when a request changed in a way that matters (``DeservedTable.set_request``), when nodes
-    or Queues changed, and then only when somebody looks.
+    A binding changes only its tenant's share. The division goes stale when nodes or Queues change, or when a request
+    changes enough (``DeservedTable.set_request``). It is then repeated at the next read.
     """
 
     def __init__(self, accounts: Accounts) -> None:
@@ -34,7 +33,7 @@ class ProportionBook(Book):
         self._matrix: Matrix | None = None
         self._deserved: dict[str, list[float]] = {}
         self._divisors: dict[str, list[float]] = {}
-        """The same, where a share is of something; less than ε makes no share."""
+        """The deserved amounts as divisors for shares. An amount below ε is infinity here, so its share is 0."""
         self._of_request: dict[Vector, tuple[tuple[int, int], ...]] = {}
         self._settled = False
         accounts.on_requested.append(self._on_requested)
@@ -54,7 +53,7 @@ class ProportionBook(Book):
     # --- answers ----------------------------------------------------------------------------------------------------
 
     def share(self, tenant: TenantAccount) -> float:
-        """max over what is deserved of allocated / deserved."""
+        """The largest ratio of allocated to deserved, over the resources that the tenant deserves."""
         if not self._settled:
             self.settle()
         divisors = self._divisors.get(tenant.name)
@@ -101,7 +100,7 @@ class ProportionBook(Book):
         return ""
 
     def _wanted(self, request: Vector) -> tuple[tuple[int, int], ...]:
-        """(resource, amount) of what is requested; ``pods`` is never looked at."""
+        """(index, amount) of each requested resource, except ``pods``."""
         found = self._of_request.get(request)
         if found is None:
             if len(self._of_request) > _MOST_REQUESTS:
@@ -116,14 +115,14 @@ class ProportionBook(Book):
         return all(map(le, tenant.request, self.deserved(tenant.name)))
 
     def room(self, tenant: str) -> Hashable:
-        """What a tenant holds and deserves: all that ``beyond`` looks at, tentative amounts aside."""
+        """A cache key for ``beyond``: the tenant's committed allocation and what it deserves."""
         account = self.accounts.tenants.get(tenant)
         return account.allocated if account is not None else (), tuple(self.deserved(tenant))
 
     # --- bringing up to date ----------------------------------------------------------------------------------------
 
     def settle(self) -> None:
-        """Bring what tenants deserve up to date; who deserves something else than before has moved."""
+        """Update the deserved amounts, and mark each tenant whose amount changed as moved."""
         if self._settled:
             return
         self._settled = True
@@ -152,7 +151,7 @@ class ProportionBook(Book):
                 self._deserve(name, matrix[table.rows[name]].tolist())
 
     def _deserve(self, name: str, after: list[float] | None) -> None:
-        """Note it when a tenant deserves something else than before; None = nothing, for it is not there."""
+        """Store what a tenant deserves, and mark it as moved if that changed. None removes the tenant."""
         before = self._deserved.get(name)
         if before == after:
             return
@@ -166,7 +165,7 @@ class ProportionBook(Book):
         self.accounts.moved.note(name, grew)
 
     def claims(self) -> list[Claim]:
-        """One of each Queue; whether it takes part is said by its request."""
+        """One claim for each Queue, in name order."""
         accounts = [account for account in self.accounts.tenants.values() if account.queue is not None]
         guarantees = {a.name: Amounts.written(a.queue.guarantee) or NO_AMOUNTS for a in accounts if a.queue}
         guaranteed, total = total_of(guarantees.values()), self.total()
@@ -179,7 +178,7 @@ class ProportionBook(Book):
         return sorted(claims, key=lambda claim: claim.name)
 
     def division(self) -> Division:
-        """The division worked out anew in the readable form, with its rounds."""
+        """Repeat the division with the plain ``divide``, which also returns its rounds."""
         pods = {name: account.pods for name, account in self.accounts.tenants.items()}
         claims = [claim for claim in self.claims() if pods[claim.name]]
         return divide(self.total(), claims)

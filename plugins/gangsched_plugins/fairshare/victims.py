@@ -1,7 +1,6 @@
-"""Whom fairness lets give way to another.
+"""The fairness rules that say which running tasks may be evicted.
 
-Each rule answers a list of candidates with those it accepts, in their order; which of them must really go is decided by
-whoever asks.
+Each rule filters a list of candidates and keeps their order. The caller decides which of them to evict.
 """
 
 from __future__ import annotations
@@ -22,7 +21,7 @@ SHARE_TOLERANCE = 1e-6
 
 @frozen
 class Candidate:
-    """A running task that might go. ``owner``: the job (DRF, HDRF) or the tenant (Proportion) it is counted for."""
+    """A running task that might be evicted. ``owner`` is its job (DRF, HDRF) or its tenant (Proportion)."""
 
     name: str
     owner: str
@@ -34,8 +33,8 @@ def drf_victims(
 ) -> list[str]:
     """Tasks whose job would, without them, still have the preemptor's share or more.
 
-    ``preemptor``: what its job holds plus what it asks for. Every candidate of a job counts as gone for the next ones,
-    even one that was refused. Candidates of jobs not in ``allocated`` are left out.
+    ``preemptor``: what its job holds plus what it asks for. Each candidate is deducted from its job before the next is
+    checked, even if it was not accepted. Candidates of jobs not in ``allocated`` are left out.
     """
     wanted = dominant_share(preemptor, total).share
     left = dict(allocated)
@@ -80,7 +79,7 @@ class Reclaim:
 def hdrf_victims(tree: HdrfTree, reclaimer: Reclaim, candidates: Sequence[tuple[str, Reclaim]]) -> list[str]:
     """Tasks without which their tenant would still be served after the reclaimer's.
 
-    Each candidate is judged by itself, so all of equal ones are named. The tree is left as it was.
+    Each candidate is checked on its own, so equal candidates are all returned. The tree is left as it was.
     """
     _shift(tree, reclaimer, 1)
     victims = []

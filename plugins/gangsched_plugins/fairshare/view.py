@@ -1,4 +1,4 @@
-"""Reads the shares of tenants and jobs off the books of the policies, for people to look at."""
+"""Builds the report of tenants' and jobs' shares from the policies' books."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from gangsched_plugins.fairshare.proportion_book import ProportionBook
 
 
 class ShareWatch:
-    """Reads shares off the books of ``plugins``; makes books of its own where a profile has none."""
+    """Reads the shares from the books of ``plugins``. If the profile lacks a book, it creates its own."""
 
     def __init__(self, accounts: Accounts, plugins: Iterable[object]) -> None:
         self.accounts = accounts
@@ -56,14 +56,14 @@ class ShareWatch:
         return [deserved.get(name) for name in self.accounts.names]
 
     def share(self, tenant: TenantAccount) -> float:
-        """allocated / deserved, of the worst resource."""
+        """The largest ratio of allocated to deserved over the resources."""
         if self._capacity is None:
             return self._proportion.share(tenant)
         branch = self._capacity.branches().get(tenant.name)
         return branch.rank[0] if branch is not None else 1
 
     def refusal(self, tenant: TenantAccount) -> str:
-        """Why nothing of a tenant may be popped now; '' = something may."""
+        """Why none of the tenant's jobs may be popped now; '' if some may."""
         if not self._ordered:
             return ""
         reason = queue_refusal(tenant.name, tenant.queue)

@@ -1,6 +1,6 @@
 """The columnar form of inter-pod affinity: ``filtering`` and ``scoring`` over domains.
 
-A key whose domains are single nodes makes anti-affinity a matter of the node alone; everything else is asked per
+If each domain of a topology key is a single node, anti-affinity is checked per node. Everything else is checked per
 domain.
 """
 
@@ -39,12 +39,12 @@ class _Count:
         return sums if self.domains.everywhere else np.where(self.present[rows], sums, 0)
 
     def none(self) -> bool:
-        """Whether no domain has any; the last sum is that outside all."""
+        """Whether every domain's sum is 0. The last total is for the nodes without a domain, and is ignored."""
         return not (self.rows.amounts[self.present] if self.sums is None else self.sums.totals[:-1]).any()
 
 
 class AffinitySums:
-    """Makes the counts; the sums are shared by all pods that ask for the same."""
+    """Builds the counts. Pods with the same terms share their sums."""
 
     def __init__(self, templates: Templates) -> None:
         self._templates = templates
@@ -63,7 +63,7 @@ class AffinitySums:
         return [self._count(table, key, rows) for key in dict.fromkeys(keys)]
 
     def repelling(self, table: NodeTable, regards: Sequence[Regard]) -> list[_Count]:
-        """Anti-affinity terms of running pods that are about the incoming one, per key."""
+        """For each topology key, the count of running pods' anti-affinity terms that match the incoming pod."""
         keys = dict.fromkeys(key for regard in regards for key, _ in regard.repelling)
         return [self._weighed(table, key, (), _amounts_of(regards, key, repelling=True)) for key in keys]
 
@@ -111,11 +111,13 @@ def _amounts_of(regards: Sequence[Regard], key: str, *, repelling: bool) -> dict
 
 @frozen(eq=False)
 class Rules:
-    """The required terms that bear on a pod.
+    """The required terms that apply to a pod, as counts by topology key.
 
-    ``near``: counts of pods that match all own affinity terms, per key; ``alone``: with no such pod anywhere the pod
-    may be the first of its group; ``anywhere``: a match outside every domain counts as one (hostname fast path).
-    ``away``: of pods that match an own anti-affinity term; ``repelling``: of terms that keep the pod away.
+    ``near`` counts the pods that match all its affinity terms. ``away`` counts the pods that match one of its
+    anti-affinity terms. ``repelling`` counts other pods' anti-affinity terms that match it.
+
+    With ``alone``, the pod matches its own terms, so it passes if no other pod does. With ``anywhere`` (the hostname
+    fast path), that test also counts matching pods on nodes without a domain.
     """
 
     near: Sequence[_Count]
@@ -125,12 +127,12 @@ class Rules:
     repelling: Sequence[_Count]
 
     def sync(self) -> None:
-        """Bring all sums in step with the table."""
+        """Bring all sums up to date with the table."""
         for count in (*self.near, *self.away, *self.repelling):
             count.rows.sync()
 
     def far(self, rows: Rows) -> Mask:
-        """Which rows the own affinity refuses."""
+        """Which rows fail the pod's own affinity terms."""
         met = np.ones(len(rows), np.bool_)
         if not self.near:
             return ~met
@@ -159,7 +161,7 @@ def _struck(counts: Sequence[_Count], rows: Rows) -> Mask:
 
 
 def filter_column(rules: Rules, affinity: Status, anti: Status, existing: Status) -> FilterColumn | None:
-    """The filter and its three refusals; None when nothing bears on the pod."""
+    """The filter, with a status for each of its three reasons; None if no term applies to the pod."""
     against = [*rules.away, *rules.repelling]
     if not against and not rules.near:
         return None

@@ -1,4 +1,4 @@
-"""Counts of matching pods per topology domain, kept in step with pods added in thought."""
+"""Counts matching pods by topology domain, and updates the counts for AddPod and RemovePod."""
 
 from __future__ import annotations
 
@@ -20,10 +20,10 @@ Counts = dict[Domain, int]
 
 @define(eq=False)
 class FilterState:
-    """What PreFilter leaves for Filter.
+    """What PreFilter stores for Filter.
 
-    ``terms`` are the incoming pod's, resolved; ``namespace_labels`` its namespace's. ``matching`` counts the pods that
-    match all affinity terms, domain or not: it matters with the hostname fast path only.
+    ``terms`` are the incoming pod's resolved terms, and ``namespace_labels`` the labels of its namespace. ``matching``
+    counts the pods that match all affinity terms, even on nodes without a domain. Only the hostname fast path reads it.
     """
 
     pod: Pod
@@ -37,12 +37,12 @@ class FilterState:
 
     @classmethod
     def of(cls, pod: Pod, terms: PodTerms, namespace_labels: Labels, *, fast_path: bool) -> FilterState:
-        """No counts yet. ``fast_path``: its gate is on."""
+        """A state with empty counts. ``fast_path`` is True if the feature gate of the hostname fast path is on."""
         fast = fast_path and all(term.key == HOSTNAME for term in terms.required_affinity)
         return cls(pod, terms, namespace_labels, fast, {}, {}, {})
 
     def count_foreign(self, with_affinity: Sequence[NodeInfo], cache: TermCache) -> None:
-        """Take in the anti-affinity of running pods. O(pods with terms)."""
+        """Count the running pods' anti-affinity terms that match this pod. O(pods with terms)."""
         repelling: dict[int, Terms] = {}  # by identity of the compiled terms: one answer per template
         for node in with_affinity:
             for other in node.pods_with_affinity.values():
@@ -54,7 +54,7 @@ class FilterState:
                     _count(self.existing_anti, term.key, node.labels, 1)
 
     def count_own(self, nodes: Sequence[NodeInfo], table: NodeTable, counts: MatchCounts) -> None:
-        """Take in the pods that the own required terms are about. O(nodes)."""
+        """Count the running pods that match this pod's required terms. O(nodes)."""
         affinity, anti = self.terms.required_affinity, self.terms.required_anti
         if affinity:
             column = counts.column(table, affinity)
@@ -80,7 +80,7 @@ class FilterState:
         )
 
     def change(self, other: Pod, theirs: PodTerms, labels: Labels, amount: int) -> None:
-        """A pod comes (+1) to a node with ``labels`` or leaves it (−1)."""
+        """Update the counts for a pod that is added to (+1) or removed from (−1) a node with ``labels``."""
         for term in self._repelling(theirs):
             _count(self.existing_anti, term.key, labels, amount)
         if matches_all(self.terms.required_affinity, other):
@@ -90,7 +90,7 @@ class FilterState:
                 _count(self.anti, own.key, labels, amount)
 
     def _repelling(self, theirs: PodTerms) -> Terms:
-        """The required anti-affinity terms of another pod that are about the incoming one."""
+        """The required anti-affinity terms of another pod that match the incoming pod."""
         return tuple(term for term in theirs.required_anti if term.matches(self.pod, self.namespace_labels))
 
     def _add_affinity(self, labels: Labels, amount: int) -> None:
@@ -109,7 +109,7 @@ class FilterState:
         return satisfied or self._first_of_group()
 
     def _first_of_group(self) -> bool:
-        # "nobody matches" is about the map, so a match outside every domain does not count
+        # Only matches within a domain count, except with the hostname fast path.
         nobody = not self.affinity and not (self.fast_path and self.matching)
         return nobody and matches_all(self.terms.required_affinity, self.pod, self.namespace_labels)
 

@@ -1,7 +1,7 @@
-"""Which events may help a pod that its required terms, or those of others, rejected.
+"""Queueing hints for a pod that was rejected by its own required terms, or by those of other pods.
 
-In hints a namespaceSelector is tested against empty labels: the namespaces are not looked up. Preferences, malformed
-ones too, say nothing.
+Hints do not look up namespaces: they test a namespaceSelector against empty labels. They ignore preferred terms, even
+malformed ones.
 """
 
 from __future__ import annotations

@@ -55,7 +55,7 @@ class InterPodAffinity:
     def pre_filter(
         self, state: CycleState, pod: Pod, nodes: Sequence[NodeInfo]
     ) -> tuple[frozenset[str] | None, Status | None]:
-        """Count the pods the terms are about; Skip when no required term, own or foreign, bears on the pod.
+        """Count the matching pods. Skip if neither the pod's required terms nor those of other pods apply.
 
         O(pods with terms), and O(nodes) when the pod has required ones.
         """
@@ -75,7 +75,7 @@ class InterPodAffinity:
         return None, None
 
     def _watches_hostnames(self, nodes: Sequence[NodeInfo]) -> bool:
-        """With the fast path, any anti-affinity term on the hostname keeps Filter awake."""
+        """With the fast path, Filter is not skipped while any running pod has an anti-affinity term on the hostname."""
         return self._fast_path and any(
             term.key == HOSTNAME
             for node in nodes
@@ -84,12 +84,12 @@ class InterPodAffinity:
         )
 
     def add_pod(self, state: CycleState, pod: Pod, other: Pod, node: NodeInfo) -> Status | None:
-        """Count ``other`` in."""
+        """Add ``other`` to the counts."""
         self._read(state).change(other, self._cache.of(other), node.labels, 1)
         return None
 
     def remove_pod(self, state: CycleState, pod: Pod, other: Pod, node: NodeInfo) -> Status | None:
-        """Count ``other`` out."""
+        """Remove ``other`` from the counts."""
         self._read(state).change(other, self._cache.of(other), node.labels, -1)
         return None
 
@@ -111,7 +111,7 @@ class InterPodAffinity:
     # --- columns ----------------------------------------------------------------------------------------------------
 
     def columns(self, pod: Pod, table: NodeTable) -> Columns | None:
-        """Over domains; malformed terms are left to the per-node form."""
+        """Filter and score by topology domain. Malformed terms need the per-node form."""
         compiled, problem = compile_terms(pod.spec, pod.namespace)
         if problem:
             return None
@@ -131,7 +131,7 @@ class InterPodAffinity:
         return Columns(filter_column(rules, _AFFINITY, _ANTI, _EXISTING), score_column(counts))
 
     def column_key(self, pod: Pod, table: NodeTable) -> Hashable:
-        """The pod's terms and those of running pods that are about it; None when there are none of either."""
+        """The pod's terms, and the running pods' terms that match it; None if there are neither."""
         compiled, problem = compile_terms(pod.spec, pod.namespace)
         if problem:
             return self.name
@@ -144,7 +144,7 @@ class InterPodAffinity:
         return (meaning_of(terms), matches_all(terms.required_affinity, pod, labels), regards)
 
     def column_version(self, table: NodeTable) -> Hashable:
-        """Pods of a new template bear on others; so do the labels of namespaces."""
+        """Changes when a running pod has a new template of terms, or when namespace labels change."""
         if table.affinity_pods:
             self._templates.sync(table)
         return (self._templates.version, self._handle.lister_version, self._fast_path and bool(table.affinity_pods))
@@ -152,7 +152,7 @@ class InterPodAffinity:
     # --- scoring ----------------------------------------------------------------------------------------------------
 
     def pre_score(self, state: CycleState, pod: Pod, nodes: Sequence[NodeInfo]) -> Status | None:
-        """Sum weights per domain over all nodes, beyond the placement, too; Skip when nothing bears on the pod."""
+        """Sum the weights by domain over all nodes, even outside the placement. Skip if no term applies."""
         compiled, problem = compile_terms(pod.spec, pod.namespace)
         if problem:
             return error(f"parsing pod: {problem}")

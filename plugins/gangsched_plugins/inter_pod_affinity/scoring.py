@@ -16,7 +16,7 @@ Sums = dict[str, dict[str, int]]
 
 
 class Opinions:
-    """What the terms of running pods say about one incoming pod; asked once per template."""
+    """The weights that running pods' terms give to one incoming pod, cached for each template."""
 
     def __init__(self, pod: Pod, namespace_labels: Labels, hard_weight: int, cache: TermCache) -> None:
         self._pod = pod
@@ -26,7 +26,7 @@ class Opinions:
         self._known: dict[int, list[tuple[str, int]]] = {}  # by identity of the compiled terms
 
     def of(self, other: Pod) -> list[tuple[str, int]]:
-        """(topology key, weight) of every term of ``other`` that is about the incoming pod."""
+        """(topology key, weight) of every term of ``other`` that matches the incoming pod."""
         terms = self._cache.of(other)
         weights = self._known.get(id(terms))
         if weights is None:
@@ -46,7 +46,7 @@ class Weigher:
         self.sums: Sums = {}
 
     def add_own(self, terms: PodTerms, nodes: Sequence[NodeInfo], table: NodeTable, counts: MatchCounts) -> None:
-        """The preferred terms of the incoming pod, resolved, over the pods they are about. O(terms × nodes)."""
+        """Add the weights of the incoming pod's resolved preferred terms for the matching pods. O(terms × nodes)."""
         for term, weight in preferences(terms):
             column = counts.column(table, (term,))
             for node in nodes:
@@ -77,5 +77,5 @@ def normalize(scores: list[int]) -> None:
     lowest, highest = min(scores, default=0), max(scores, default=0)
     spread = highest - lowest
     for i, value in enumerate(scores):
-        # float64 in this order of operations, truncated: 29 of 100 becomes 28 (spec row 199)
+        # float64 in upstream's order of operations, truncated: 29 of 100 becomes 28
         scores[i] = int(MAX_NODE_SCORE * ((value - lowest) / spread)) if spread else 0

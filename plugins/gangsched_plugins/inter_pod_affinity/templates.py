@@ -1,7 +1,6 @@
-"""The kinds of affinity terms that running pods have, and what they say about an incoming pod.
+"""Groups running pods by their affinity terms, and matches each such *template* against an incoming pod.
 
-Pods of one template share their terms, so a cluster has few kinds; each is matched against an incoming pod's namespace
-and labels once, not once per running pod.
+A cluster has few templates, so matching each once is much cheaper than matching every running pod.
 """
 
 from __future__ import annotations
@@ -20,7 +19,7 @@ from gangsched_plugins.common.selectors import Labels
 from gangsched_plugins.inter_pod_affinity.terms import PodTerms, Term, TermCache, preferences
 
 MAX_KNOWN = 4096
-"""Answers kept, by namespace and labels of the incoming pod."""
+"""The most results that are cached, by the namespace and labels of the incoming pod."""
 
 Amounts = tuple[tuple[str, int], ...]
 """(topology key, amount)."""
@@ -28,10 +27,10 @@ Amounts = tuple[tuple[str, int], ...]
 
 @frozen
 class Regard:
-    """What the terms of one template say about an incoming pod.
+    """The effect of one template's terms on an incoming pod, by topology key.
 
-    ``repelling``: how many required anti-affinity terms are about it, by key; ``weights``: what its terms add to the
-    score, by key.
+    ``repelling`` counts the required anti-affinity terms that match the pod. ``weights`` is what the terms add to its
+    score.
     """
 
     template: int
@@ -40,9 +39,9 @@ class Regard:
 
 
 class Templates:
-    """Templates of the pods on nodes; one whose last pod has gone may stay for a while, its sums are 0.
+    """The templates of the running pods. One whose last pod has gone may stay for a while, with sums of 0.
 
-    ``version`` changes when there is a new one. ``hard_weight`` is what required affinity terms count in scores.
+    ``version`` changes when a template is added. ``hard_weight`` is the score weight of a required affinity term.
     """
 
     def __init__(self, cache: TermCache, hard_weight: int) -> None:
@@ -57,7 +56,7 @@ class Templates:
         self._known: dict[Hashable, tuple[Regard, ...]] = {}
 
     def sync(self, table: NodeTable) -> None:
-        """Take in the pods that came since the last time."""
+        """Add the templates of the pods that arrived since the last call."""
         if self._cursor is None:
             self._cursor = table.move_cursor()
         moves = self._cursor.read()
@@ -97,7 +96,7 @@ class Templates:
         return self.number(pod) if pod.spec.has_affinity else None
 
     def regards(self, pod: Pod, namespace_labels: Labels) -> tuple[Regard, ...]:
-        """What the templates that are about ``pod`` say about it.
+        """The effect of each template whose terms match ``pod``.
 
         The pod's own template counts even before any pod of it runs (its sums are 0 until then), so the first replica
         shares its column with the others.

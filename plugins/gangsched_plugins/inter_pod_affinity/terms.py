@@ -20,7 +20,7 @@ NO_LABELS: Labels = {}
 
 @frozen(eq=False)
 class Term:
-    """One term of a pod, seen from its owner. ``namespace_matcher`` None = no namespaceSelector."""
+    """A compiled affinity term. ``namespace_matcher`` is None if it has no namespaceSelector."""
 
     key: str
     matcher: LabelMatcher
@@ -29,7 +29,7 @@ class Term:
     weight: int
 
     def matches(self, pod: Pod, namespace_labels: Labels) -> bool:
-        """Whether the term is about ``pod``, whose namespace carries ``namespace_labels``."""
+        """Whether the term matches ``pod``, whose namespace has ``namespace_labels``."""
         if pod.namespace not in self.namespaces:
             if self.namespace_matcher is None or not self.namespace_matcher.matches(namespace_labels):
                 return False
@@ -42,7 +42,7 @@ class Term:
 
     @property
     def meaning(self) -> Hashable:
-        """What tells a resolved term's matches apart from those of others; the topology key does not bear on them."""
+        """A cache key for the pods that a resolved term matches. The topology key does not affect them."""
         return (self.namespaces, self.namespace_matcher is not None, self.matcher.equal, self.matcher.tests)
 
     def resolved(self, namespaces: Mapping[str, Namespace]) -> Term:
@@ -75,7 +75,7 @@ class PodTerms:
         return bool(self.preferred_affinity or self.preferred_anti)
 
     def resolved(self, namespaces: Mapping[str, Namespace]) -> PodTerms:
-        """The terms as those of an incoming pod: selectors of namespaces looked up once."""
+        """The terms with their namespace selectors resolved to names, as an incoming pod needs them."""
         return PodTerms(
             tuple(term.resolved(namespaces) for term in self.required_affinity),
             tuple(term.resolved(namespaces) for term in self.required_anti),
@@ -94,7 +94,7 @@ def preferences(terms: PodTerms) -> list[tuple[Term, int]]:
 
 
 def compile_terms(spec: PodSpec, namespace: str) -> tuple[PodTerms, str]:
-    """The terms of a pod and what is wrong with them; a kind with a malformed selector counts as empty."""
+    """A pod's compiled terms, and their errors. A list of terms with a malformed selector counts as empty."""
     if not spec.has_affinity:
         return NO_TERMS, ""
     problems: list[str] = []

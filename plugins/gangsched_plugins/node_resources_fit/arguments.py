@@ -23,7 +23,7 @@ _RATIO = "RequestedToCapacityRatio"
 
 @frozen
 class FitArguments:
-    """``ratio``: the strategy is RequestedToCapacityRatio, whose mean has rules of its own."""
+    """The parsed arguments. ``ratio`` is True for RequestedToCapacityRatio, which computes its mean differently."""
 
     strategy: Strategy
     ratio: bool

@@ -28,14 +28,14 @@ def view(column: array[int]) -> Vector:
 
 
 Left = tuple[int, int, int, int]
-"""A row, and how many pods, how much cpu and memory it still takes."""
+"""A row, and its free pod slots, cpu and memory."""
 _ANY = -(2**64)
-"""Less than can be left: for what is not asked, which is not compared."""
+"""The request of a resource that the pod does not ask for. It is below any free amount, so it always fits."""
 
 
 @value(eq=False)
 class Room:
-    """What is used and allocatable of the resources that some pods ask for; ``left`` of them, where floats hold it."""
+    """The (used, allocatable) columns of some resources. ``left`` has the free amounts, if floats hold them exactly."""
 
     pods: tuple[array[int], array[int]]
     columns: tuple[tuple[array[int], array[int]], ...]
@@ -43,14 +43,14 @@ class Room:
 
     @classmethod
     def of(cls, resources: tuple[str, ...], table: NodeTable) -> Room:
-        """Valid for one ``classes`` of the table."""
+        """Build it for these resources. It is valid until a Node object changes."""
         columns = tuple(table.column(name) for name in resources)
         used, allocatable = [used for used, _ in columns], [allocatable for _, allocatable in columns]
         exact = all(int(view(column).max(initial=0)) < EXACT for column in allocatable)
         return cls(table.column(PODS), columns, FloatColumns(table, used, allocatable) if exact else None)
 
     def facts(self, row: int) -> Left:
-        """What is left on a node, in the room of cpu and memory."""
+        """A node's free pod slots, cpu and memory. Only for the ``Room`` of cpu and memory."""
         pods_used, pods_allocatable = self.pods
         (cpu_used, cpu_allocatable), (memory_used, memory_allocatable) = self.columns
         return (
@@ -147,7 +147,7 @@ def _refusals(
     allocatable: Sequence[Vector] | Vector,
 ) -> Refusals:
     """``free`` and ``allocatable`` hold a vector over ``rows`` for pods, and then one for each of ``names``."""
-    code = (free[0] < 1).astype(np.int64)  # bit 0: too many pods; then two a resource
+    code = (free[0] < 1).astype(np.int64)  # bit 0: too many pods; then two bits for each resource
     for at, amount in enumerate(amounts):
         lacks = amount > free[at + 1]
         if np.count_nonzero(lacks):

@@ -1,7 +1,7 @@
 """The columnar form of Fit's Score: ``strategies`` over whole columns.
 
-``//`` of int64 is the oracle's division for the non-negative amounts that occur here; so are quotients of exact floats,
-cut.
+The amounts here are never negative. So ``//`` on int64, and a truncated quotient of exact floats, both equal the
+division of the per-node form.
 """
 
 from __future__ import annotations
@@ -35,15 +35,16 @@ _LARGEST = 2**63 // MAX_NODE_SCORE
 _LARGEST_SUM = 2**63 - 1
 
 Free = tuple[int, int, int, int, int]
-"""Of a node: the weights of the two resources it has, a hundred times what is free of each, what there is of it."""
+"""For one node: the sum of its two resources' weights, then 100 × the free amount and the capacity of each."""
 
 
 @frozen(eq=False)
 class Capacities:
-    """What the nodes have of the resources of a weighted mean, for one ``classes`` of the table.
+    """The nodes' capacities for the resources of a weighted mean. Valid until a Node object changes.
 
-    ``parts``: weight, used, capacity. ``divisors``: the weights of the resources a node has, at least 1. ``whole``:
-    64-bit arithmetic holds the capacities a hundred times; ``floats``: so do floats.
+    ``parts`` has each resource's weight, used column and capacity column. ``divisors`` has, for each node, the sum of
+    the weights of its resources, at least 1. ``whole`` is True if 100 × each capacity fits in 64 bits. ``floats`` is
+    set if floats hold those products exactly too.
     """
 
     parts: tuple[tuple[int, array[int], array[int]], ...]
@@ -53,7 +54,7 @@ class Capacities:
 
     @classmethod
     def of(cls, resources: Weights, table: NodeTable) -> Capacities:
-        """Those of ``resources``."""
+        """Read the capacities of ``resources`` from the table."""
         parts = tuple((weight, *score_columns(name, table)) for name, weight in resources)
         divisors = np.zeros(len(table.names), np.int64)
         for weight, _, capacity in parts:
@@ -64,7 +65,7 @@ class Capacities:
         return cls(parts, divisors, largest < _LARGEST, _Floats(table, parts, divisors) if small else None)
 
     def facts(self, row: int) -> Free:
-        """What is free on a node, of two resources."""
+        """The ``Free`` tuple of a node. Only for a mean of exactly two resources."""
         (weight_a, used_a, capacity_a), (weight_b, used_b, capacity_b) = self.parts
         all_a, all_b = capacity_a[row], capacity_b[row]
         weights = (all_a and weight_a) + (all_b and weight_b)
@@ -73,7 +74,7 @@ class Capacities:
 
 
 class _Floats:
-    """The weighted mean by floats, a hundred times each amount at once. Its buffers serve one vector pass."""
+    """Computes the weighted mean in floats, with each amount scaled by 100. Each vector pass reuses its buffers."""
 
     def __init__(self, table: NodeTable, parts: Sequence[tuple[int, array[int], array[int]]], divisors: Vector) -> None:
         used, capacities = [used for _, used, _ in parts], [capacity for _, _, capacity in parts]
@@ -87,7 +88,7 @@ class _Floats:
         self._weight: int | NDArray[np.int32] = int(divisors[0]) if alike else divisors.astype(np.int32)
 
     def mean(self, asked: Floats, *, free: bool) -> NDArray[np.int32]:
-        """Of the ``free``, or the used, shares with a hundred times ``asked`` more on each node."""
+        """Each node's mean of the free (or used) shares after adding the pod. ``asked`` is scaled by 100."""
         scores = np.subtract(self._free.now(), asked, out=self._scratch)
         np.maximum(scores, self._nothing, out=scores)
         if not free:
@@ -150,7 +151,7 @@ def score_column(
 
 
 def _least_of_two(amounts: Sequence[int], capacities: Capacities) -> Callable[[Free], int]:
-    """The usual strategy in line, over the usual two resources: it is asked for every repaired row."""
+    """LeastAllocated for two resources, inlined. This usual case runs for every row that changes."""
     asked_a, asked_b = (amount * MAX_NODE_SCORE for amount in amounts)
     weight_a, weight_b = (weight for weight, _, _ in capacities.parts)
 
@@ -167,7 +168,7 @@ def _least_of_two(amounts: Sequence[int], capacities: Capacities) -> Callable[[F
 
 
 def _growth(resource: str, requests: PodRequests) -> int:
-    """What a pod that has come to a node adds to its used amount, which may be more than it asks."""
+    """What a placed pod adds to a node's used amount. With the defaults, that may exceed its request."""
     if resource == CPU:
         return requests.nonzero_milli_cpu
     if resource == MEMORY:
@@ -184,7 +185,7 @@ def exact_sum(column: array[int], rows: Rows) -> int:
 
 
 def with_capacity(allocatable: array[int], rows: Rows) -> Rows | None:
-    """Those of ``rows`` that have any of a resource; None = all of them."""
+    """The ``rows`` that have some of a resource; None if all do."""
     held = view(allocatable)[rows] > 0
     return None if held.all() else rows[held]
 

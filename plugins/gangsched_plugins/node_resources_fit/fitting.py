@@ -15,9 +15,9 @@ from gangsched_plugins.names import NODE_RESOURCES_FIT
 
 @value
 class Demand:
-    """What Fit checks for a pod: milli-CPU, bytes, bytes, and (name, amount) of each scalar with an amount.
+    """What NodeResourcesFit checks for a pod: milli-CPU, memory, storage, and each scalar with an amount above 0.
 
-    ``nothing``: the pod names no resource at all, so only the number of pods counts.
+    ``nothing`` is True if the pod names no resource at all, so that only the node's pod limit applies.
     """
 
     nothing: bool
@@ -71,7 +71,7 @@ def refusal(demand: Demand, node: NodeInfo) -> Status | None:
 @lru_cache(maxsize=256)
 def refusal_status(reasons: tuple[str, ...], hopeless: bool) -> Status:
     """The status of these reasons."""
-    # One reason that evicting cannot lift makes the whole node unresolvable.
+    # If eviction cannot cure one of the reasons, the whole node is unresolvable.
     verdict = unresolvable if hopeless else unschedulable
     return verdict(*reasons, plugin=NODE_RESOURCES_FIT)
 

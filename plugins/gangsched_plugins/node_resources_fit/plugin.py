@@ -59,7 +59,7 @@ class NodeResourcesFit:
         self._capacities: dict[tuple[Placement, str], tuple[int, Rows | None]] = {}
         self._classes: NodeClasses | None = None
         self._asked: tuple[Sequence[PodSpec], Sequence[Share]] = ([], ())
-        """What the pods that were scored last ask for together; they were told apart by their specs."""
+        """The specs of the pods that were scored last, and their total request."""
 
     # --- Filter -----------------------------------------------------------------------------------------------------
 
@@ -71,7 +71,7 @@ class NodeResourcesFit:
         return None, None
 
     def filter(self, state: CycleState, pod: Pod, node: NodeInfo) -> Status | None:
-        """Refuse a node with a reason for every resource it lacks; unresolvable when one lacks even if empty."""
+        """Reject a node, naming each resource that it lacks. It is unresolvable if even the empty node is too small."""
         return refusal(state.read(_FILTER_STATE), node)
 
     def free_space(self, scheduler_name: str) -> FreeSpace:
@@ -109,11 +109,11 @@ class NodeResourcesFit:
         return score_placement(shares_of([a.pod for a in assignments], self._arguments.resources), nodes)
 
     def score_pods(self, group: PodGroupInfo, placement: Placement, pods: Sequence[Pod]) -> int:
-        """The same over the columns, for it is all one where the pods are."""
+        """``score_placement`` computed from the columns. It does not matter which node each pod gets."""
         table = self._handle.snapshot.table
         rows = np.arange(len(table.names)) if placement.rows is None else placement.array
         specs = [pod.spec for pod in pods]
-        if specs != self._asked[0]:  # groups of one kind follow each other
+        if specs != self._asked[0]:  # cached, because groups with the same specs often come in a row
             self._asked = (specs, shares_of(pods, self._arguments.resources))
         return mean_use([(share, *self._use(share.name, placement, table, rows)) for share in self._asked[1]])
 
@@ -133,7 +133,7 @@ class NodeResourcesFit:
     # --- hints ------------------------------------------------------------------------------------------------------
 
     def events_to_register(self) -> Iterable[ClusterEventWithHint]:
-        """Room that appears: pods that leave or shrink, nodes that come or grow, the pod itself asking less."""
+        """Retry when a pod leaves or shrinks, when a node is added or grows, and when the pod's own request shrinks."""
         for resource, action, hint in (
             (Resource.ASSIGNED_POD, Action.DELETE, _after_pod_deleted),
             (Resource.ASSIGNED_POD, Action.UPDATE_POD_SCALE_DOWN, _after_pod_scaled_down),

@@ -24,7 +24,7 @@ Weights = tuple[tuple[str, int], ...]
 
 @value
 class Share:
-    """One resource in a node's score: what the pod asks, what it weighs."""
+    """One resource in a node's score: the pod's request for it, and its weight."""
 
     name: str
     asked: int
@@ -42,7 +42,7 @@ def most_allocated(total: int, capacity: int) -> int:
 
 
 def asked_of(pod: Pod, resource: str) -> int:
-    """What an incoming pod asks of a resource when it is scored: defaults counted, pod level not."""
+    """An incoming pod's request for scoring. It includes the defaults, and ignores pod-level resources."""
     requests = pod.incoming
     if resource == CPU:
         return requests.score_milli_cpu
@@ -66,7 +66,7 @@ def shares_of(pods: Sequence[Pod], resources: Weights) -> tuple[Share, ...]:
 
 
 def use_of(node: NodeInfo, resource: str) -> tuple[int, int]:
-    """(used, capacity): cpu and memory with the defaults of containers that ask none, the rest as requested."""
+    """(used, capacity) of a resource. For cpu and memory, ``used`` includes the defaults of containers without any."""
     allocatable = node.allocatable
     if resource == CPU:
         return node.nonzero_milli_cpu, allocatable.milli_cpu

@@ -1,7 +1,7 @@
 """The columnar form of topology spread: ``filtering`` and ``scoring`` over domains.
 
-What the per-node form finds for one node after another is found here for all items of a view at once: the same counts,
-the same float operations in the same order.
+It evaluates all items of a view at once. It uses the same counts as the per-node form, and the same float operations in
+the same order.
 """
 
 from __future__ import annotations
@@ -32,8 +32,12 @@ Floats = NDArray[np.floating[Any]]
 
 @frozen(eq=False)
 class _Items:
-    """What does not change of the items of a view: their ``rows`` (all in order: a slice), the domain of each, which
-    have the key (``present``, None = all), and the number of their domains, items without one counting as one more."""
+    """The fixed facts about a view's items.
+
+    ``rows`` is a slice if the items are all rows in order. ``ids`` has each item's domain. ``present`` marks the items
+    that have the topology key, or is None if all do. ``domains`` is the number of distinct domains, where the items
+    without one count as one more.
+    """
 
     rows: Rows | slice
     ids: NDArray[np.intp]
@@ -43,9 +47,10 @@ class _Items:
 
 @define(eq=False)
 class _Part:
-    """One constraint over the nodes of a table; pods are counted beyond a placement, too.
+    """One constraint over the table's nodes. It also counts the pods outside the current placement.
 
-    ``present``: the nodes that have the key. ``exists``: the domains with a counting node, ``existing`` = their number.
+    ``present`` marks the nodes that have the key. ``exists`` marks the domains that have an eligible node, and
+    ``existing`` is their number.
     """
 
     constraint: Constraint
@@ -58,7 +63,7 @@ class _Part:
     _seen: tuple[View, _Items] | None = None
 
     def items(self, view: View) -> _Items:
-        """Remembered for the last view of all nodes."""
+        """The facts about a view's items. They are cached for the last view that covered all nodes."""
         if self._seen is not None and self._seen[0] is view:
             return self._seen[1]
         present, ids = self.present[view.rows], self.domains.ids[view.rows]
@@ -72,7 +77,7 @@ class _Part:
         return items
 
     def minimum(self) -> int:
-        """The smallest count of a domain with a counting node."""
+        """The smallest count among the domains that have an eligible node; 0 if there are fewer than ``minDomains``."""
         if self.existing < self.constraint.min_domains:
             return 0
         counts = self.sums.totals[:-1]
@@ -86,7 +91,7 @@ def _existing(domains: Domains, counting: Mask | None) -> Mask:
 
 
 class SpreadSums:
-    """Makes the parts of a pod's constraints; the sums are shared by all pods that count the same pods."""
+    """Builds a ``_Part`` for each of a pod's constraints. Pods whose selectors match the same pods share the sums."""
 
     def __init__(self) -> None:
         self._cache = SumsCache()
@@ -96,7 +101,10 @@ class SpreadSums:
     def parts(
         self, table: NodeTable, pod: Pod, constraints: Sequence[Constraint], inclusion: NodeInclusion, all_keys: bool
     ) -> list[_Part]:
-        """``all_keys``: a node must have every key; otherwise a missing label is a domain, that of the empty value."""
+        """One part for each constraint. With ``all_keys``, a node counts only if it has every topology key.
+
+        Otherwise, a missing label counts as the domain with the empty value.
+        """
         own = [self._domains.of(constraint.key, table) for constraint in constraints]
         everywhere = np.ones(len(table.names), np.bool_)
         keyed = np.logical_and.reduce([domains.present for domains in own]) if all_keys else everywhere
@@ -132,7 +140,7 @@ class SpreadSums:
         return _Part(constraint, domains, rows, sums, present, exists, int(exists.sum()))
 
     def _rows(self, table: NodeTable, namespace: str, constraint: Constraint) -> RowSums:
-        """Pods that the selector counts: its namespace, not terminating; ``{}`` counts nobody."""
+        """Count the pods that the selector matches in its namespace, except terminating ones. ``{}`` matches no pod."""
         matcher = constraint.matcher
         everything = matcher.everything
 
@@ -153,7 +161,7 @@ def _with_missing(domains: Domains) -> Domains:
 
 
 def sync(parts: Sequence[_Part]) -> None:
-    """Bring the sums of the parts in step with the table."""
+    """Bring the sums of the parts up to date with the table."""
     for part in parts:
         part.rows.sync()
 
@@ -162,8 +170,12 @@ def sync(parts: Sequence[_Part]) -> None:
 
 
 def filter_column(table: NodeTable, pod: Pod, parts: Sequence[_Part], missing: Status, skewed: Status) -> FilterColumn:
-    """The hard constraints. ``missing``: the refusal of a node without a key, ``skewed`` that of a domain ahead."""
-    # a domain may take the pod while it has at most so many pods more than the emptiest
+    """The filter of the hard constraints.
+
+    ``missing`` is the status of a node without a topology key, and ``skewed`` that of a node that would exceed
+    ``maxSkew``.
+    """
+    # A domain may take the pod if it has at most `slack` more pods than the emptiest domain.
     slack = [part.constraint.max_skew - int(part.constraint.matcher.matches(pod.labels)) for part in parts]
 
     def full(part: _Part, ahead: int) -> Mask:
@@ -200,9 +212,9 @@ def filter_column(table: NodeTable, pod: Pod, parts: Sequence[_Part], missing: S
 
 
 MAX_KINDS = 64
-"""Kinds of nodes up to which scores are found per cell."""
+"""With up to this many kinds of nodes, scores are computed per cell instead of per node."""
 FEW = 16
-"""Scores up to which they are normalised one by one, which is cheaper (measured)."""
+"""Up to this many scores are normalised in plain Python, which is faster than numpy (measured)."""
 
 
 def score_column(parts: Sequence[_Part], all_keys: bool) -> DomainScore:
@@ -239,10 +251,12 @@ def score_column(parts: Sequence[_Part], all_keys: bool) -> DomainScore:
 
 @frozen(eq=False)
 class _Grid:
-    """Scores of all nodes, each of them scored, when one constraint is about single nodes: these score alike when they
-    are of one kind (no other constraint tells them apart) and hold as many pods.
+    """Scores all nodes by cell. It applies if every node is scored and exactly one constraint is on the hostname.
 
-    ``parts``: each with the domain of every kind, and the kinds that have its key, None = all.
+    Nodes are of one *kind* if they share their domains in the other constraints. Nodes of one kind that hold the same
+    number of matching pods get the same score.
+
+    ``parts`` has each constraint, the domain of every kind, and which kinds have its key (None if all do).
     """
 
     parts: Sequence[tuple[_Part, NDArray[np.intp], Mask | None]]
@@ -251,7 +265,7 @@ class _Grid:
 
     @classmethod
     def of(cls, parts: Sequence[_Part], all_keys: bool) -> _Grid | None:
-        """None when there is no such constraint, or there are too many kinds."""
+        """The grid; None unless exactly one constraint is on the hostname and there are few enough kinds."""
         single = [part for part in parts if _is_hostname(part)]
         if len(single) != 1:
             return None
@@ -313,7 +327,10 @@ def _domains_among(ids: NDArray[np.intp], domains: Domains) -> int:
 
 
 def _normalized(raw: Floats, kept: Mask | None) -> Scores:
-    """The emptiest domains get the most, measured by the raw scores ``kept``, those of scored nodes, None = all."""
+    """Normalise the raw scores so that the emptiest domains score highest.
+
+    The lowest and highest raw score are taken from the items that ``kept`` marks, or from all if it is None.
+    """
     if len(raw) <= FEW:
         scores = [round_half_away(score) for score in raw.tolist()]
         measured = scores if kept is None else list(compress(scores, kept.tolist()))
@@ -325,7 +342,7 @@ def _normalized(raw: Floats, kept: Mask | None) -> Scores:
     least, most = (float(np.minimum.reduce(known)), float(np.maximum.reduce(known))) if len(known) else (0.0, 0.0)
     if most == 0:
         return np.full(len(raw), MAX_NODE_SCORE, np.int32)
-    # whole numbers: cutting their quotients in floats divides them as integers
+    # The values are whole numbers, so truncating the float quotient equals integer division.
     rest = (most + least) - rounded
     rest *= MAX_NODE_SCORE
     rest /= most

@@ -37,7 +37,7 @@ _CONTROLLER = attrgetter("owner")
 
 @frozen(eq=False)
 class Constraint:
-    """One constraint as the pod means it; ``matcher`` tells which pods it counts."""
+    """A compiled constraint of one pod. ``matcher`` selects the pods that it counts."""
 
     key: str
     max_skew: int
@@ -47,7 +47,7 @@ class Constraint:
     honors_taints: bool
 
     def meaning(self, pod: Pod) -> tuple[Hashable, ...]:
-        """All that the constraint means for ``pod``, but for the node inclusion, which its spec tells."""
+        """A cache key for the constraint's effect on ``pod``. It leaves out node inclusion, which the spec decides."""
         selector = (self.matcher.everything, self.matcher.equal, self.matcher.tests, self.matcher.matches(pod.labels))
         return (self.key, self.max_skew, self.min_domains, self.honors_affinity, self.honors_taints, *selector)
 
@@ -92,9 +92,9 @@ def parse_defaults(args: Mapping[str, Any]) -> tuple[TopologySpreadConstraint, .
 
 
 def default_matcher(pod: Pod, owners: Iterable[SelectorOwner]) -> LabelMatcher:
-    """What default constraints count: the pod's services and its controller, ANDed; everything = no defaults.
+    """The selector of default constraints: those of the pod's Services and its controller, ANDed.
 
-    A malformed selector of an owner is passed over: it is not the pod's fault.
+    If the result matches everything, no default constraint applies. An owner's malformed selector is ignored.
     """
     merged = EVERYTHING
     for owner in owners:
@@ -139,7 +139,7 @@ class OwnerIndex:
 
 
 class NodeInclusion:
-    """Which nodes a constraint counts pods on, apart from having the keys."""
+    """Applies ``nodeAffinityPolicy`` and ``nodeTaintsPolicy``, which say on which nodes a constraint counts pods."""
 
     def __init__(self, pod: Pod, comparison: bool) -> None:
         spec = pod.spec
@@ -178,13 +178,13 @@ def has_keys(constraints: Iterable[Constraint], labels: Mapping[str, str]) -> bo
 
 
 class MatchCounts:
-    """Pods that a selector counts, per row: its namespace, not terminating. ``{}`` counts nobody."""
+    """Counts by row the pods that a selector matches in its namespace, except terminating ones. ``{}`` matches none."""
 
     def __init__(self) -> None:
         self._rows = RowCounts()
 
     def column(self, table: NodeTable, namespace: str, matcher: LabelMatcher) -> Sequence[int]:
-        """Matching pods on each row of the table as it stands."""
+        """The current number of matching pods on each row."""
         if matcher.everything:
             return bytes(len(table.pods))
 

@@ -1,4 +1,4 @@
-"""Counts per topology domain for the hard constraints, kept in step with pods added in thought."""
+"""Counts pods by topology domain for the hard constraints, and updates the counts for AddPod and RemovePod."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ class DomainCounts:
         self._minimum: int | None = None
 
     def add(self, domain: str, amount: int) -> None:
-        """Change the count of a domain; an unknown one comes into being."""
+        """Change the count of a domain, and create the domain if it is new."""
         self.counts[domain] = self.counts.get(domain, 0) + amount
         self._minimum = None
 
@@ -41,7 +41,7 @@ class DomainCounts:
 
 @define(eq=False)
 class FilterState:
-    """What PreFilter leaves for Filter: the incoming pod's hard constraints and their counts, in step."""
+    """What PreFilter stores for Filter: the incoming pod's hard constraints, and the counts of each."""
 
     pod: Pod
     constraints: tuple[Constraint, ...]
@@ -83,7 +83,7 @@ class FilterState:
         return FilterState(self.pod, self.constraints, self.inclusion, counts, self.own)
 
     def change(self, other: Pod, node: Node, amount: int) -> None:
-        """A pod comes (+1) to a node or leaves it (−1).
+        """Update the counts for a pod that is added to (+1) or removed from (−1) a node.
 
         Terminating pods and the selector ``{}`` count here, unlike in ``of``.
         """
@@ -94,7 +94,7 @@ class FilterState:
                 domains.add(node.labels[constraint.key], amount)
 
     def violation(self, node: NodeInfo) -> str | None:
-        """``missing`` label or ``skew`` of the first constraint that keeps the pod off the node."""
+        """Why the first failing constraint rejects the node: ``missing`` (label) or ``skew``. None if all pass."""
         labels = node.labels
         for constraint, domains, own in zip(self.constraints, self.counts, self.own, strict=True):
             domain = labels.get(constraint.key)

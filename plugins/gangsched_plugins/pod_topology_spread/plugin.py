@@ -89,12 +89,12 @@ class PodTopologySpread:
         return None, None
 
     def add_pod(self, state: CycleState, pod: Pod, other: Pod, node: NodeInfo) -> Status | None:
-        """Count ``other`` in."""
+        """Add ``other`` to the counts."""
         self._read(state).change(other, node.node, 1)
         return None
 
     def remove_pod(self, state: CycleState, pod: Pod, other: Pod, node: NodeInfo) -> Status | None:
-        """Count ``other`` out."""
+        """Remove ``other`` from the counts."""
         self._read(state).change(other, node.node, -1)
         return None
 
@@ -111,7 +111,7 @@ class PodTopologySpread:
     # --- columns ----------------------------------------------------------------------------------------------------
 
     def columns(self, pod: Pod, table: NodeTable) -> Columns | None:
-        """Over domains; a malformed selector is left to the per-node form."""
+        """Filter and score by topology domain. A malformed selector needs the per-node form."""
         try:
             hard, soft = self._constraints(pod, HARD), self._constraints(pod, SOFT)
         except SelectorError:
@@ -180,5 +180,5 @@ class PodTopologySpread:
     # --- hints ------------------------------------------------------------------------------------------------------
 
     def events_to_register(self) -> Iterable[ClusterEventWithHint]:
-        """Pods, nodes and the pod's own labels and tolerations that bear on its hard constraints."""
+        """Retry after changes to pods, nodes, or the pod's own labels and tolerations that affect a hard constraint."""
         return hints.registrations(lambda pod: self._constraints(pod, HARD))

@@ -15,10 +15,11 @@ from gangsched_plugins.pod_topology_spread.constraints import HOSTNAME, Constrai
 
 @define(eq=False)
 class ScoreState:
-    """What PreScore leaves for Score.
+    """What PreScore stores for Score.
 
-    ``ignored`` names feasible nodes that lack a key; ``columns`` are matching pods by row; ``counts`` maps scored
-    domains to pods, empty for the hostname (counted on the node itself); ``weights`` = ln(number of domains + 2).
+    ``ignored`` names the feasible nodes that lack a topology key. The other fields have one entry for each constraint.
+    ``columns`` has the matching pods by row. ``counts`` has them by scored domain, and is empty for the hostname, which
+    is counted on the node itself. ``weights`` is ln(number of domains + 2).
     """
 
     constraints: tuple[Constraint, ...]
@@ -87,7 +88,7 @@ class ScoreState:
         return round_half_away(score)
 
     def normalize(self, nodes: Sequence[NodeInfo], scores: list[int]) -> None:
-        """Turn the scores round over the nodes that are not ignored; those stay at 0."""
+        """Invert the scores, so that the emptiest domains score highest. Ignored nodes get 0."""
         kept = [score for node, score in zip(nodes, scores, strict=True) if node.name not in self.ignored]
         lowest, highest = min(kept, default=0), max(kept, default=0)
         for i, node in enumerate(nodes):
@@ -98,5 +99,5 @@ class ScoreState:
 
 
 def turned(score: int, lowest: int, highest: int) -> int:
-    """The emptiest domains get the most."""
+    """Invert a raw score, so that the emptiest domains score highest."""
     return MAX_NODE_SCORE if highest == 0 else MAX_NODE_SCORE * (highest + lowest - score) // highest

@@ -18,9 +18,9 @@ from gangsched_plugins.fairshare.gate import TenantGate
 
 
 class Capacity:
-    """QueueSort of tenants by the share of their quota, and Allocatable, also as PreFilter.
+    """QueueSort of tenants by the used share of their quota. The queue and PreFilter enforce their capability.
 
-    Argument ``hierarchical`` (false): quotas form a tree by ``spec.parent``.
+    With the argument ``hierarchical`` (default false), the quotas form a tree by ``spec.parent``.
     """
 
     name = names.CAPACITY
@@ -30,9 +30,9 @@ class Capacity:
         self.book = CapacityBook(handle.accounts, hierarchical=bool(args.get("hierarchical", False)))
         self._gate = TenantGate(handle.accounts, self.book, self.book.refusal, handle.nominations)
         self.settle = self.book.settle
-        """Who may have another quota has moved."""
+        """Updates the quotas, and marks the affected tenants as moved."""
         self.refuses = self.book.beyond
-        """The tenant or an ancestor would exceed its real capability, by committed amounts."""
+        """Says why a request would exceed the real capability of the tenant or an ancestor, by committed amounts."""
         self.clears = self._gate.clears
         self.rests_on = self._gate.rests_on
         self.events_to_register = self._gate.events
@@ -44,7 +44,7 @@ class Capacity:
         return self.book.key(tenant.name)
 
     def overused(self, tenant: TenantAccount) -> str:
-        """Never by its share; but a broken hierarchy serves nobody."""
+        """Why the tenant is not served. Only its place in the hierarchy can cause that, never its share."""
         return self.book.refusal(tenant.name)
 
     # --- PreFilter --------------------------------------------------------------------------------------------------
@@ -52,5 +52,5 @@ class Capacity:
     def pre_filter(
         self, state: CycleState, pod: Pod, nodes: Sequence[NodeInfo]
     ) -> tuple[frozenset[str] | None, Status | None]:
-        """The same, by committed and tentative amounts."""
+        """Reject a pod that would exceed a real capability, counting committed and tentative amounts."""
         return None, self._gate.status(pod)

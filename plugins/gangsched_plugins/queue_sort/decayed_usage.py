@@ -24,7 +24,7 @@ _Record = tuple[int, tuple[float, ...], Vector]
 class DecayedUsage:
     """QueueSort of tenants: the smallest dominant share of past usage, divided by the queue's weight, goes first.
 
-    Usage is the mean allocation over time, in which a moment counts half as much with each ``halfLife`` since.
+    Usage is the mean allocation over time. The weight of a past moment halves with every ``halfLife``.
     """
 
     name = names.DECAYED_USAGE

@@ -16,8 +16,8 @@ from gangsched_plugins.fairshare.book import Book
 class Gang:
     """QueueSort of jobs: not ready first. Takes no arguments.
 
-    A PodGroup is ready when as many of its pods as its minimum are bound, or wait and request nothing; a composite
-    group when as many of its children are. A plain pod that waits is not ready.
+    A PodGroup is ready when its minimum of pods are bound; waiting pods that request nothing count too. A composite
+    group is ready when its minimum of children are. A plain pod that waits is not ready.
     """
 
     name = names.GANG
@@ -40,6 +40,6 @@ class Gang:
         return sum(map(self._counts, self._forest.pods(leaf.key).values()))
 
     def _counts(self, pod: Pod) -> bool:
-        """Whether a pod counts for the minimum: it is bound or assumed, or waits and requests nothing but a place."""
+        """Whether a pod counts for the minimum: it is bound or assumed, or it waits and requests no resources."""
         placed = self._book.accounts.is_placed(pod.key)
         return bool(placed) or (placed is False and self._book.amounts(self._book.accounts.vector(pod)).is_empty)

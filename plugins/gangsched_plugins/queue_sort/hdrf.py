@@ -44,11 +44,11 @@ class HDRF:
         return (self.jobs.share(job.key),)
 
     def settle(self) -> None:
-        """Who stands elsewhere in the tree has moved."""
+        """Update the tree, and mark the tenants whose keys changed as moved."""
         self.book.settle()
 
     def overused(self, tenant: TenantAccount) -> str:
-        """Nobody is by shares; but a tenant without a sound place in the hierarchy is not served."""
+        """Why the tenant is not served. Only an invalid path in the hierarchy can cause that, never its share."""
         return self.book.refusal(tenant.name)
 
     def refuses(self, tenant: TenantAccount, request: Vector) -> str:

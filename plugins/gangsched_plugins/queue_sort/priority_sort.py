@@ -1,4 +1,4 @@
-"""PrioritySort: higher priority first, then who waits longer."""
+"""PrioritySort: higher priority first, then the entity that has waited longer."""
 
 from __future__ import annotations
 

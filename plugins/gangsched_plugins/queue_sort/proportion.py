@@ -18,7 +18,10 @@ from gangsched_plugins.fairshare.proportion_book import ProportionBook
 
 
 class Proportion:
-    """QueueSort of tenants (priority, then share), Overused, and Allocatable also as PreFilter. Takes no arguments."""
+    """QueueSort of tenants by priority, then share. It also limits each to what it deserves. Takes no arguments.
+
+    The queue checks the limit before a pop (Volcano's Overused and Allocatable), and PreFilter checks it for each pod.
+    """
 
     name = names.PROPORTION
     judges_pod_alone = True
@@ -27,11 +30,11 @@ class Proportion:
         self.book = ProportionBook(handle.accounts)
         self._gate = TenantGate(handle.accounts, self.book, nominations=handle.nominations)
         self.settle = self.book.settle
-        """Who deserves something else than before has moved."""
+        """Updates the deserved amounts, and marks the affected tenants as moved."""
         self.overused = self.book.overused
-        """Everything the tenant deserves is used up."""
+        """Gives a reason if the tenant has used up everything that it deserves."""
         self.refuses = self.book.beyond
-        """The tenant would exceed what it deserves, by committed amounts."""
+        """Gives a reason if a request would exceed what the tenant deserves, by committed amounts."""
         self.clears = self._gate.clears
         self.rests_on = self._gate.rests_on
         self.events_to_register = self._gate.events
@@ -47,5 +50,5 @@ class Proportion:
     def pre_filter(
         self, state: CycleState, pod: Pod, nodes: Sequence[NodeInfo]
     ) -> tuple[frozenset[str] | None, Status | None]:
-        """The same, by committed and tentative amounts."""
+        """Reject a pod that would exceed what its tenant deserves, counting committed and tentative amounts."""
         return None, self._gate.status(pod)

@@ -73,7 +73,7 @@ class Capacity(InTreePlugin):
         session.add_event_handler(lambda task: self._moved(task, 1), lambda task: self._moved(task, -1))
 
     def attributes(self, queue: QueueInfo) -> QueueAttributes:
-        """Only while there is no ``problem``."""
+        """The queue's figures for reports. Call it only if there is no ``problem``."""
         own = self._accounts[queue.name]
         sums = own.allocated, own.request, own.inqueue, own.elastic
         return QueueAttributes(own.entitlement, own.deserved, *sums, self._rank(own)[0])
@@ -172,7 +172,7 @@ class Capacity(InTreePlugin):
         return refusal or PERMIT
 
     def _preemptive(self, queue: QueueInfo, task: TaskInfo) -> Refusal | None:
-        """One requested resource within what the queue, or a near ancestor, deserves is enough."""
+        """The queue may reclaim if one requested resource stays within what it, or a near ancestor, deserves."""
         own = self._accounts[queue.name]
         if refusal := not_open(queue) or own.entitlement.ceiling.refusal(own.allocated, task.request):
             return refusal
@@ -190,7 +190,7 @@ class Capacity(InTreePlugin):
         return account.path[-2:0:-1][: max(self.args[_LEVEL], 0)]
 
     def _reclaimable(self, reclaimer: TaskInfo, candidates: Sequence[TaskInfo]) -> list[TaskInfo]:
-        """Tasks whose queue keeps its guarantee without them and, like its near ancestors, has borrowed."""
+        """The candidates whose queue and near ancestors have borrowed, as long as the queue keeps its guarantee."""
         wanted = self._amounts(reclaimer.request)
         taker = self._accounts[reclaimer.job.queue.name]
         takers_ancestors = self._near_ancestors(taker)

@@ -36,7 +36,7 @@ class _Hierarchy:
             self._add(job)
 
     def catch_up(self, session: Session) -> bool:
-        """Take in the jobs that came, went or changed. False if the tree has to be built again instead.
+        """Apply the added, removed and changed jobs. False if the tree has to be built again instead.
 
         If queues give one level different weights, the first job by name decides, so only a new tree is right.
         """
@@ -99,7 +99,7 @@ class Drf(InTreePlugin):
         return [self._session.tasks[key] for key in victims]
 
     def tree(self) -> HdrfTree:
-        """The hierarchy of all jobs, as the session stands."""
+        """The hierarchy of all jobs, up to date with the session."""
         hierarchy = self._hierarchy
         if hierarchy is None or not (self._caught_up or hierarchy.catch_up(self._session)):
             hierarchy = self._hierarchy = _Hierarchy(self._session)

@@ -112,7 +112,7 @@ class NetworkTopologyAware(InTreePlugin):
         return self._scale * self._ties_broken(self._packing(total_request(sub_job.tasks))[indices], indices, sub_job)
 
     def _ties_broken(self, scores: Floats, indices: Rows, sub_job: SubJobInfo) -> Floats:
-        """If several share the best score, each gains the part of the subgroup's tasks that its HyperNode holds."""
+        """Break a tie for the best score: add the fraction of the subgroup's tasks that each HyperNode holds."""
         row_of = self._session.snapshot.table.row_of
         rows = [row_of[task.node_name] for task in sub_job.tasks if task.node_name in row_of]
         if rows and len(scores) > 1 and (best := scores == scores.max()).sum() > 1:

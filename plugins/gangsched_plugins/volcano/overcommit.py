@@ -26,7 +26,7 @@ class Overcommit(InTreePlugin):
         session.add_job_enqueued(self._enqueued)
 
     def _enqueueable(self, job: JobInfo) -> Vote:
-        if self._ceiling is None:  # on first use, as most sessions admit nobody
+        if self._ceiling is None:  # computed on first use, as most sessions admit no job
             session = self._session
             factor = self.args[_FACTOR] if self.args[_FACTOR] >= 1 else self.defaults[_FACTOR]
             self._ceiling = Ceiling(self.name, "", session.resources, tuple(each * factor for each in session.total))

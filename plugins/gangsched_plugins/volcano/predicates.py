@@ -87,7 +87,7 @@ class Predicates(InTreePlugin):
         return run_pre_filter(self._pre_filters, self._state, task.pod, self.handle.snapshot.all_nodes).status
 
     def _predicate(self, task: TaskInfo, node: NodeInfo) -> Status | None:
-        """Reasons that an eviction could cure add up; any other ends the check."""
+        """Run the filters. Reasons that an eviction could cure are collected; any other reason ends the check."""
         if task is not self._prepared and (refused := self._pre_predicate(task)) is not None:
             return refused
         state, view = self._state, self.handle.snapshot.all_nodes[node.row]

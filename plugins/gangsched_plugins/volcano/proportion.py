@@ -24,7 +24,7 @@ from gangsched_plugins.volcano.limits import (
 
 
 class Proportion(InTreePlugin):
-    """Keeps the water-filling table between sessions, and divides only when somebody asks what a queue deserves."""
+    """Keeps the water-filling table between sessions, and divides only when a deserved amount is read."""
 
     name = "proportion"
     _queues: Mapping[str, QueueInfo] | None = None

@@ -102,7 +102,7 @@ class ResourceStrategyFit(InTreePlugin):
         return (1 - present / total) * (MAX_NODE_SCORE * self._scarce_weight)
 
     def _keeps_proportions(self, task: TaskInfo, node: NodeInfo) -> Status | None:
-        """A task that asks for none of the listed resources must leave CPUs and gigabytes for each idle piece."""
+        """A task that requests none of the listed resources must leave CPU and memory for each idle unit of them."""
         if any(task.request[at] for at, _ in self._reserves):
             return None
         cpu, memory = minus(node.idle[:2], task.request[:2])

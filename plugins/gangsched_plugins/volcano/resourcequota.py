@@ -39,7 +39,7 @@ class Quotas(InTreePlugin):
         session.add_job_enqueued(self._enqueued)
 
     def _usage(self, namespace: str) -> list[Counter[str]]:
-        """Of each quota of the namespace, with the jobs that this session has admitted."""
+        """The usage of each quota in the namespace, including the jobs that this session has admitted."""
         if namespace not in self._used:
             tasks, on_nodes = self._session.tasks, self._session.snapshot.table.pods
             pods = [pod for pods in on_nodes for key, pod in pods.items() if key not in tasks]

@@ -31,7 +31,7 @@ class Sla(InTreePlugin):
         session.add_job_pipelined(overdue)
 
     def _deadline(self, job: JobInfo) -> int | None:
-        """From the first valid one of the job's two annotations and the plugin's argument."""
+        """The job's deadline, from the first valid waiting time: its two annotations, then the plugin's argument."""
         written = job.group.annotations
         for text in (written.get(f"volcano.sh/{_WAITING_TIME}"), written.get(_WAITING_TIME), self.args[_WAITING_TIME]):
             if text and (limit := _nanoseconds(text)):

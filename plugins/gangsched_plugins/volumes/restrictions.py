@@ -25,7 +25,7 @@ _IN_USE = unschedulable(
 
 @frozen
 class _Exclusive:
-    """The pod's ReadWriteOncePod claims, and the pods seen to use them. A user counts while it is on its node."""
+    """The pod's ReadWriteOncePod claims, and the other pods that use them. Those count only while on their nodes."""
 
     pod: Pod
     claims: frozenset[str]
