@@ -1,5 +1,5 @@
 """The core: a sans-IO scheduler that takes objects and time, and gives decisions as values.
 
-``scheduler.py`` is the door, ``cycle.py`` the straight line of one cycle. No file, socket, thread, wall clock or
-randomness is used here.
+Start with ``scheduler.py``. ``kube/pod_cycle.py`` and ``kube/group_cycle.py`` each run one cycle. No file, socket,
+thread, wall clock or randomness is used here.
 """

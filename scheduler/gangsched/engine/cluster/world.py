@@ -71,9 +71,10 @@ class World:
     on_pod_left: list[Callable[[str], object]] = field(factory=list)
     """Called with the key of a pod that is deleted from its node, or moves to another one."""
     changed_pods: dict[str, bool] | None = None
-    """For the host's index of jobs: the keys of the pods that changed since it last looked, and whether each is new.
+    """For the host's index of jobs: the keys of the pods that changed since its last read, and whether each is new.
 
-    None while nobody follows the changes."""
+    None while there is no reader.
+    """
     changed_groups: dict[EntityKey, None] = field(factory=dict)
     """The groups that came, went or changed, while ``changed_pods`` is not None."""
     store: ObjectStore = field(factory=ObjectStore)
@@ -240,7 +241,7 @@ class World:
             self.accounts.drop(pod.key)
 
     def note_change(self, key: str) -> None:
-        """Add a pod to ``changed_pods``, or stop following if the reader has fallen behind by more than a rebuild."""
+        """Add a pod to ``changed_pods``. Stop tracking if the reader is so far behind that a rebuild is cheaper."""
         if self.changed_pods is None:
             return
         self.changed_pods.setdefault(key, False)
@@ -373,7 +374,7 @@ class World:
         }
 
     def restore_state(self, state: State, snapshot: Snapshot) -> None:
-        """Other parts already hold the dicts of objects, so these are filled in place."""
+        """Fill the dicts of objects in place, because other parts of the engine already refer to them."""
         if state["accounts"] is not None:
             self.keep_accounts(snapshot).restore_state(state["accounts"])
         for kind, objects in state["objects"].items():

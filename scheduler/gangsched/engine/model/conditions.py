@@ -32,7 +32,7 @@ INITIALLY_SCHEDULED = {
 def group_condition(group: Group, status: Status, now: int) -> Condition | None:
     """``…InitiallyScheduled`` of a group after its cycle; None when nothing is to be written.
 
-    True never regresses: a later failure leaves it untouched, generation included.
+    Once the condition is True, a later failure changes nothing in it, not even the generation.
     """
     kind = INITIALLY_SCHEDULED[group.kind]
     old = group.condition(kind) if group.conditions else None

@@ -89,7 +89,7 @@ class DeallocateClaim:
 
 
 _SURELY_SHORT = 256
-"""Characters that fit into 1024 bytes whatever they are."""
+"""This many characters always fit into 1024 bytes."""
 
 
 def event_note(text: str) -> str:

@@ -7,7 +7,7 @@ from gangsched_framework.objects import ClusterObject, CompositePodGroup, Pod, P
 
 
 def refuse_group(call: str, obj: ClusterObject, gate: str) -> None:
-    """Raise GangschedError for a group and a member of one; manifests are read without them."""
+    """Raise GangschedError if ``obj`` is a group or a group's member. The manifest reader already drops those."""
     if isinstance(obj, Pod) and obj.group_name:
         what = f"pod {obj.key} of group {obj.group_name}"
     elif isinstance(obj, PodGroup | CompositePodGroup):

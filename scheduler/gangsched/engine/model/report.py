@@ -117,7 +117,8 @@ def changes(decision: Decision) -> bool:
 class SkippedRetries:
     """Retries of one entity that were counted but not run: how many, the time of the last, and how it would have ended.
 
-    ``serial`` exceeds every value that ``Scheduler.idle_retries`` had before that last retry, and no later value.
+    ``serial`` orders that last retry in time. It is above every earlier value of ``Scheduler.idle_retries``, and at
+    most every later one.
     """
 
     entity: EntityKey

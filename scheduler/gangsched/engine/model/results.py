@@ -110,7 +110,7 @@ class Refusal:
 
     @cached_property
     def record(self) -> tuple[Hashable, ...]:
-        """What a decision log shows of it: codes and rejecting plugins, no texts."""
+        """The parts of the failure that a decision log shows: codes and rejecting plugins, but no messages."""
         shown = {  # most pods of a gang share one failure
             pod: (pod.status.code, frozenset() if pod.fit_error is None else pod.fit_error.unschedulable_plugins)
             for pod in dict.fromkeys(self.pods)

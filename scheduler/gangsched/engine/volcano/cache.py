@@ -1,4 +1,4 @@
-"""The jobs, queues and nodes that sessions open on, kept between sessions and read again only where they changed."""
+"""Caches the jobs, queues and nodes between sessions, and rereads only those that changed."""
 
 from __future__ import annotations
 
@@ -61,7 +61,7 @@ class SessionCache:
         self._valid = False
 
     def add_queue(self, queue: Queue) -> None:
-        """A Queue comes or changes. A new one without amounts names no new resource, so the jobs stay as they are."""
+        """Add or update a Queue. A new Queue without amounts adds no resource name, so the cache stays valid."""
         if (
             not self._valid
             or queue.name in self._cluster.queues
@@ -77,7 +77,7 @@ class SessionCache:
         self.stale.update(dict.fromkeys(self.left_out))
 
     def refresh(self) -> ClusterInfo:
-        """The cluster as it is now. The node table must be settled."""
+        """The cluster as it is now. Call ``NodeTable.settle`` first."""
         if not self._valid:
             self._start()
         try:

@@ -61,7 +61,7 @@ class Outcome:
                 self.decisions.append(SetGroupCondition(job.key, condition))
 
     def add_left_out(self, key: EntityKey, pods: Iterable[Pod], refusal: Refusal) -> None:
-        """Tell the waiting pods of a job why sessions do not see it."""
+        """Write a condition on a job's waiting pods that says why sessions leave the job out."""
         status = unresolvable(str(refusal))
         if keys := tuple(pod.key for pod in pods if not pod.node_name and not pod.terminal):
             self.jobs[key] = keys
@@ -97,7 +97,7 @@ class Outcome:
 
 
 def _job_status(job: JobInfo, diagnosis: Diagnosis) -> Status:
-    """Volcano's message does not name a refusing queue, so such a refusal takes its place."""
+    """The job's status. Volcano's message omits a queue's refusal, so that refusal replaces the message."""
     cause = diagnosis.cause
     return (
         unschedulable(fit_message(job, diagnosis)) if cause is None else unschedulable(str(cause), plugin=cause.plugin)

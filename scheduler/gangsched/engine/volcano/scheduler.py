@@ -46,7 +46,7 @@ _ACTIONS = {
     action.__name__: action for action in (enqueue, allocate, backfill, preempt, reclaim, gangpreempt, gangreclaim)
 }
 _MOST_WARNED = 1000
-"""Jobs that are remembered for each warning, so that a long replay costs no more memory."""
+"""The most jobs to remember for each warning, which bounds the memory of a long replay."""
 
 
 class VolcanoScheduler:
@@ -69,8 +69,8 @@ class VolcanoScheduler:
         self._cache = SessionCache(handle.world, self.records, search, builtin_queues=config.builtin_queues)
         self._changed = self._cache.job_keys()  # the jobs whose status the next session writes
         self._queues_changed = False
-        self._due: int | None = None  # of the session that a change has called for
-        self._deadline: int | None = None  # of the session that a plugin has called for
+        self._due: int | None = None  # when the next session is due because of a change
+        self._deadline: int | None = None  # when the next session is due because of a plugin's deadline
         self._earliest = 0
 
     # --- events -----------------------------------------------------------------------------------------------------
@@ -255,7 +255,7 @@ class VolcanoScheduler:
             self._touch(job.key)
         elif job.key not in self._cache.stale:
             self._cache.phase_changed(job)
-        # In-tree plugins tell Inqueue from Running only to count minResources.
+        # The in-tree plugins distinguish Inqueue from Running only to count minResources.
         if (before, job.phase) != (INQUEUE, RUNNING) or job.min_resources is not None or self.plugins.guards:
             self._wake()
 

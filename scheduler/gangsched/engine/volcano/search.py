@@ -47,7 +47,7 @@ class Search:
         """Between sessions, a job has entered ``QueueInfo.waiting``."""
 
     def remove_waiting(self, job: JobInfo) -> None:
-        """Between sessions, a job has left it."""
+        """Between sessions, a job has left ``QueueInfo.waiting``."""
 
     def begin_action(self, session: Session) -> None:
         self.session = session
@@ -130,7 +130,7 @@ class Search:
         return self._highest(task, self._feasible(task, nodes, refused))
 
     def node_to_nominate(self, task: TaskInfo, within: Placement) -> NodeInfo | None:
-        """The best node for the gang actions, which overlook every refusal that an eviction could cure."""
+        """The best node for gangpreempt and gangreclaim, which ignore every rejection that an eviction could cure."""
         nodes = [node for node in self._nodes(within) if task.fits(node.future_idle)]
         return self._highest(task, self._curable(task, nodes))
 
@@ -168,7 +168,10 @@ class Search:
         return self._curable(task, self.session.nodes)
 
     def preempt_nodes(self, task: TaskInfo, *, inside_job: bool) -> Iterable[NodeInfo]:
-        """The same nodes, best first. The victims will be of the task's own job, or else of others in its queue."""
+        """The nodes that evictions could open, best first.
+
+        With ``inside_job``, victims come from the task's own job.
+        """
         nodes = self._curable(task, self.session.nodes)
         return sorted(nodes, key=self.session.total_scores(task, nodes).__getitem__, reverse=True) if nodes else ()
 

@@ -50,7 +50,10 @@ def locate(job: JobInfo, topology: Topology, row_of: Mapping[str, int]) -> None:
 
 
 def _tier(wanted: NetworkTopology | None, topology: Topology, widest: int) -> int | None:
-    """Soft means hard at the widest tier, since the lowest tiers are tried first. An unknown name limits nothing."""
+    """The highest allowed tier. A soft topology allows the ``widest``, since the lowest tiers are tried first.
+
+    An unknown tier name sets no limit.
+    """
     if wanted is None:
         return None
     if not wanted.hard:

@@ -1,4 +1,4 @@
-"""Warnings for the cases in which Volcano does something else than a manifest seems to ask for."""
+"""Warnings for the cases in which Volcano does not do what a manifest seems to ask for."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ def _why_idle(session: Session, wanted: NetworkTopology) -> str:
 
 
 def warn_of_crossing(session: Session, job: JobInfo, fix: str) -> None:
-    """After an action that knows no HyperNodes has chosen nodes for the job."""
+    """Warn if an action that ignores HyperNodes has placed the job across more tiers than it allows."""
     limited: list[JobInfo | SubJobInfo] = [job, *job.sub_jobs]
     for of in limited if session.callbacks["hypernode_gradients"] else ():
         if of.tier is not None:
@@ -62,7 +62,7 @@ def warn_of_crossing(session: Session, job: JobInfo, fix: str) -> None:
 
 
 def warn_of_evictions(session: Session, first: int) -> None:
-    """The evictions of the running action begin at position ``first``."""
+    """Warn about the running action's evictions, which start at index ``first``."""
     _warn_of_budgets(session, first)
     action, evictions = session.action, session.evictions[first:]
     for job, by in {by.job: by for _, by in evictions}.items():
@@ -102,7 +102,7 @@ def _why_broken(session: Session, budget: PodDisruptionBudget) -> str:
 
 
 def warn_of_bundles(session: Session, job: JobInfo, victims: Sequence[TaskInfo]) -> None:
-    """After gangpreempt or gangreclaim has evicted for the job."""
+    """Warn if gangpreempt or gangreclaim evicted tasks on nodes that the job does not use, or broke a gang."""
     used = {task.node_name for task in job.tasks if task.status == PIPELINED}
     if unused := sum(victim.node_name not in used for victim in victims):
         text = f"{session.action} takes a whole gang or all its surplus at once"

@@ -26,7 +26,7 @@ class NewResource(Exception):
 
 
 class TaskReader:
-    """Its methods raise NewResource."""
+    """Converts pods and amounts. Its methods raise NewResource for a resource that is not in ``resources``."""
 
     def __init__(self, resources: tuple[str, ...]) -> None:
         self.nothing: Vector = (0,) * len(resources)

@@ -1,7 +1,7 @@
-"""Finding the node of one pod by columns: the answer of the per-node form, without asking every node.
+"""Finds a pod's node from columns. The result equals that of the per-node form, without checking every node.
 
-Nominated pods are counted in where they stand: nodes with promised room have a verdict of
-their own, the pod's own nomination is tried first, and nodes promised to its own tree are looked at one by one.
+Nominations are handled as follows. The pod's own nominated node is tried first. Nodes with nominated pods get an extra
+filter (``PromisedRoom``). The nominated nodes of the pod's own tree are checked one by one.
 """
 
 from __future__ import annotations
@@ -26,12 +26,12 @@ from gangsched_framework.state.change_log import Cursor
 from gangsched_framework.status import FitError, Status
 
 Verdicts = dict[int, "Status | None"]
-"""Row -> why it refuses, None = it does not."""
+"""The rejection of each row; None if the row passes."""
 
 
 @define(eq=False)
 class _OwnRows:
-    """Verdicts of the nodes promised to members of one tree, for one kind of pod in one cycle."""
+    """The Filter results of the nodes nominated for one tree's members, for one kind of pod in one cycle."""
 
     cycle: int
     root: EntityKey
@@ -59,8 +59,8 @@ class ColumnSearch:
         self._world = world
         self._cursor = world.table.row_cursor()
         self._listed = -1
-        self._column: SignatureColumn | None = None  # of the run
-        self._like: Pod | None = None  # pods like this one have that column for as long as the run lasts
+        self._column: SignatureColumn | None = None  # the column of the current run
+        self._like: Pod | None = None  # for the rest of the run, pods equal to this one use that column
         self._own_rows: _OwnRows | None = None
 
     def nodes_for(
@@ -86,7 +86,7 @@ class ColumnSearch:
             return None if self.scanner is None else self.scanner.find(framework, state, pod, column)
         if nominated:
             return self._find_beside(framework, state, pod, column)
-        if rows is not None or status.allocated:  # a pod being resized uses other amounts than a plan counts
+        if rows is not None or status.allocated:  # a pod that is being resized uses other amounts than a plan assumes
             return self._answer(framework, state, pod, column, self._best(column))
         if not run.plan and self.plans:
             run.replan(column)
@@ -100,7 +100,7 @@ class ColumnSearch:
         return self._answer(framework, state, pod, column, row)
 
     def _find_restricted(self, pod: Pod) -> str | None:
-        """The best node that a Backfill plugin allows. The plain algorithm words a failure."""
+        """The best node that a Backfill plugin allows. On a failure, the plain algorithm runs to build the message."""
         order_matters = self.algorithm.upstream_order or self.rotates
         nominated = pod.status.nominated_node_name or self.nominations.any()
         if not self.plans or order_matters or nominated or self.snapshot.placement.rows is not None:
@@ -157,7 +157,7 @@ class ColumnSearch:
     ) -> str | FitError | None:
         promised = pod.priority <= self.nominations.highest
         if promised and column.particular:
-            return None  # a nominated pod bears on more than its node
+            return None  # with such plugins, a nominated pod affects other nodes too
         snapshot = self.snapshot
         framework.run_pre_filter(state, pod, snapshot.all_nodes)
         verdicts: Verdicts = {}
@@ -177,11 +177,11 @@ class ColumnSearch:
         for row, old in undo:
             column.restore(row, old)
         if not column.usable() or any(s is not None and not s.rejected for s in verdicts.values()):
-            return None  # a plugin broke on some node
+            return None  # a plugin returned an Error for some node
         return snapshot.table.names[best] if best >= 0 else self._refused(column, verdicts)
 
     def _own(self, framework: Framework, state: CycleState, pod: Pod, number: int) -> Verdicts:
-        """Verdicts of the nodes promised to the pod itself or to its tree, whose nominations do not count for it."""
+        """The Filter results of the nodes nominated for the pod or its tree. Those nominations do not block it."""
         infos, row_of = self.snapshot.table.infos, self.snapshot.table.row_of
         root = self.snapshot.forest.root(pod.group_key) if pod.group_key is not None else None
         if root is None:
@@ -207,7 +207,7 @@ class ColumnSearch:
 
 
 def _identical(infos: Sequence[QueuedPodInfo]) -> int:
-    """How many leading pods of a leaf are like the first and have its status. A leaf has one priority."""
+    """How many leading pods of a leaf equal the first, status included. All pods of a leaf have one priority."""
     first = infos[0].pod
     status = first.status
     for at in range(1, len(infos)):

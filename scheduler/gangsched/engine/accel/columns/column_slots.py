@@ -17,9 +17,10 @@ from gangsched_framework.values import value
 
 @value(eq=False)
 class Slot:
-    """One plugin's part: a filter, and a score that is ``absolute``, or ``relative`` to other nodes, or a constant.
+    """One plugin's part of a column: a filter and a score.
 
-    ``largest`` is the highest possible score times its ``weight``.
+    The score is ``absolute``, ``relative`` to other nodes, or a ``constant``. ``largest`` is the highest possible score
+    times ``weight``.
     """
 
     filter: FilterColumn | None

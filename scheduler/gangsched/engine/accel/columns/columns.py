@@ -1,8 +1,8 @@
-"""Which pods can be placed by columns, and the columns of each signature.
+"""Caches one column for each kind of pod, and decides which pods can be placed by columns.
 
-A pod's signature is the content of its spec; a few plugins read more, which they tell by a key. Columns of a kind of
-pod are made when it is met, dropped when nodes change, and bounded in number. A plugin without columns for a
-kind of pod is listed in the column's ``per_node``.
+A *kind* is a profile, a *signature* (the content of the pod's spec), and the ``column_key`` of each plugin that reads
+more. A column is built on first use and dropped when a node changes, and the cache is bounded. A plugin without columns
+for a kind is listed in the column's ``per_node``.
 """
 
 from __future__ import annotations
@@ -28,12 +28,12 @@ from gangsched_framework.state.node_classes import NodeClasses
 from gangsched_framework.state.node_table import NodeTable
 
 MAX_COLUMNS = 1024
-"""Signatures kept; a column costs 4 bytes a node, and two list entries unless it shares what pods do not change."""
+"""The most columns to cache. Each takes 4 bytes per node, plus two list entries unless it shares its static part."""
 
 
 @frozen(eq=False)
 class _Known:
-    """A pod whose column was found, so that its like needs no search. ``versions``: what plugins read beyond specs."""
+    """A pod and its column, so that equal pods skip the lookup. ``versions`` has each plugin's ``column_version``."""
 
     pod: Pod
     framework: Framework
@@ -42,7 +42,7 @@ class _Known:
     keys: tuple[Hashable, ...]
 
     def serves(self, pod: Pod, framework: Framework, table: NodeTable) -> bool:
-        """Whether ``pod``, which has the same spec object, has the column too."""
+        """Whether the column also applies to ``pod``, which has the same spec object."""
         if self.framework is not framework or self.column.classes is not table.classes:
             return False
         for plugin, version in self.versions:
@@ -54,10 +54,10 @@ class _Known:
 
 @frozen(eq=False)
 class _Common:
-    """What pods have in common that differ in their requests alone, for one ``classes`` of the table.
+    """The part of a column that pods share if they differ only in their requests. Valid until a Node changes.
 
-    ``slots`` by position of the plugin; ``asked``: the plugins that must be asked for each pod. ``parts`` sorts
-    those slots.
+    ``slots`` has the shared slots by plugin position, and ``parts`` their sorted form. ``asked`` lists the plugins that
+    read the requests, and so must be called for each kind of pod.
     """
 
     classes: NodeClasses
@@ -95,7 +95,7 @@ class ColumnCache:
         if known is not None and known.serves(pod, framework, self.table):
             return known.column if known.column.usable() else None
         plugins = framework.capabilities.for_spec[pod.spec].particular
-        versions = tuple((plugin, plugin.column_version(self.table)) for plugin in plugins)  # asked before the keys
+        versions = tuple((plugin, plugin.column_version(self.table)) for plugin in plugins)  # before the keys
         keys = tuple(plugin.column_key(pod, self.table) for plugin in plugins)
         column = self._find(framework, pod, keys)
         if len(self._known) >= MAX_COLUMNS:
@@ -117,7 +117,7 @@ class ColumnCache:
     def beside(
         self, framework: Framework, pod: Pod, column: SignatureColumn, nominations: Nominations
     ) -> SignatureColumn:
-        """``column`` with the room that is promised to nominated pods of at least the pod's priority taken out."""
+        """``column``, with the resources of nominated pods of equal or higher priority reserved."""
         key = (column.number, pod.priority)
         known = self._beside.get(key)
         if known is None or known[0] is not column:
@@ -144,7 +144,7 @@ class ColumnCache:
         number = self._number(kind)
         known = self._columns.get(number)
         if known is None or known.classes is not self.table.classes:
-            self._known.clear()  # lets go of columns that are dropped, or made for nodes as they were
+            self._known.clear()  # it may refer to columns that are dropped or outdated
             known = self._columns[number] = self._build(framework, pod, number, keys)
             if len(self._columns) > MAX_COLUMNS:
                 self._columns.popitem(last=False)
@@ -152,7 +152,7 @@ class ColumnCache:
         return known
 
     def _number(self, kind: tuple[object, ...]) -> int:
-        """The number of a kind; one that was forgotten meanwhile gets another, for none is given twice."""
+        """The number of a kind. Numbers are never reused, so a kind that left the cache gets a new one."""
         number = self._numbers.get(kind)
         if number is None:
             if len(self._numbers) >= 16 * MAX_COLUMNS:
@@ -183,7 +183,7 @@ class ColumnCache:
         )
 
     def _common(self, framework: Framework, pod: Pod, keys: tuple[Hashable, ...]) -> _Common:
-        """What the pod has in common with pods that request something else."""
+        """The part of the pod's column that does not depend on its requests."""
         place = (framework.capabilities.for_spec[pod.spec], self._signature(pod)[1], keys)
         known = self._commons.get(place)
         if known is None or known.classes is not self.table.classes:
@@ -209,7 +209,7 @@ class ColumnCache:
         return Slot(None, None, 0, 0, per_node=each)
 
     def _check(self) -> None:
-        """Assert that what is remembered of the table's rows is so (tests only)."""
+        """Assert that the cached row facts match the table (tests only)."""
         self._facts._check()
 
 

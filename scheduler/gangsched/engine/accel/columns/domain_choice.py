@@ -1,8 +1,8 @@
-"""Choosing a node when filters and scores depend on other nodes: asked once per class of like nodes.
+"""Chooses a node when filters and scores depend on other nodes. They are evaluated once for each class of nodes.
 
-Rows that no domain part tells apart form a class. Inside one, the node-local total decides; so the best row of each
-class is kept, and a pod costs the classes, not the nodes. With too many classes, and inside a placement, each row is a
-class of its own and the same questions are asked for all of them at once.
+Rows that all domain filters and scores treat equally form a *class*. Within a class the node-local total decides. So
+only the best row of each class is kept, and a pod costs O(classes) instead of O(nodes). With too many classes, or
+inside a placement, each row is its own class, and all are evaluated in one vector pass.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from gangsched_framework.interface import MAX_NODE_SCORE
 from gangsched_framework.status import Rows
 
 MAX_CLASSES = 256
-"""Classes up to which the best row of each is kept."""
+"""With up to this many classes, the best row of each is cached."""
 
 _NOWHERE = -(2**62)
 _LARGEST_KEY = 2**61
@@ -28,8 +28,10 @@ _LARGEST_KEY = 2**61
 
 @frozen(eq=False)
 class FixedScore:
-    """A raw score of the node's object, normalised over the feasible nodes: it changes only when
-    another set of classes is feasible."""
+    """A raw score that depends only on the Node object, normalised over the feasible nodes.
+
+    It changes only when the set of feasible classes does.
+    """
 
     split: Split
     raw: Scores
@@ -46,9 +48,9 @@ class FixedScore:
 
 
 def normalized(score: ScoreColumn, weight: int) -> FixedScore | int:
-    """The relative form of a score to be normalised.
+    """Prepare a score that needs normalising.
 
-    When all raw values are equal it is one weighted constant for every feasible node, whichever are feasible.
+    If all raw values are equal, the result is one weighted constant, whichever nodes are feasible.
     """
     raw = score.vector().astype(np.int64, copy=False)
     turned = score.normalize == "reversed"
@@ -60,7 +62,7 @@ def normalized(score: ScoreColumn, weight: int) -> FixedScore | int:
 
 
 def classes_of(splits: Sequence[Split], rows: int) -> tuple[NDArray[np.intp], int]:
-    """The class of each row, and how many there are: rows are alike when every split says so."""
+    """The class of each row, and the number of classes. Rows share a class if they agree in every split."""
     ids = np.zeros(rows, np.intp)
     count = 1
     for split in splits:
@@ -90,15 +92,15 @@ class Layout:
 
 @lru_cache(maxsize=32)
 def _layout(splits: tuple[bytes, ...], rows: int, _max_classes: int) -> Layout:
-    """Many services spread over the same few topology keys. The limit is in the key because ``classes_of`` reads it."""
+    """Cached, as many services spread over the same keys. The limit is in the cache key as ``classes_of`` reads it."""
     return Layout([np.frombuffer(split, np.intp) for split in splits], rows)
 
 
 class DomainChoice:
-    """The best node of one kind of pod under domain filters and relative scores.
+    """Finds the best node for one kind of pod, under domain filters and relative scores.
 
-    ``totals`` are the node-local totals by row, negative = infeasible; the owner reports their changes. ``largest``:
-    upper bound of a total.
+    ``totals`` has each row's node-local total, negative if the row is infeasible. The owner reports changes through
+    ``put`` and ``fill``. ``largest`` is an upper bound of a total.
     """
 
     def __init__(
@@ -123,20 +125,20 @@ class DomainChoice:
         self._known: tuple[bytes, NDArray[np.int64]] = (b"", np.zeros(0, np.int64))
 
     def added(self, rows: Rows) -> Scores:
-        """What the fixed scores add to the totals of ``rows``, when these are the feasible ones."""
+        """What the fixed scores add to the totals of ``rows``, if exactly these rows are feasible."""
         return self._sum(self._fixed, View(rows, whole=False), np.ones(len(rows), np.int64))
 
     def same_added(self, rows: Rows, left: Rows) -> bool:
-        """Whether the fixed scores add to the totals of ``left`` what they add while more ``rows`` are feasible."""
+        """Whether the fixed scores of ``left`` stay the same when only ``left`` of ``rows`` remain feasible."""
         return len(left) > 0 and all(score.raw[left].max() == score.raw[rows].max() for score, _ in self._fixed)
 
     def fill(self) -> None:
-        """All totals are new."""
+        """Note that all totals have changed."""
         if self._segments is not None:
             self._segments.fill(self._totals)
 
     def put(self, row: int, old: int, new: int) -> None:
-        """One total changed."""
+        """Note that one row's total has changed."""
         if self._segments is not None:
             self._segments.put(row, old, new)
 
@@ -192,16 +194,16 @@ class DomainChoice:
         total: Scores | None = None
         for score, weight in scores:
             added = score.scores(view, nodes)
-            if weight != 1:  # no wider than totals, which hold the largest sum
+            if weight != 1:  # the dtype of the totals is wide enough for the largest sum
                 added = np.multiply(added, weight, dtype=np.promote_types(added.dtype, self._totals.dtype))
             total = added if total is None else total + added
         return np.zeros(len(view.rows), np.int64) if total is None else total
 
 
 class Segments:
-    """Totals grouped by class, in row order inside one, with the best of each class at hand.
+    """The totals grouped by class, in row order within a class. It caches the best row of each class.
 
-    ``nodes``: how many rows of each class are feasible. ``view``: the classes.
+    ``nodes`` has the number of feasible rows in each class. ``view`` has one item for each class.
     """
 
     def __init__(self, layout: Layout) -> None:
@@ -221,7 +223,7 @@ class Segments:
         self.view = View(order[np.array(self._bounds[:-1], np.intp)], whole=True)
 
     def fill(self, totals: NDArray[np.signedinteger]) -> None:
-        """All totals are new."""
+        """Replace all totals."""
         self._totals[:] = totals[self._order]
         for number in range(len(self._best)):
             start, end = self._bounds[number], self._bounds[number + 1]
@@ -229,7 +231,7 @@ class Segments:
             self._stale[number] = None
 
     def put(self, row: int, old: int, new: int) -> None:
-        """One total changed."""
+        """Replace one row's total."""
         number = self._class_of[row]
         self._buffer[self._slot_of[row]] = new
         if (old < 0) != (new < 0):
@@ -237,8 +239,7 @@ class Segments:
         self._stale[number] = None
 
     def keys(self) -> NDArray[np.int64]:
-        """One number per class, larger for a larger best total and then for a smaller row; a total weighs the number
-        of rows."""
+        """A key for each class: ``total * rows - row`` of its best row, so a higher total wins, then a lower row."""
         for number in self._stale:
             start = self._bounds[number]
             slot = start + int(self._totals[start : self._bounds[number + 1]].argmax())
@@ -249,5 +250,5 @@ class Segments:
         return self._key_view
 
     def row_of(self, number: int) -> int:
-        """The best row of a class; ``keys`` has been asked."""
+        """The best row of a class. Call ``keys`` first."""
         return self._best[number]

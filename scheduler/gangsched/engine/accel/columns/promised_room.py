@@ -1,8 +1,8 @@
-"""Room promised to nominated pods, as one more filter of a column.
+"""Reserves the resources of nominated pods, as one more filter of a column.
 
-A node with nominated pods of at least the pod's priority must take the pod beside them and without them. While every
-plugin of a column looks at one node alone, that verdict depends on the row and on its nominations only: it is found
-once by the per-node form and kept until the row is touched, which a change of its nominations does too.
+If a node has nominated pods of equal or higher priority, the pod must fit both with and without them. If every plugin
+of the column reads only one node, that result depends only on the row and its nominations. So the per-node form
+computes it once, and it is cached until the row or its nominations change.
 """
 
 from __future__ import annotations
@@ -21,10 +21,10 @@ from gangsched_framework.status import Rows, Status
 
 
 class PromisedRoom:
-    """The verdicts of the nodes with promised room for pods like ``pod`` that are nominated nowhere.
+    """The results of the nodes with nominated pods, for pods like ``pod`` that have no nomination themselves.
 
-    ``filters`` are those of its column, ``state`` is what PreFilter left for ``pod``. Members of the pod's own tree are
-    not told apart here.
+    ``filters`` are the filters of its column, and ``state`` is its cycle state after PreFilter. Nominated members of
+    the pod's own tree count like any other pod here.
     """
 
     def __init__(
@@ -41,8 +41,9 @@ class PromisedRoom:
         self._nominations = nominations
         self._pod = pod
         self._state = state
-        self._refused: dict[int, Status | None] = {}  # None = not asked yet
-        self._verdicts: dict[int, tuple[object, Status | None]] = {}  # by row: its contents then, and the verdict
+        self._refused: dict[int, Status | None] = {}  # None if the status is not computed yet
+        # By row: its contents when checked, and the result.
+        self._verdicts: dict[int, tuple[object, Status | None]] = {}
         self._broken = False
         moving = [each for each in filters if each.test is not None]
         self._besides = [each.beside for each in moving if each.beside is not None]
@@ -69,9 +70,9 @@ class PromisedRoom:
         return passes
 
     def _status(self, row: int, others: list[Pod]) -> Status | None:
-        """The verdict of the per-node form with the others counted in; without them the other filters speak.
+        """Run the per-node Filter with ``others`` added. The column's other filters cover the check without them.
 
-        A gang preemption touches every row and then restores it, so the verdict is kept by the row's contents.
+        A gang preemption changes every row and then restores it, so the result is cached by the row's contents.
         """
         contents = (others, list(self._table.pods[row].values()), list(self._table.ports.get(row, ())))
         known = self._verdicts.get(row)

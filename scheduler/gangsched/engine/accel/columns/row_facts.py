@@ -13,11 +13,11 @@ from gangsched_framework.state.node_table import NodeTable
 
 Reader = Callable[[int], Any]
 Readers = tuple[Reader | None, ...]
-"""How each part of a column reads a row; None = it is asked with the row itself."""
+"""The function with which each part of a column reads a row. None passes the row number itself."""
 
 
 class RowFacts:
-    """What ``readers`` say of the rows of a table, for one ``classes`` of it.
+    """Caches the results of ``readers`` for the rows of a table. Valid until a Node object changes.
 
     ``known`` holds each reader's result for each row, or None if the row must be read again.
     """
@@ -44,7 +44,7 @@ class RowFacts:
         return facts
 
     def _check(self) -> None:
-        """Assert that what is known is so (tests only)."""
+        """Assert that every cached result is up to date (tests only)."""
         self.follow()
         for row, known in enumerate(self.known):
             assert known is None or known == tuple([reader(row) for reader in self._readers])
@@ -56,7 +56,7 @@ def _row(row: int) -> int:
 
 @define(eq=False)
 class FactsOfTable:
-    """The facts that columns of a table have in common, as long as one of them needs them."""
+    """The ``RowFacts`` that a table's columns share. Each is kept as long as a column uses it."""
 
     table: NodeTable
     _known: WeakValueDictionary[tuple[NodeClasses, Readers], RowFacts] = field(factory=WeakValueDictionary)

@@ -1,8 +1,8 @@
-"""One column of total scores for all pods of a signature, kept in step with the node table.
+"""One column of total scores for all pods of a signature, kept up to date with the node table.
 
-``-1`` = infeasible. A log of touched rows tells what to repair; the best node is one ``argmax``. Rows are in name
-order, so the first of equal totals is the decided choice. What depends on other nodes stands
-beside the column, in ``domain_choice``.
+A total of -1 means infeasible. The table's row log says which rows to repair, and the best node is one ``argmax``. Rows
+are in name order, so the first of equal totals wins. ``domain_choice`` handles the filters and scores that depend on
+other nodes.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from gangsched_framework.state.node_table import NodeTable
 from gangsched_framework.status import GroupedRefusals, Rows, Status
 
 REBUILD_ABOVE = 16
-"""Stale rows from which one vector pass is cheaper than repairs, with a fortieth of the nodes on top (measured)."""
+"""A rebuild is faster than repairs above this many stale rows, plus one for every 40 nodes (measured)."""
 
 INFEASIBLE = -1
 
@@ -72,7 +72,7 @@ class SignatureColumn:
         self._totals: NDArray[np.signedinteger] = np.frombuffer(self._buffer, self._buffer.typecode)
         self._choice: DomainChoice | None = None
         self.local = not parts.domains
-        """Whether a node's fate with the pod depends on that node, and on which nodes are feasible, alone."""
+        """True if a node's result depends only on that node, and on which nodes are feasible."""
         if parts.domains or parts.relative:
             self._choice = DomainChoice(self._totals, parts.domains, parts.relative, parts.largest)
             self.local = self.local and not any(isinstance(score, DomainScore) for score, _ in parts.relative)
@@ -92,7 +92,7 @@ class SignatureColumn:
 
     @cached_property
     def filters(self) -> list[FilterColumn]:
-        """Those of all slots, in profile order."""
+        """The filters of all slots, in profile order."""
         return [slot.filter for slot in self._slots if slot.filter is not None]
 
     @cached_property
@@ -110,7 +110,7 @@ class SignatureColumn:
         return [guard for guard in self._parts.guards if not guard()]
 
     def with_filter(self, extra: Columns) -> SignatureColumn:
-        """The column of the same kind of pod under one more filter, which is asked first."""
+        """A column for the same kind of pod with one more filter, which runs first."""
         slot = Slot.of(extra, 0)
         own = () if slot is None else (slot,)
         slots = (*own, *self._slots)
@@ -132,8 +132,7 @@ class SignatureColumn:
         return row if self._buffer[row] >= 0 else INFEASIBLE
 
     def best_of(self, rows: Rows) -> int:
-        """Row of the best node among ``rows`` (ascending, not empty), as if no other node existed; -1 when none is
-        feasible."""
+        """The best of ``rows`` (ascending, not empty) as if no other node existed; -1 if none is feasible."""
         self.refresh()
         if self._choice is not None:
             return self._choice.best_of(rows)
@@ -179,9 +178,9 @@ class SignatureColumn:
         return totals
 
     def plan(self, rows: Rows, count: int) -> list[int] | None:
-        """The rows that ``count`` pods of this kind get among ``rows`` one after the other, fewer when room ends.
+        """The rows that ``count`` pods of this kind would get among ``rows``, in order; fewer if the nodes fill up.
 
-        None when they must be chosen one by one. The pods must count on their nodes what they ask for (no resize).
+        None if the pods must be placed one by one. The pods must not be in an in-place resize.
         """
         if not self._plannable:
             return None
@@ -205,8 +204,11 @@ class SignatureColumn:
         return taken
 
     def plan_few(self, pod: Pod, rows: Rows, count: int) -> list[int] | None:
-        """``plan`` for few pods like ``pod``: each is chosen with the ones before it counted in, and nothing stays."""
-        if not self._plannable or self._choice is not None or pod.spec.host_ports:  # a port is not counted, it is taken
+        """``plan`` for a few pods like ``pod``.
+
+        It adds each to the sums before choosing the next, then reverts them.
+        """
+        if not self._plannable or self._choice is not None or pod.spec.host_ports:  # the sums do not track host ports
             return None
         self.refresh()
         sums, facts, totals = self._table.counted(), self._facts, self._totals[rows]
@@ -232,7 +234,8 @@ class SignatureColumn:
 
     def refresh(self) -> None:
         """Bring the column up to date: repair the touched rows, or rebuild when there are many."""
-        rows = self._cursor.read(8 * self._most_repairs)  # removing the repeats of more would take as long
+        # With more entries, a rebuild is as fast as deduplicating them.
+        rows = self._cursor.read(8 * self._most_repairs)
         if rows is None:
             self._rebuild()
         elif len(rows) == 1:
@@ -257,9 +260,9 @@ class SignatureColumn:
         tests, ones, repaired = self._tests, self._ones, 0
         for row in rows:
             total = static[row]
-            if total >= 0:  # else it is infeasible, whatever stands there
+            if total >= 0:  # otherwise a static filter rejects the row, whatever its pods
                 seen = known[row] or facts.read(row)
-                for test, at in tests:  # as ``_total``, without the call: a pod among many kinds repairs ten rows
+                for test, at in tests:  # ``_total``, inlined: with many kinds, each pod repairs ten rows
                     if not test(seen[at]):
                         total = INFEASIBLE
                         break
@@ -285,7 +288,7 @@ class SignatureColumn:
         return self._shared.of((*(reader for _, reader in tests), *(reader for _, reader, _ in ones)))
 
     def _total(self, row: int) -> int:
-        """The total of an open row, read anew."""
+        """Compute the total of a row that passes the static filters."""
         seen = self._facts.read(row)
         for test, at in self._tests:
             if not test(seen[at]):
@@ -296,7 +299,7 @@ class SignatureColumn:
         return total
 
     def score(self, row: int) -> int:
-        """The node-local total of a row as if it were feasible, now."""
+        """The row's current node-local total, as if it were feasible."""
         facts = self._facts
         facts.follow()
         seen = facts.known[row] or facts.read(row)
@@ -314,12 +317,12 @@ class SignatureColumn:
             totals += scores if weight == 1 else np.multiply(scores, weight, dtype=totals.dtype)
         for column in self._parts.filters:
             feasible = feasible & column.mask()
-        totals |= feasible.view(np.int8) - np.int8(1)  # -1, all bits of it, where infeasible
+        totals |= feasible.view(np.int8) - np.int8(1)  # sets all bits, which is -1, where infeasible
         if self._choice is not None:
             self._choice.fill()
 
     def force(self, row: int, feasible: bool) -> int:
-        """Give a row another verdict; returns what ``restore`` needs to take it back."""
+        """Override whether a row is feasible. Returns the old total, for ``restore``."""
         self.refresh()
         old = self._buffer[row]
         self._put(row, self.score(row) if feasible else INFEASIBLE)
@@ -335,8 +338,10 @@ class SignatureColumn:
         self._buffer[row] = new
 
     def refusals(self, rows: Rows | None) -> GroupedRefusals:
-        """Why ``rows``, or all nodes (None), are refused: the first refusing plugin of each, in profile order. Those of
-        all nodes are kept until a row is touched."""
+        """Why ``rows`` (None for all) are rejected: for each, the status of the first plugin that rejects it.
+
+        The result for all rows is cached until a row changes.
+        """
         if rows is not None:
             self._table.counted()
             return self._refusals(rows)

@@ -14,7 +14,7 @@ from gangsched_framework.status import SUCCESS, Code, Status
 
 
 class BoardSearch:
-    """One group's use of the board of its kind."""
+    """Finds the best placement for one group, using the board of its kind."""
 
     def __init__(self, search: ColumnSearch, candidates: Candidates, board: Board) -> None:
         self._search = search

@@ -1,8 +1,8 @@
-"""What the candidate placements of a kind of group came to, kept while their nodes are untouched.
+"""Caches the result of each candidate placement for a kind of group. Such a cache is a *board*.
 
-A simulation inside a placement depends on the group and on the placement's nodes alone, as long as every plugin that is
-asked says so; only placements with touched nodes are simulated again. Exact: a kind tells apart whatever a simulation
-reads of a group, and a kept result names no object of the group it was found for.
+If every plugin declares it, a simulation depends only on the group and on the placement's nodes. So only the placements
+whose nodes changed are simulated again. The cache is exact: a group's *kind* covers everything that a simulation reads
+of it, and a cached result refers to no object of the original group.
 """
 
 from __future__ import annotations
@@ -36,12 +36,15 @@ MAX_BOARDS = 256
 
 Kind = tuple[object, ...]
 Steps = Sequence[tuple[int, str]]
-"""Reservations in order: position of the pod among the queued pods of the group, node."""
+"""The assumed pods in order: each one's position among the group's queued pods, and its node."""
 
 
 @value(eq=False)
 class Recipe:
-    """A ``GroupResult`` by positions: ``pods`` as (node, status, fit error) of the first queued pods of a leaf."""
+    """A ``GroupResult`` that refers to pods by position, so that it fits any group of the kind.
+
+    ``pods`` has (node, status, fit error, clear nomination) for the first queued pods of a leaf.
+    """
 
     status: Status
     any_scheduled: bool
@@ -54,7 +57,7 @@ class Recipe:
         return cls(result.status, result.any_scheduled, pods, tuple(cls.of(child) for child in result.children))
 
     def result(self, info: PodGroupInfo, leaves: Leaves) -> GroupResult:
-        """The same for another group of the kind; a status is shared with no other group."""
+        """Build the result for a group of this kind. Its failure status is a new object, shared with no other group."""
         old = self.status
         status = old if old is SUCCESS else Status(old.code, old.reasons, old.plugin)
         queued = leaves.get(info.key, ()) if self.pods else ()
@@ -76,16 +79,16 @@ class Simulated:
 
 
 Simulate = Callable[[Placement, Run], Simulated]
-"""Evaluates the group inside a placement, whose run goes with it, and leaves nothing behind."""
+"""Evaluates the group inside a placement, using that placement's run, and reverts all its changes."""
 
 
 @define(eq=False)
 class Board:
-    """The placements of one kind of group, by number.
+    """The cached results of one kind of group, by placement number.
 
-    ``wanted``: how many feasible ones are scored. ``column``: of the queued pods, when the group is a leaf and they are
-    of one kind. ``feasible``: the placements that take the group; ``raw``: for each scorer their raw scores;
-    ``broken``: the placements that end in an Error.
+    ``wanted`` is the number of feasible placements to score. ``column`` is the queued pods' column, if the group is a
+    leaf of identical pods. ``feasible`` lists the placements that fit the group, and ``raw`` each scorer's raw scores
+    for them. ``broken`` lists the placements that end in an Error.
     """
 
     placements: tuple[Placement, ...]
@@ -99,9 +102,9 @@ class Board:
     feasible: list[int] = field(factory=list)
     broken: list[int] = field(factory=list)
     plannable: bool | None = None
-    """Whether its pods may be placed by a plan: all are to be tried, and then it has its minimum. None = not asked."""
+    """True if the group tries all its pods and then meets its minimum, so a plan may place them. None if unknown."""
     weighed: list[tuple[list[int], list[int]]] = field(factory=list)
-    """For each scorer the raw scores that were weighed last, and what they came to."""
+    """For each scorer, its last raw scores and their weighted form."""
     _runs: dict[int, Run] = field(factory=dict)
 
     def result(self, number: int, group: PodGroupInfo, leaves: Leaves) -> GroupResult:
@@ -111,7 +114,7 @@ class Board:
         return recipe.result(group, leaves)
 
     def refresh(self, framework: Framework, group: PodGroupInfo, table: NodeTable, simulate: Simulate) -> None:
-        """Simulate what is stale; the log has grown by what the simulations touched and took back."""
+        """Simulate the placements whose nodes changed. Then skip the log entries that the simulations added."""
         changed = self.cursor.read()
         if changed is None:
             self._runs = {number: Run(table, each.array) for number, each in enumerate(self.placements)}
@@ -138,7 +141,7 @@ class Board:
         return () if recipe is None else recipe.pods
 
     def take(self, number: int, count: int, last: Pod, row: int) -> None:
-        """The group goes to a placement as it was simulated: ``count`` pods, the last of them to ``row``."""
+        """Note that the group takes a placement as simulated: ``count`` pods, the last of them on ``row``."""
         self._runs[number].expect(count, last, row)
 
     def _simulate(self, framework: Framework, group: PodGroupInfo, stale: Sequence[int], simulate: Simulate) -> None:
@@ -169,7 +172,7 @@ class Board:
         return self.feasible[totals.index(max(totals)) if totals else 0]
 
     def _check(self) -> None:
-        """Assert that the lists by number say what the results say (tests only)."""
+        """Assert that the lists of placement numbers match the cached results (tests only)."""
         codes = [recipe.status.code if recipe is not None else None for recipe in self.recipes]
         for numbers, code in ((self.feasible, Code.SUCCESS), (self.broken, Code.ERROR)):
             assert numbers == [number for number, each in enumerate(codes) if each is code]
@@ -178,7 +181,7 @@ class Board:
 
 
 def _sort_in(number: int, belongs: bool, numbers: list[int], scores: Sequence[list[int]]) -> None:
-    """Take the number of a placement into a sorted list, or out of it, with its place in lists of scores."""
+    """Add a placement's number to a sorted list, or remove it, and keep the lists of scores aligned."""
     at = bisect_left(numbers, number)
     known = at < len(numbers) and numbers[at] == number
     if belongs and not known:
@@ -193,7 +196,7 @@ def _sort_in(number: int, belongs: bool, numbers: list[int], scores: Sequence[li
 
 @define(eq=False)
 class PlacementBoards:
-    """The boards of the kinds of groups met last."""
+    """An LRU cache of boards, by kind of group."""
 
     snapshot: Snapshot
     search: ColumnSearch
@@ -202,7 +205,7 @@ class PlacementBoards:
     _classes: NodeClasses | None = None
 
     def get(self, candidates: Candidates) -> Board | None:
-        """The board of the group's kind over these placements; None when results must not be kept."""
+        """The board for the group's kind and these placements; None if the results cannot be cached."""
         framework, group, leaves = candidates.framework, candidates.group, candidates.leaves
         placements = candidates.placements
         if not framework.capabilities.keeps_to_placements:
@@ -246,7 +249,7 @@ class PlacementBoards:
         return self.search.algorithm.wanted(framework, largest) >= largest
 
     def _index(self, placements: tuple[Placement, ...]) -> Mapping[int, int] | None:
-        """Row -> number of its placement; None unless every placement has rows of its own."""
+        """The number of each row's placement; None if placements overlap, or one lists no rows."""
         known = self._indices.get(id(placements))
         if known is None or known[0] is not placements:
             rows = [(row, number) for number, each in enumerate(placements) for row in each.rows or ()]
@@ -259,9 +262,9 @@ class PlacementBoards:
         return known[1]
 
     def _kind(self, framework: Framework, info: PodGroupInfo, leaves: Leaves, top: bool) -> Kind | None:
-        """What a simulation reads of a group; None when it may read more."""
+        """A cache key for what a simulation reads of the group; None if it may read more than a key can hold."""
         group = info.group
-        inside = "" if top else group.topology_key  # its own placements are found already
+        inside = "" if top else group.topology_key  # the top group's placements are already generated
         if info.is_leaf:
             scheduled = self.snapshot.scheduled(info.key)
             runs = self._runs(framework, [queued.pod for queued in leaves.get(info.key, ())])
@@ -295,7 +298,7 @@ class PlacementBoards:
         runs: list[tuple[SignatureColumn, int, Hashable]] = []
         last, column = None, None
         for pod in pods:
-            status = pod.status  # a pod being resized counts on its node something else than it asks for
+            status = pod.status  # A pod that is being resized counts on its node with other amounts than it requests.
             if status.nominated_node_name or status.allocated:
                 return None
             if last is None or not alike(pod, last) or pod.priority != last.priority:

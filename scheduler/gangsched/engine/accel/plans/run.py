@@ -26,9 +26,9 @@ LONGEST = 4096
 class Run:
     """The run over ``rows``, which are one placement or (None) the whole cluster.
 
-    The owner takes rows, says with ``expect`` which pods go there, and calls ``follow`` before it takes more.
-    ``plan`` holds the rows not taken yet, last first. ``length`` counts the pods of this run, and ``planned`` all rows
-    ever taken from a plan.
+    The caller takes rows, announces their pods with ``expect``, and calls ``follow`` before it takes more. ``plan``
+    holds the rows not taken yet, last first. ``length`` counts the pods of this run, and ``planned`` all rows ever
+    taken from a plan.
     """
 
     def __init__(self, table: NodeTable, rows: Rows | None = None) -> None:
@@ -43,7 +43,7 @@ class Run:
         self._expected, self._key, self._row = count, last.key, row
 
     def follow(self, changes: int | None) -> bool:
-        """The rows changed this many times. The run continues (True) only if the expected pods explain all of it."""
+        """Report how many row changes there were. The run continues (True) only if the expected pods caused all."""
         expected, self._expected = self._expected, -1
         if changes == expected and self._key in self._table.pods[self._row]:
             self.length += expected

@@ -66,7 +66,7 @@ class Batches(Generic[F]):
     batches: list[Batch[F]] = field(factory=list)
     due: int = NEVER
     _joined: dict[EntityKey, int] = field(factory=dict)
-    """A tree has skipped its batch's ``rounds`` less this number."""
+    """Each tree's offset: it has skipped its batch's ``rounds`` minus this number of retries."""
 
     def add(self, member: Member, last: int, delays: tuple[int, ...], failure: F) -> None:
         """Add a tree that failed at ``last``."""
@@ -79,7 +79,7 @@ class Batches(Generic[F]):
         self._joined[member[1]] = batch.rounds
 
     def adopt(self, member: Member, source: Batch[F], skipped: int) -> None:
-        """Add a tree as ``remove`` of other batches returned it. Its timer goes on where it was."""
+        """Add a tree that ``remove`` took out of another ``Batches``. Its timer continues unchanged."""
         timer = source.last, source.delays, source.serial
         equal = (each for each in self.batches if (each.last, each.delays, each.serial) == timer)
         batch = next((each for each in equal if each.failure is source.failure), None)

@@ -1,6 +1,6 @@
-"""Notices when a node's verdict for a kind of pod changes: another refusal, or other amounts where the pod fits.
+"""Detects when a node's result for a kind of pod changes: a different rejection, or different free amounts.
 
-The total score is not enough for a node that fits. Its free amounts decide how many more pods fit, and their scores.
+For a node that fits, the total score is not enough: its free amounts decide how many more pods fit, and their scores.
 """
 
 from __future__ import annotations
@@ -14,19 +14,19 @@ from gangsched_framework.columns import FilterColumn
 from gangsched_framework.state.node_table import NodeTable
 
 Verdict = int | tuple[object, ...]
-"""Below zero, which filter refuses a row and why; where the pod fits, its node-local total and what the node counts."""
+"""For a rejected row, a negative number that encodes the filter and reason. Else its total and used amounts."""
 Verdicts = tuple[int, tuple[Verdict, ...]]
 """How often the table's change log has restarted, and the verdict of each row."""
 
 
 class ColumnWatch:
-    """Watches the column of a kind of pod that is judged node by node (``SignatureColumn.local``).
+    """Watches a column whose result for each node depends only on that node (``SignatureColumn.local``).
 
-    A look costs the rows touched since the last one. ``looked`` counts them.
+    Each call of ``state`` checks only the rows that changed since the last call. ``looked`` counts the checked rows.
     """
 
     def __init__(self, column: SignatureColumn, table: NodeTable) -> None:
-        column.refresh()  # it may never have been asked for a node
+        column.refresh()  # the column may not have been built yet
         self.column = column
         self.looked = 0
         self._table = table
@@ -44,9 +44,9 @@ class ColumnWatch:
         self._start()
 
     def state(self) -> Verdicts:
-        """Equal for two looks only if every row has the same verdict in both, whatever happened between them.
+        """The verdicts of all rows. Two states are equal only if every row's verdict is, whatever came between.
 
-        In a full cluster, a job ends and the next takes its place. The failures from before that hold again.
+        In a full cluster, one job ends and the next takes its place. The failures cached before that then hold again.
         """
         rows = self._cursor.read()
         if rows is None:

@@ -1,4 +1,4 @@
-"""How a gang of identical pods fails with any number of slots below its minimum, without trying it."""
+"""Derives the failure of a gang of identical pods that has too few slots, without running its cycle."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from gangsched_framework.placement import Progress
 
 @frozen(eq=False)
 class GangFailure:
-    """Its pods take the slots, and the next ones are rejected until too few remain to reach the minimum.
+    """The gang's first pods take the slots. The next are rejected until too few remain to reach the minimum.
 
     ``post_filter`` is the reason that PodGroupPostFilter appends. It has no victims, so the slots do not change it.
     """
@@ -29,7 +29,7 @@ class GangFailure:
 
     @classmethod
     def of(cls, framework: Framework, popped: PoppedPodGroupInfo, real: Refusal, slots: int) -> GangFailure | None:
-        """None unless only GangScheduling stopped the gang, and ``with_slots`` gives the ``real`` failure."""
+        """None unless GangScheduling alone stopped the gang, and ``with_slots`` reproduces the ``real`` failure."""
         gang, pods = popped.tree, popped.members()
         if [ref.name for ref in framework.profile.points["placementFeasible"]] != ["GangScheduling"]:
             return None

@@ -1,7 +1,7 @@
-"""Where a suspended tree would stand in the active queue.
+"""Predicts where a suspended tree would be in activeQ.
 
-A tree that is placed changes what the trees behind it find, so a retry may only be skipped when its turn has come.
-A position is a *rank*, which the trees of a batch share and which may change, and then a fixed ``Member``.
+A retry may be skipped only when its turn has come, because placing one tree changes what the later ones find. A
+position has two parts: a *rank*, which the trees of a batch share and which may change, and a fixed ``Member``.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
-"""Skips the retries between two events for what the memo cannot hold (docs/accelerators.md).
+"""Skips the retries between two events, for entities whose failures the memo cannot cache (docs/accelerators.md).
 
-That is plain pods, gated entities, and trees with affinity, claims or running pods. Once each of them has failed on the
-cluster as it is, all further retries repeat those failures until the next event. They stay in the queue; a jump of the
-clock moves their timers on by arithmetic.
+These are plain pods, gated entities, and trees with affinity, claims or running pods. Once each of them has failed on
+the cluster as it is, all further retries repeat those failures until the next event. They stay in the queue; a jump of
+the clock moves their timers on by arithmetic.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from gangsched_queue.stores.backoff import release_time
 
 
 class RepeatedFailures:
-    """Keeps the reports of the attempts that failed since the last change, and changed nothing themselves."""
+    """Keeps the reports of the attempts that failed without side effects since the last change."""
 
     def __init__(self, queue: SchedulingQueue, skipper: RetrySkipper) -> None:
         self._queue = queue
@@ -32,7 +32,7 @@ class RepeatedFailures:
         self._run_next = False
 
     def changed(self) -> None:
-        """Something happened that a retry may notice."""
+        """Forget the failures, because something has changed that may affect a retry."""
         self._failures.clear()
         self._changed_at = self._queue.clock.time
 
@@ -73,7 +73,7 @@ class RepeatedFailures:
         return None if due is None or (not self._run_next and self._all_repeat()) else due
 
     def next_expiry(self, earliest: int) -> int | None:
-        """The first time from ``earliest`` on when a timer expires whose retry is skipped."""
+        """The first time at or after ``earliest`` at which a skipped retry is due."""
         now = self._queue.clock.time
         times = (t.due if t.due >= earliest else t.after_retries(now, earliest)[3] for _, t in self._timers())
         return min(times, default=None)
@@ -100,7 +100,7 @@ class RepeatedFailures:
             store.add(entity)
 
     def _all_repeat(self) -> bool:
-        """Whether every timer in the queue leads to a known failure. One that does not may change the cluster."""
+        """Whether every timer in the queue leads to a known failure. Any other retry may change the cluster."""
         self._check_version()
         waiting, failed = self._queue.waiting, self._failures
         return (

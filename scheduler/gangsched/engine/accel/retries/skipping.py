@@ -1,4 +1,4 @@
-"""Implements the seam's ``Retries`` with the two accelerators that skip retries."""
+"""Implements the engine's ``Retries`` interface with the two accelerators that skip retries."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from gangsched_queue.scheduling_queue import SchedulingQueue
 
 
 class SkippingRetries(Retries):
-    """``skipper`` times the suspended trees. ``repeats``, unless it is off, times what stays in the queue."""
+    """``skipper`` runs the timers of suspended trees. ``repeats``, if it is on, runs those of the queued entities."""
 
     def __init__(
         self,
@@ -29,7 +29,7 @@ class SkippingRetries(Retries):
         self._outbox = outbox
         self._skipper = skipper
         self._repeats = repeats
-        self._start = 0  # of the node search, when the last entity was popped
+        self._start = 0  # where the node search started when the last entity was popped
         super().__init__(queue)
 
     @property

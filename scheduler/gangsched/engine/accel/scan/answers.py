@@ -45,7 +45,7 @@ class Answers:
 
     def _clear(self) -> None:
         rows = len(self._table.names)
-        self._verdicts = np.full(rows, _UNKNOWN, np.int32)  # from 0 up: the number of a refusal
+        self._verdicts = np.full(rows, _UNKNOWN, np.int32)  # 0 and above: the index of a rejection
         self._refusals: dict[tuple[Code, tuple[str, ...], str], int] = {}
         self._scores = np.empty(rows, np.int64)
         self._unscored = np.ones(rows, np.bool_)
@@ -55,7 +55,7 @@ class Answers:
         return [infos[row] for row in rows.tolist()]
 
     def passing(self, state: CycleState, pod: Pod, rows: Mask) -> Mask:
-        """Those of ``rows`` that pass the plugin's Filter."""
+        """The ``rows`` that pass the plugin's Filter."""
         asked = (rows & (self._verdicts == _UNKNOWN)).nonzero()[0]
         if len(asked):
             statuses = call_for_nodes(self._plugin.filter, state, pod, self._nodes(asked))
@@ -72,7 +72,7 @@ class Answers:
         return self._refusals.setdefault((status.code, status.reasons, status.plugin), len(self._refusals))
 
     def refusals(self, rows: Rows) -> list[tuple[Status, Rows]]:
-        """The refused ones of ``rows``, by status. ``passing`` has been asked about all of them."""
+        """The rejected ``rows``, grouped by status. Call ``passing`` for these rows first."""
         verdicts, said = self._verdicts[rows], list(self._refusals)
         numbers = np.unique(verdicts[verdicts >= 0]).tolist()
         return [(Status(*said[number]).with_plugin(self._plugin.name), rows[verdicts == number]) for number in numbers]
@@ -107,7 +107,7 @@ def as_scores(values: Sequence[object]) -> NDArray[np.int64]:
 
 
 class _WatchedNode:
-    """A NodeInfo that notes the plugin's name if the plugin reads more of it than the Node object."""
+    """Wraps a NodeInfo, and records the plugin's name if the plugin reads more than the Node object."""
 
     def __init__(self, info: NodeInfo, plugin: str, readers: set[str]) -> None:
         self.node, self.name, self.labels, self.allocatable = info.node, info.name, info.labels, info.allocatable
@@ -167,7 +167,7 @@ class _DeviceAnswers(Answers):
 class AnswerCache:
     """Answers by plugin and pod signature. A change to any Node, or to an object that plugins list, drops them all.
 
-    ``consulted`` counts the pods about which a plugin without columns had a say, by a call or by a cached answer.
+    ``consulted`` counts the pods for which a plugin without columns was called, or its cached answer used.
     """
 
     def __init__(self, world: World) -> None:
@@ -200,7 +200,7 @@ class AnswerCache:
         return answers
 
     def signature(self, plugins: Sequence[NodePlugin], pod: Pod) -> Hashable:
-        """All that the plugins' answers depend on besides the Node object, or None if that is not known.
+        """A cache key for what the plugins' answers depend on besides the Node object; None if that is unknown.
 
         A plugin that reads the pods on a node also reads the earlier pods of a gang, which ``sign_pod`` does not
         describe. A PreFilter or PreScore could read them unnoticed.

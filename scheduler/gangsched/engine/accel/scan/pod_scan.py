@@ -35,7 +35,7 @@ class PodScan:
         self.open = column.passing(self._inside)
         """By row: no column refuses the node."""
         self.consulted = False
-        """Whether a Filter or Score plugin without columns has had a say."""
+        """Whether a Filter or Score plugin without columns has been consulted."""
 
     def pre_filter(self, cache: AnswerCache, every_plugin: bool) -> frozenset[str] | None:
         """Run PreFilter of the plugins without columns, or of all. Returns the node names it allows; None for all."""
@@ -59,7 +59,7 @@ class PodScan:
         return names
 
     def filter_nominated(self, row: int) -> bool:
-        """Run every Filter on one node with its nominated pods counted in. A refusal closes the row."""
+        """Run every Filter on one node, with its nominated pods added. A rejection removes the row from ``open``."""
         self.consulted = self.consulted or bool(self._filters)
         status = self._framework.run_filter_with_nominated_pods(self._state, self._pod, self._snapshot.table.infos[row])
         if status is not None:
@@ -70,7 +70,7 @@ class PodScan:
         return status is None
 
     def feasible(self, rows: Rows | None) -> Rows:
-        """Those of ``rows`` that pass every Filter, in the same order. None stands for all rows in name order."""
+        """The ``rows`` that pass every Filter, in the same order. None means all rows in name order."""
         passing = self.open
         if self._filters:
             left = None

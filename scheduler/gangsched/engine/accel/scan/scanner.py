@@ -23,7 +23,7 @@ MIN_CHUNK = 16
 
 
 class Scanner:
-    """Finds a node when the highest total of a column is not the answer. ``scanned`` counts the pods it answered."""
+    """Finds a node in the cases where a column's highest total is not enough. ``scanned`` counts those pods."""
 
     def __init__(self, world: World, algorithm: PodAlgorithm) -> None:
         self.answers = AnswerCache(world)
@@ -117,7 +117,7 @@ def _sample(scan: PodScan, order: Rows, wanted: int, nominated: Sequence[int]) -
     """The first ``wanted`` feasible rows of ``order``, and how many rows precede the next feasible one."""
     found, done = order[:0], 0
     while done < len(order) and len(found) <= wanted:
-        # As many rows as the sample lacks. If many are refused, the chunks grow so that there are few of them.
+        # Filter as many rows as the sample still needs. The chunks grow if many rows are rejected.
         chunk = order[done : done + max(wanted + 1 - len(found), (done - len(found)) // 2, MIN_CHUNK)]
         if nominated:
             for row in chunk[np.isin(chunk, nominated)].tolist():

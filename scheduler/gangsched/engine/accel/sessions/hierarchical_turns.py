@@ -1,7 +1,7 @@
 """Which jobs an action must see when the queues form a hierarchy.
 
 A hierarchical queue order is not transitive, and one queue's allocation changes the shares of others. So even a queue
-whose jobs all fail has a say in who comes next, and the backlog must not simply leave it out.
+whose jobs all fail affects which queue comes next, and the backlog must not leave it out.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ def order_matters(session: Session, backlog: Backlog) -> bool:
 
 
 class HierarchicalTurns:
-    """For one action. Gives each queue the turns that it has in the plain search, while they can change a result."""
+    """Gives each queue the same turns as the plain search would, as long as they can matter. It serves one action."""
 
     def __init__(self, session: Session, backlog: Backlog, amounts: NodeAmounts, *, stable_order: bool) -> None:
         self._session = session
@@ -46,7 +46,7 @@ class HierarchicalTurns:
         self._hopeful_groups: list[tuple[QueueInfo, JobGroup]] = []
         self._hopeful_jobs: list[JobInfo] = []
         self._unvisited: dict[JobGroup, int] = {}
-        self._handed_out: set[JobInfo] = set()  # the unchanged jobs that allocate has and is yet to visit
+        self._handed_out: set[JobInfo] = set()  # the unchanged jobs that allocate has received but not visited yet
 
     def jobs(self, queue: QueueInfo) -> Iterable[JobInfo]:
         if self._session.action == "enqueue":

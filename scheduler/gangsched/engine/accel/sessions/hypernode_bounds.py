@@ -1,4 +1,4 @@
-"""What is known about a trial in a HyperNode before it is made, under the in-tree plugins."""
+"""Predicts the room and the score of a trial in a HyperNode without running it. It assumes in-tree plugins."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ class _Slots:
 
 
 class HyperNodeRoom:
-    """``Search.room`` from counts that follow the nodes. Valid for one Topology."""
+    """``Search.room``, computed from counts that are updated as nodes change. Valid for one Topology."""
 
     def __init__(self, session: Session, amounts: NodeAmounts) -> None:
         self.topology, self._amounts = session.topology, amounts
@@ -65,10 +65,13 @@ class HyperNodeRoom:
 def scores_before_trials(
     session: Session, of: JobInfo | SubJobInfo, hypernodes: Sequence[HyperNodeInfo]
 ) -> list[float] | None:
-    """network-topology-aware scores a HyperNode by itself, unless it holds tasks of the subgroup and ties.
+    """The HyperNodes' scores if they can be known before the trials; otherwise None.
 
-    A job's score is that of its only subgroup if the HyperNode has none below it, and the subgroup takes one turn. It
-    takes a second one only after a task found no node while other tasks, which may differ, were left.
+    network-topology-aware scores each HyperNode independently, except for a tie involving one that holds tasks of the
+    subgroup.
+
+    A job has the score of its only subgroup if the HyperNode has no children and the subgroup takes one turn. A
+    subgroup takes a second turn only if a task found no node while other, possibly different, tasks were left.
     """
     alone = len(hypernodes) < 2
     if isinstance(of, SubJobInfo):

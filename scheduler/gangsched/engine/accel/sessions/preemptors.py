@@ -22,7 +22,7 @@ class Preemptors:
         self._backlog = backlog
         self._bound = bound
         self._held: dict[QueueInfo, list[JobGroup]] = {}
-        self._listed: list[JobInfo] = []  # of the queue whose turn it is
+        self._listed: list[JobInfo] = []  # the jobs of the queue whose turn it is
 
     def jobs(self, queue: QueueInfo) -> Iterable[JobInfo]:
         """The jobs that are not held back."""
@@ -37,7 +37,7 @@ class Preemptors:
         return listed
 
     def queues(self) -> Iterable[QueueInfo]:
-        """After ``jobs`` of every queue: those with held-back jobs."""
+        """The queues with held-back jobs. Call ``jobs`` for every queue first."""
         return self._held
 
     def in_job_order(

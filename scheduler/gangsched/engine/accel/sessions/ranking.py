@@ -24,11 +24,11 @@ def only(mask: Mask, rows: Rows) -> Mask:
 
 
 class Ranking:
-    """Valid while no node object changes; rows whose pods changed are repaired before each use.
+    """The Filter results and scores of all nodes for one kind of task. Valid until a Node object changes.
 
-    A total is ``node_order`` plus the sum of whole-numbered kube scores, added in that order as in the plain search, so
-    that ties are the same. ``_best`` holds the totals of the nodes with idle resources. One ``argmax`` finds the
-    node, unless a verdict or score depends on other nodes.
+    Rows whose pods changed are repaired before each use. A total is ``node_order`` plus the sum of the integer kube
+    scores, added in the plain search's order so that ties come out the same. ``_best`` holds the totals of the nodes
+    with idle resources. One ``argmax`` finds the node, unless a filter or score depends on other nodes.
     """
 
     def __init__(
@@ -183,7 +183,7 @@ class Ranking:
         return totals
 
     def curable(self) -> Mask:
-        """The nodes that no filter refuses for good."""
+        """The nodes that no filter rejects as unresolvable."""
         mask = np.ones(len(self._fixed), np.bool_)
         for _ in self._filter_refusals(mask):
             pass
@@ -201,7 +201,7 @@ class Ranking:
         yield from self._filter_refusals(left)
 
     def _filter_refusals(self, left: Mask) -> Iterator[tuple[Status, Rows]]:
-        """Only the first plugin that refuses a row names a reason. Rows that are refused for good leave ``left``."""
+        """Yield each row's first rejection. Rows that are rejected as unresolvable are cleared in ``left``."""
         unrefused = left.copy()
         for plugin, _, check in self._callbacks["predicate"]:
             if plugin == "predicates":
@@ -218,7 +218,7 @@ class Ranking:
                 yield Status(Code.UNSCHEDULABLE_AND_UNRESOLVABLE, reasons, plugin), np.array(refused)
 
     def _kube_refusals(self, left: Mask) -> Iterator[tuple[Status, Rows]]:
-        """Rows that are refused for good leave ``left``, so later filters do not see them."""
+        """Yield the kube filters' rejections. Unresolvable rows are cleared in ``left``, so later filters skip them."""
         for each in self._filters:
             for status, rows in each.refusals(np.flatnonzero(left)):
                 if len(rows):

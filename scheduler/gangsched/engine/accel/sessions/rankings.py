@@ -47,7 +47,7 @@ class Rankings:
             self._plugins = [*session.filter_plugins, *(plugin for plugin, _ in session.score_plugins)]
             self._particular = [plugin for plugin in self._plugins if hasattr(plugin, "column_key")]
         for plugin in self._particular:
-            plugin.column_version(table)  # lets the plugin catch up before it is asked for the key
+            plugin.column_version(table)  # lets the plugin catch up before `column_key` is called
         extra = [kind(task) for kind in session.task_kinds] if session.task_kinds else ()
         if None in extra:
             return None

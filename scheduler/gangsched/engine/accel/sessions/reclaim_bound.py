@@ -18,8 +18,8 @@ _ANYTHING = 1e30
 def reachable(session: Session, amounts: NodeAmounts) -> Floats | None:
     """Each node's future idle resources plus those of all possible victims. None if some tier has no known bound.
 
-    A tier's victims are always among those that its last plugin allows, and proportion's answer does not depend on who
-    reclaims. A tier with gang names nobody on a node where no job is above its minimum.
+    A tier's victims are always among those that its last plugin allows, and proportion's answer does not depend on the
+    reclaimer. A tier with gang allows no victim on a node where no job is above its minimum.
     """
     tiers: dict[int, dict[str, VictimFilter]] = {}
     for plugin, tier, choose in session.callbacks["reclaimable"]:
@@ -41,9 +41,9 @@ def reachable(session: Session, amounts: NodeAmounts) -> Floats | None:
 
 
 def _surplus(queue: QueueInfo, choose: VictimFilter) -> list[TaskInfo]:
-    """The queue's tasks that proportion allows, each node taken by itself."""
+    """The queue's tasks that proportion would allow as victims, checked separately for each node."""
     some = next((job.tasks[0] for job in queue.jobs.values() if job.tasks), None) if queue.jobs else None
-    if some is None or not choose(some, [some]):  # it allows the first candidate of any queue that holds too much
+    if some is None or not choose(some, [some]):  # if the queue holds too much, its first candidate is always allowed
         return []
     by_node: dict[str, list[TaskInfo]] = {}
     for job in queue.jobs.values():

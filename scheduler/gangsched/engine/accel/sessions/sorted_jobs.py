@@ -12,9 +12,10 @@ from gangsched_framework.volcano.infos import PENDING
 
 
 class SortedJobs:
-    """The in-tree plugins order a job by its own state and, in drf, by the cluster's total.
+    """Waiting jobs in job order, with cached sort keys.
 
-    The session cache removes and adds a job whose state has changed, so a key holds for as long as the total does.
+    The in-tree plugins order a job by its own state and, in drf, by the cluster's total. The session cache removes and
+    adds a job whose state has changed, so a key is valid as long as the total is unchanged.
     """
 
     def __init__(self) -> None:

@@ -27,7 +27,7 @@ class _Worksheet:
 
 def allocate(session: Session, search: Search) -> None:
     if "enqueue" not in session.config.actions:
-        for job in session.changed:  # a job is always among these when it has become Pending
+        for job in session.changed:  # a job that has become Pending is always in `changed`
             if job.phase == PENDING:
                 job.phase = INQUEUE
     waiting = by_queue(search, lambda job: _is_served(session, job))
@@ -104,7 +104,7 @@ def _visit_hypernodes(session: Session, search: Search, job: JobInfo, sheet: Sub
 
 
 def _end(session: Session, search: Search, job: JobInfo, statement: Statement) -> bool:
-    """Commit, keep or discard what the job has found. True if it was committed."""
+    """Commit, keep or discard the job's allocations. Returns True if they were committed."""
     if session.job_ready(job):
         statement.commit()
         return True

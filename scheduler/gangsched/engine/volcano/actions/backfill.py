@@ -38,7 +38,7 @@ def backfill(session: Session, search: Search) -> None:
             statement.commit()
             while unbound[job]:
                 dispatch(session, unbound[job].pop(0))
-            # Session.Allocate walks a map of the job's allocated tasks, so the newest does not come first.
+            # Volcano's Session.Allocate iterates over a map, so the newest task need not be bound first.
             session.binds[first:] = sorted(session.binds[first:], key=lambda each: each.uid)
         else:
             statement.keep()

@@ -15,7 +15,7 @@ from gangsched_framework.volcano.infos import total_request
 
 @define(eq=False)
 class Bundle:
-    """Losing a ``whole`` bundle breaks the job's gang. The other kind is its surplus."""
+    """Tasks of one job that are evicted together. A ``whole`` bundle breaks the gang; any other is surplus."""
 
     job: JobInfo
     tasks: list[TaskInfo]
@@ -23,7 +23,10 @@ class Bundle:
 
 
 def bundles_of(job: JobInfo, candidates: Sequence[TaskInfo]) -> list[Bundle]:
-    """The surplus above the minimums of the job, its roles and its subgroup policies, then the rest."""
+    """Split a job's candidates into its surplus and the rest.
+
+    The surplus is what the job can lose without falling below its own minimum, or that of a role or subgroup policy.
+    """
     tasks = sorted(candidates, key=lambda task: (task.priority, task.uid))
     spare = job.counts.ready - job.min_available
     if spare < 0:  # the gang is broken already
@@ -48,7 +51,11 @@ def bundles_of(job: JobInfo, candidates: Sequence[TaskInfo]) -> list[Bundle]:
 
 
 def sort_bundles(session: Session, bundles: list[Bundle], evictor: JobInfo, need: Vector) -> None:
-    """Surplus first. Then the job that would be served last, or across queues the last queue and the best yield."""
+    """Sort the bundles into eviction order, surplus first.
+
+    gangpreempt then takes the job that would be served last. gangreclaim takes the queue that would be served last, and
+    within it the bundle with the best ``_yield``.
+    """
     if session.action == "gangpreempt":
         bundles.sort(key=lambda bundle: session.job_key(bundle.job), reverse=True)
         bundles.sort(key=lambda bundle: bundle.whole)
@@ -61,7 +68,7 @@ def sort_bundles(session: Session, bundles: list[Bundle], evictor: JobInfo, need
 
 
 def _yield(bundle: Bundle, need: Vector) -> float:
-    """The needed resources that the bundle frees, over those of the job that it breaks (bundleROI)."""
+    """The needed resources that the bundle frees, divided by those of the job that it breaks (bundleROI)."""
     if not bundle.whole:
         return math.inf
     freed, lost = total_request(bundle.tasks), total_request(bundle.job.tasks)

@@ -35,7 +35,7 @@ def is_starving(session: Session, job: JobInfo) -> bool:
 
 
 def is_overused(session: Session, queue: QueueInfo, jobs: Iterable[JobInfo]) -> bool:
-    """Whether the action must pass over the queue; ``jobs`` are told why."""
+    """Whether the action must skip the queue. If so, the reason is recorded for each of ``jobs``."""
     refusal = session.refusal("overused", queue)
     if refusal is not None:
         for job in jobs:
@@ -48,10 +48,10 @@ def in_task_order(session: Session, tasks: list[TaskInfo]) -> list[TaskInfo]:
 
 
 def in_order(session: Session, items: Iterable[Item], key: Callable[[Item], Key]) -> Iterator[Item]:
-    """The first of the remaining items each time.
+    """Yield the items in order, and sort the remaining ones again when their keys may have changed.
 
-    An eviction changes the shares of other jobs and queues, so it causes a new sort. Queues are also sorted again after
-    a task was pipelined, which changes the shares of their common ancestors.
+    An eviction changes the shares of other jobs and queues. Pipelining a task changes the shares of the queues' common
+    ancestors, so queues are sorted again after that too.
     """
     rest, sorted_at = list(items), -1
     queues = any(isinstance(item, QueueInfo) for item in rest)

@@ -16,7 +16,7 @@ Attempt = Callable[[Session, Search, Statement, TaskInfo], Refusal | None]
 
 
 def evict_for_job(session: Session, search: Search, job: JobInfo, attempt: Attempt) -> None:
-    """Try the job's tasks while it starves. If too few get a node, nobody is evicted."""
+    """Try the job's tasks while the job is starving. If too few get a node, no victim is evicted."""
     if search.will_fail(job):
         return
     statement = Statement(session)

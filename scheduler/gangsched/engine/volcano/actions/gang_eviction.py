@@ -48,7 +48,7 @@ def _serve(session: Session, search: Search, *, reclaiming: bool) -> None:
 
 
 class _Attempt:
-    """One job's turn. A job that has not started asks for all its pending tasks, a running one for one subgroup's."""
+    """One job's turn. A job that has not started places all its pending tasks; a running job, those of one subgroup."""
 
     def __init__(self, session: Session, search: Search, job: JobInfo, reclaiming: bool) -> None:
         self._session, self._search, self._job, self._reclaiming = session, search, job, reclaiming
@@ -98,7 +98,7 @@ class _Attempt:
         return found
 
     def _allowed(self, candidates: dict[JobInfo, list[TaskInfo]]) -> list[Bundle]:
-        """The bundles in eviction order. One veto spares a whole bundle, but of a surplus only that task."""
+        """The bundles in eviction order. A veto spares all of a ``whole`` bundle, but only one task of a surplus."""
         session = self._session
         bundles = [bundle for job, tasks in candidates.items() for bundle in bundles_of(job, tasks)]
         sort_bundles(session, bundles, self._job, self._need)
@@ -113,7 +113,7 @@ class _Attempt:
         return [bundle for bundle in bundles if bundle.tasks]
 
     def _evict_in(self, domain: HyperNodeInfo, bundles: list[Bundle]) -> bool:
-        """Take bundles in order until the job fits. All of them go, even those whose nodes it does not use."""
+        """Evict bundles in order until the job fits. They are evicted even from nodes that the job does not use."""
         if not bundles:
             return False
         session = self._session

@@ -23,7 +23,7 @@ def still_needed(of: JobInfo | SubJobInfo) -> int:
 
 @contextmanager
 def unrecorded(session: Session) -> Iterator[None]:
-    """Trials leave neither a trace nor a diagnosis, so it does not show how many of them were needed."""
+    """Switch off tracing and diagnosis during trials, so that the output does not depend on how many were run."""
     recorded, session.tracing, session.changed = (session.tracing, session.changed), False, {}
     try:
         yield
@@ -34,7 +34,7 @@ def unrecorded(session: Session) -> Iterator[None]:
 def place_tasks(
     session: Session, search: Search, tasks: list[TaskInfo], failed_roles: set[str], within: Placement = EVERYWHERE
 ) -> Statement:
-    """Take tasks from the end of the list until their gang is ready, so a gang that is ready already gets one more."""
+    """Place tasks from the end of the list until their gang is ready. A gang that is already ready gets one more."""
     statement, job, sub_job = Statement(session), tasks[0].job, tasks[0].sub_job
     caches: dict[str, Refused] = {}
     use_cache = "allocate" not in session.config.no_error_cache
@@ -47,7 +47,7 @@ def place_tasks(
             continue
         if task.role and task.role in failed_roles:
             continue
-        # Tasks of one role may have volumes on different nodes, so one's refusals say nothing about the next.
+        # Tasks of one role may have volumes on different nodes, so they cannot share their cached rejections.
         refused = caches.setdefault(task.role, {}) if task.role and use_cache and not task.pod.spec.has_claims else None
         node = search.best_node(task, refused, within)
         if node is None:
@@ -70,7 +70,7 @@ def place_tasks(
 
 
 def record_fit_errors(session: Session, search: Search, task: TaskInfo, refused: Refused | None) -> None:
-    """Count the nodes' reasons only if somebody will read them."""
+    """Count the nodes' reasons, but only if a diagnosis or a trace needs them."""
     if task.job in session.changed:
         session.changed[task.job].fit_errors[task.pod.key] = search.fit_errors(task, refused)
     if session.tracing:

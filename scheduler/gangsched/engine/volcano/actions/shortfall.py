@@ -23,7 +23,7 @@ class _Anywhere(HyperNodeTrials):
 
 
 class _Measuring(HyperNodeTrials):
-    """Measures the first subgroup that its own topology stops, beside the subgroups that were placed before it."""
+    """Measures the shortfall of the first subgroup that its topology blocks, with the earlier subgroups placed."""
 
     shortfall: Shortfall | None = None
 

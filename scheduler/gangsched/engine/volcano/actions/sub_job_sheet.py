@@ -36,5 +36,5 @@ class SubJobSheet:
         return sub_job not in self.required, session.sub_job_key(sub_job), sub_job
 
     def line(self, session: Session) -> list[tuple[bool, Key, SubJobInfo]]:
-        """The subgroups in order, which is a valid heap too."""
+        """The subgroups in order. The sorted list is also a valid heap."""
         return sorted([self.entry(session, each) for each in self.tasks])
