@@ -75,7 +75,7 @@ class BackfillScheduler(JobScheduler):
         return self._ranked[blocking[0]] if blocking else None
 
     def _next_in_order(self, first: Job | None) -> Job | None:
-        """The first waiting job, or one ahead of it that blocks nobody, if it is to be tried."""
+        """The next job to try in queue order: the first waiting job, or a non-blocking job ahead of it."""
         untried, before = self._untried, FOREVER if first is None else first.rank + 1
         while untried and self._ranked[untried[0]].attempts:
             heappop(untried)
@@ -87,7 +87,7 @@ class BackfillScheduler(JobScheduler):
         return new
 
     def _next_passing(self) -> Job | None:
-        """If the last search failed and the reservation holds, only a job that has arrived since can pass."""
+        """The next job to backfill. If the last search failed and the reservation holds, only new jobs can pass."""
         if self._reserved and self._reservation.time < self.now:
             self._backlog_is_stuck = self._reserved = False
         search, self._backlog_is_stuck = not self._backlog_is_stuck, True

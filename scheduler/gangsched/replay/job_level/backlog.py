@@ -13,17 +13,18 @@ from gangsched.replay.job_level.jobs import Job
 from gangsched.replay.job_level.shapes import Family, Shape
 
 Entry = tuple[int, int, Any]
-"""A job or a branch, after its lowest rank and its shortest time limit."""
+"""(lowest rank, shortest time limit, job or branch)."""
 
 Limit = Callable[[Family, int, int], int]
 """The longest time limit with which a job of the family may be tried now; -1 if none may.
 
-The search needs to know it only between the two times that it gives."""
+The result needs to be exact only between the two time limits that the search passes.
+"""
 
 
 @define(eq=False, weakref_slot=False)
 class _Branch:
-    """The waiting members of a family. ``entries`` and ``limits`` are sorted; ``entry`` is its own in its parent."""
+    """The waiting members of a family. ``entries`` and ``limits`` are sorted. ``entry`` is its item in its parent."""
 
     family: Family
     parent: _Branch | None
@@ -34,7 +35,11 @@ class _Branch:
 
 
 class Backlog:
-    """Without ``backfills`` only the first job of a size ever leaves, so those jobs are a heap and limits are 0."""
+    """The waiting jobs by family.
+
+    Without ``backfills``, only the first job of a size is ever removed. Those jobs then form a heap, and all limits are
+    0.
+    """
 
     def __init__(self, backfills: bool) -> None:
         self._backfills = backfills

@@ -26,7 +26,7 @@ _CACHED = 1 << 14
 
 @define(eq=False, weakref_slot=False)
 class State:
-    """What is free on a node, and its capacity of what is scored. ``scored_cpu`` may fall below 0."""
+    """A node's free resources, and its capacity of the scored ones. ``scored_cpu`` may fall below 0."""
 
     cpu: int
     memory: int
@@ -92,14 +92,14 @@ class Cluster:
         self.states: dict[State, Nodes] = {}
         for node, state in enumerate(self.nodes):
             self.states[state] = self.states.get(state, 0) | 1 << node
-        # For many states:
+        # Used when there are more than FEW_STATES states:
         self._capacity = np.array(amounts, np.int64).T.copy()
         self._free = self._capacity.copy()
         self._changed: set[int] = set()
         self._freed: list[int] = []
         """A log of the nodes that lost a pod. Only they can have gained space."""
         self._had_space: dict[PodKind, tuple[int, list[int]]] = {}
-        """For a kind that fitted few nodes: the length of the log at that time, and those nodes."""
+        """For each kind that fitted on few nodes: the length of ``_freed`` at that time, and those nodes."""
 
     def take(self, node: int, kind: PodKind, count: int) -> State:
         """Put pods on a node, or take them off if ``count`` is negative. Returns the node's new state."""

@@ -1,4 +1,4 @@
-"""Words the attempts and jobs of a job-level replay as the engine's decisions, refusals and pods."""
+"""Turns the attempts and jobs of a job-level replay into the engine's decisions, messages and pod records."""
 
 from __future__ import annotations
 

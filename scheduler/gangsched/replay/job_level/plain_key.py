@@ -31,7 +31,7 @@ def reads_only_plain_fields(cls: type[Any], plugin: object) -> bool:
     if hasattr(cls, INSTANCE):
         (plugin,) = getattr(cls, INSTANCE)
         cls = type(plugin)
-    hidden = any(hasattr(plugin, name) for name in ("__getattr__", "__getitem__", "__call__"))  # used without a name
+    hidden = any(hasattr(plugin, name) for name in ("__getattr__", "__getitem__", "__call__"))  # called implicitly
     replaced = "sort_key" in getattr(plugin, "__dict__", ())
     return not (hidden or replaced) and _is_plain(inspect.getattr_static(cls, "sort_key", cls), plugin, 0)
 

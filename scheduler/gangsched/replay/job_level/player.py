@@ -32,7 +32,7 @@ Progress = Callable[[int, int, int], object] | None
 
 
 class JobPlayer:
-    """Plays one table. The ``engine`` gets only the nodes and queues, and lends its plugins."""
+    """Plays one table. The ``engine`` gets only the nodes and queues; it is there to provide the plugins."""
 
     def __init__(
         self,

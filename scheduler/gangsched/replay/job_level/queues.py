@@ -1,4 +1,4 @@
-"""What each queue holds and asks for, and ``drf``, which orders the queues by it."""
+"""Tracks what each queue holds and requests, and implements ``drf``, which orders the queues by that."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from gangsched_framework.objects import Queue
 from gangsched_framework.resources import PODS
 
 FEW_QUEUES = 32
-"""Up to this many, asking each queue costs less than a backlog of all of them."""
+"""With up to this many queues, checking each is faster than one backlog for all of them."""
 
 
 class Queues:

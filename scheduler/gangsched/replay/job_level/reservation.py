@@ -11,14 +11,14 @@ from gangsched.replay.job_level.shapes import Family, Nodes, PodKind, Shape
 from gangsched_framework.durations import FOREVER
 
 End = tuple[int, int, Job]
-"""A running job after its end and its rank."""
+"""(end, rank, job) of a running job."""
 
 
 class Reservation:
     """After ``update``, ``time`` is when the first waiting job will fit; FOREVER if that is not in sight.
 
-    It keeps the cluster as it will be at a horizon, and moves that horizon. So an update costs only the jobs that end
-    between the old time and the new one.
+    It keeps a copy of the cluster as it will be at a future time, the *horizon*. An update moves the horizon, and costs
+    only the jobs that end between the old time and the new one.
     """
 
     def __init__(self, cluster: Cluster) -> None:
@@ -32,11 +32,11 @@ class Reservation:
         self._usable = 0
         self._kinds: list[PodKind] = []
         self._spare: list[int] = []
-        """For each need of the first job: the slots at the horizon that it can do without."""
+        """For each need of the first job: how many slots at the horizon exceed that need."""
         self._cpu, self._gpus = cluster.free_in_total()
         """What is free at the horizon. A check of these totals spares most checks of the nodes."""
         self.cpu_beside = self.gpus_beside = 0
-        """``may_fit_beside`` is False for a job that asks for more."""
+        """``may_fit_beside`` is False for a job that needs more CPU or GPUs than these."""
 
     def started(self, job: Job, expected_end: int) -> None:
         if expected_end < FOREVER:
@@ -71,7 +71,8 @@ class Reservation:
                 self.time = max(ends[at][0], now)
             at += 1
         self._horizon = ends[at - 1][0] if at else -1
-        # ``_fit_beside`` gives away the spare slots on each of as many nodes, so it may keep fewer than are needed.
+        # ``_fit_beside`` may give away ``spare`` slots on each of ``spare`` nodes, so ``kept`` can be less than the
+        # need.
         (kind, count), spare = first.needs[0], self._spare[0]
         kept = max(count + spare - spare * min(spare, len(self._then.nodes)), 0)
         self.cpu_beside, self.gpus_beside = self._cpu - kept * kind.cpu, self._gpus - kept * kind.gpus
@@ -83,7 +84,7 @@ class Reservation:
             self.take(job.nodes[at], kind, count)
 
     def take(self, node: int, kind: PodKind, count: int) -> None:
-        """So many more pods will run on the node at the horizon."""
+        """Add ``count`` pods to the node in the cluster at the horizon."""
         old = self._then.nodes[node]
         new = self._then.take(node, kind, count)
         if self._usable >> node & 1:
@@ -111,7 +112,10 @@ class Reservation:
         return True
 
     def _fit_beside(self, own: PodKind, spare: int, kind: PodKind, missing: int) -> bool:
-        """Count the pods that cost ``own`` no slot, and more on as many nodes as it has slots to spare."""
+        """Whether ``missing`` pods of ``kind`` may fit without taking more than ``spare`` slots from ``own``.
+
+        It counts the pods that cost ``own`` no slot, plus further pods on up to ``spare`` nodes.
+        """
         gains: list[int] = []
         for now, then, nodes in self._groups(kind, kind.nodes):
             fit, kept = slots(now, kind), slots(then, own) if nodes & self._usable else 0
@@ -124,7 +128,7 @@ class Reservation:
         return bool(gains) and sum(sorted(gains, reverse=True)[:spare]) >= missing
 
     def _groups(self, kind: PodKind, allowed: Nodes) -> Iterator[tuple[State, State, Nodes]]:
-        """The nodes where the pod fits, by their state now and then, and by whether the first job may use them."""
+        """Group the nodes that fit the pod by state (now, horizon), and by whether the first job may use them."""
         for now in self._cluster.with_space(kind, allowed):
             left = self._cluster.states[now] & allowed
             while left:

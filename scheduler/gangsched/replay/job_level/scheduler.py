@@ -31,9 +31,9 @@ class JobScheduler:
         """A heap of ranks."""
         self._backlog = Backlog(backfills=False)
         self._with_space: set[Family] = set()
-        """Since the last start."""
+        """The families known to have space, since the last job started."""
         self._without_space: set[Family] = set()
-        """Since one of their nodes last lost a pod."""
+        """The families known to lack space, since one of their nodes last lost a pod."""
         # Since the last release:
         self._rejected: dict[Job, None] = {}
         self._backlog_is_stuck = False
@@ -113,7 +113,7 @@ class JobScheduler:
         else:
             job.placed, job.nodes, job.refusal = self.now, _shared(tuple(nodes)), None
             self._start(job)
-        if reservation is not None:  # those pods were only assumed there; a start is told for the whole job
+        if reservation is not None:  # undo the assumed pods; `started` reports a whole job
             for at, node in enumerate(nodes[: job.pods - 1]):
                 reservation.take(node, job.shape.kinds[at], -1)
         self._on_attempt(job, self.now)

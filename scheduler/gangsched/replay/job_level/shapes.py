@@ -60,8 +60,11 @@ class Family:
 
 @define(eq=False, weakref_slot=False, kw_only=True)
 class Shape(Family):
-    """The jobs of one size. ``kinds`` and ``numbers`` list the pods in the order of their names (0, 1, 10, 2), in which
-    the engine tries them. ``refused`` holds the nodes that accept none of them, by reason."""
+    """The jobs of one size.
+
+    ``kinds`` and ``numbers`` list the pods in name order (0, 1, 10, 2), in which the engine tries them. ``refused``
+    holds the nodes that accept none of the pods, by reason.
+    """
 
     kinds: Sequence[PodKind]
     numbers: Sequence[int]
@@ -70,7 +73,7 @@ class Shape(Family):
 
 
 _Point = tuple[int, int, int, int, int, float, float, float, Shape]
-"""A shape after what it is sorted into families by: five classes, and three amounts as parts of the largest."""
+"""The values by which shapes are split into families, then the shape: five classes, and three relative amounts."""
 
 
 class Shapes:
@@ -137,7 +140,7 @@ def _family(points: list[_Point]) -> Family:
     if len(members) > _FAMILY:
         members = [_family(part) for half in _halves(points) for part in _halves(half)]
     pools = {member.nodes for member in members}
-    # Several pools together nearly always have space for their least need, so checking it would be wasted.
+    # Across several pools, the smallest need nearly always has space, so it is not worth checking.
     shared = zip(*(member.needs for member in members), strict=False) if len(pools) == 1 else ()
     cpu, gpus = min(each.cpu for each in members), min(each.gpus for each in members)
     family = Family([_least(each) for each in shared], cpu, gpus, reduce(or_, pools))
@@ -147,7 +150,7 @@ def _family(points: list[_Point]) -> Family:
 
 
 def _least(needs: Sequence[tuple[PodKind, int]]) -> tuple[PodKind, int]:
-    """A need that is met whenever one of these is. They use the same nodes."""
+    """A lower bound of these needs: it is met whenever one of them is. All must use the same nodes."""
     amounts = [(kind.cpu, kind.memory, kind.gpus, kind.pods, count) for kind, count in needs]
     cpu, memory, gpus, pods, count = map(min, zip(*amounts, strict=True))
     return PodKind(cpu, memory, gpus, pods, cpu, needs[0][0].nodes, max(kind.most for kind, _ in needs)), count
