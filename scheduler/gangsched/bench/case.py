@@ -1,4 +1,4 @@
-"""A case: how large it is, what it brings, and a trial made of it. Cases are data; see ``cases``."""
+"""A benchmark case: its size, its workload, and how to make a trial of it. ``cases`` lists them all."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from gangsched.bench.workload import Workload
 
 @frozen
 class Case:
-    """``build`` makes the workload of any size. ``patient``: the virtual clock moves over backoffs."""
+    """``build`` makes the workload for a given size. With ``patient``, the virtual clock advances through backoffs."""
 
     family: str
     about: str
@@ -42,5 +42,5 @@ class Case:
         return self.sized(self.sizes.scaled(share))
 
     def trial(self, *, oracle: bool = False) -> Trial:
-        """A run, prepared up to the moment the clock starts. ``oracle``: by the per-node form of every plugin."""
+        """A run that is ready to be timed. With ``oracle``, every plugin uses its per-node form."""
         return SchedulingTrial(self.build(self.sizes), patient=self.patient, oracle=oracle, plugins=self.plugins)

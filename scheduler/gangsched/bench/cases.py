@@ -101,7 +101,8 @@ CASES: tuple[AnyCase, ...] = (*SCHEDULING, *QUEUE)
 def find(patterns: Sequence[str], nodes: int | None = None) -> list[AnyCase]:
     """Cases by name, family or glob, in the order asked for; a known family may have any size.
 
-    ``nodes`` replaces the number of nodes of scheduling cases. Raises GangschedError for what names no case.
+    ``nodes`` replaces the number of nodes of scheduling cases. Raises GangschedError for a pattern that matches no
+    case.
     """
     found: dict[str, AnyCase] = {}
     for pattern in patterns:

@@ -22,9 +22,9 @@ from gangsched_framework.errors import GangschedError, GangschedWarning
 from gangsched_framework.objects import ClusterObject, Pod
 
 LEAST_OVERRUN = 2
-"""A stopped round counts as at least this many times its time, so it is 100 % slower than any round that finished.
+"""A stopped round counts as at least this many times its time, so it is 100 % slower than any finished round.
 
-Its progress alone would not show that: the pods that are left may be the costly ones.
+An estimate from its progress alone could be too low, because the remaining pods may be the costly ones.
 """
 
 

@@ -1,4 +1,4 @@
-"""Running a case: rounds, medians, memory, and the oracle beside it."""
+"""Measures a case: the medians of its rounds, its peak memory, and a comparison with the oracle."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from gangsched.bench.scheduler_perf.cases import LoadedCase
 from gangsched.gc_tuning import calm_collector
 
 ORACLE_WORK = 40_000
-"""Nodes times pods the per-node form is measured on: about a second or two."""
+"""The size, as nodes × pods, of the part on which the oracle is measured. It takes a second or two."""
 
 _CLEAR_REFS = Path("/proc/self/clear_refs")
 _STATUS = Path("/proc/self/status")
@@ -27,10 +27,10 @@ _STATUS = Path("/proc/self/status")
 
 @frozen
 class Figures:
-    """Medians over rounds. ``throughputs``: pods per second of every round.
+    """The medians over the rounds. ``throughputs`` has the pods per second of each round.
 
-    ``oracle_ratio``: CPU time per pod of the per-node form, measured on the first ``oracle_pods`` pods, by ours;
-    ``oracle_agrees``: both place that part alike. None for cases that place nothing.
+    ``oracle_ratio`` is the oracle's CPU time per pod divided by ours, measured on the first ``oracle_pods`` pods. It is
+    None for a case that places nothing. ``oracle_agrees`` is True if both place those pods on the same nodes.
     """
 
     case: str
@@ -90,7 +90,7 @@ def measure(
 
 
 def _beside(case: Case, work: int) -> tuple[Outcome, Outcome]:
-    """A part of the case by columns and by the per-node form."""
+    """Run a part of the case twice: with the accelerators, and with the oracle."""
     part = case.sized(case.sizes.with_pods(max(1, work // case.sizes.nodes)))
     return _run(part.trial(), None), _run(part.trial(oracle=True), None)
 
@@ -101,7 +101,7 @@ def _run(trial: Trial, limit: float | None) -> Outcome:
 
 
 def _forget_peak() -> None:
-    """Let the peak of the process begin here, where the system can do that (Linux)."""
+    """Reset the process's peak memory, where the system allows it (Linux)."""
     gc.collect()
     trim = getattr(ctypes.CDLL(None), "malloc_trim", None)  # glibc keeps freed memory, which would count as ours
     if trim is not None:

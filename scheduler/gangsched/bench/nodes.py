@@ -15,7 +15,7 @@ POOL = "pool"
 ZONES = 3
 RACKS = 50
 RACK_NODES = 5
-"""Nodes of a rack, at least."""
+"""The fewest nodes in a rack."""
 _MIXED = (  # cpu, memory in Gi, GPUs
     (8, 32, 0),
     (16, 64, 0),
@@ -36,18 +36,18 @@ def plain(count: int) -> tuple[Node, ...]:
 
 
 def in_zones(count: int, zones: int = ZONES) -> tuple[Node, ...]:
-    """Plain nodes, dealt out to zones."""
+    """Plain nodes, assigned to the zones in turn."""
     return tuple(_node(i).label(ZONE, f"zone-{i % zones}").obj() for i in range(count))
 
 
 def in_racks(count: int, racks: int = RACKS) -> tuple[Node, ...]:
-    """Plain nodes in equal racks of neighbours; fewer racks when there are few nodes."""
+    """Plain nodes in equal racks of consecutive nodes. A small cluster gets fewer racks."""
     racks = min(racks, max(1, count // RACK_NODES))
     return tuple(_node(i).label(RACK, f"rack-{i * racks // count:02}").obj() for i in range(count))
 
 
 def in_racks_and_zones(count: int, racks: int = RACKS, zones: int = ZONES) -> tuple[Node, ...]:
-    """Racks of neighbours, and zones of neighbouring racks."""
+    """Racks of consecutive nodes, and zones of consecutive racks."""
     racks = min(racks, count)
     placed = ((_node(i), i * racks // count) for i in range(count))
     return tuple(
@@ -65,7 +65,7 @@ def tainted(count: int) -> tuple[Node, ...]:
 
 
 def mixed(count: int) -> tuple[Node, ...]:
-    """Five machine sizes in four pools; nearly a third of the GPU nodes keep other pods away."""
+    """Five machine sizes in four pools. About 30 % of the GPU nodes have a taint."""
     dice = Random(1)
     nodes = []
     for i in range(count):

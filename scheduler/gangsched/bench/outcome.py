@@ -1,4 +1,4 @@
-"""What a trial is, and what it comes to."""
+"""The interface of a trial, and its result."""
 
 from __future__ import annotations
 
@@ -27,10 +27,10 @@ class Stopwatch:
 
 @frozen
 class Outcome:
-    """``seconds`` and ``cpu_seconds`` per pod (per operation of a queue case). ``complete``: not stopped by the limit.
+    """The result of a trial. ``seconds`` and ``cpu_seconds`` are per pod, or per operation in a queue case.
 
-    ``bindings``: pod -> node, what two forms of one engine are compared by.
-    ``progress``: the part of its pods that the run had finished with when it was stopped.
+    ``complete`` is False if the time limit stopped the run, and ``progress`` is then the fraction of its pods that it
+    had finished. ``bindings`` has each pod's node, for the comparison with the oracle.
     """
 
     pods: int

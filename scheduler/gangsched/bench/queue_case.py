@@ -1,4 +1,4 @@
-"""A micro-case of the queue: one kind of operation, repeated while ``n`` other things wait."""
+"""A microbenchmark of the queue: one operation, repeated while ``n`` other entities wait."""
 
 from __future__ import annotations
 
@@ -12,15 +12,18 @@ from gangsched.bench.tiers import profile_of
 from gangsched.engine.scheduler import Scheduler
 
 REPEATS = 1000
-"""Operations timed, at most; fewer when fewer things wait."""
+"""The most operations to time. A smaller queue gets fewer."""
 
 Work = Callable[[], int]
-"""The timed part; answers how many operations it did."""
+"""The timed part. It returns the number of operations that it did."""
 
 
 @frozen
 class Operation:
-    """``prepare`` fills a core with ``n`` waiting things and gives the timed part. ``tiers``: of fair sharing."""
+    """``prepare`` fills a core's queue with ``n`` entities and returns the timed part.
+
+    ``tiers`` are the sort plugins.
+    """
 
     name: str
     about: str
@@ -50,7 +53,7 @@ class QueueCase:
         return self.operation.about
 
     def scaled(self, share: float) -> QueueCase:
-        """The case among fewer things."""
+        """The case with ``share`` of its waiting entities."""
         return evolve(self, n=max(1, int(self.n * share)))
 
     def trial(self) -> QueueTrial:
@@ -59,7 +62,7 @@ class QueueCase:
 
 
 class QueueTrial:
-    """A core of the default plugins, filled; its queue is asked directly."""
+    """Runs one operation directly on the filled queue of a core with the default plugins."""
 
     def __init__(self, case: QueueCase) -> None:
         registry = plugin_registry()

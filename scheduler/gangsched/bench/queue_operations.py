@@ -99,12 +99,12 @@ def pop_pod(core: Scheduler, n: int) -> Work:
             queue.pop()
         return count
 
-    queue.peek()  # whoever looks first puts those that arrived in order
+    queue.peek()  # the first read sorts the new pods, which must not be timed
     return work
 
 
 def requeue_pod(core: Scheduler, n: int) -> Work:
-    """Popped pods come back refused while ``n`` others are parked."""
+    """Requeue rejected pods while ``n`` others are parked."""
     _parked(core, n)
     for pod in pods_like(DEFAULT, REPEATS, "tried"):
         core.add(pod)
@@ -197,7 +197,7 @@ def change_readiness(core: Scheduler, n: int) -> Work:
 
 
 def event_for_nobody(core: Scheduler, n: int) -> Work:
-    """A node's label changes: nothing that NodeResourcesFit's rejects wait for."""
+    """A node's label changes, which helps none of the pods that NodeResourcesFit rejected."""
     node = make_node("node").capacity(cpu=4, memory="32Gi", pods=110)
     core.add(node.obj())
     _parked(core, n)
@@ -212,7 +212,7 @@ def event_for_nobody(core: Scheduler, n: int) -> Work:
 
 
 def event_for_all(core: Scheduler, n: int) -> Work:
-    """A node grows, and every parked pod may go: one event, counted per pod."""
+    """A node grows, and this one event requeues every parked pod. The time is counted per pod."""
     node = make_node("node").capacity(cpu=4, memory="32Gi", pods=110)
     core.add(node.obj())
     _parked(core, n)

@@ -14,9 +14,9 @@ from gangsched.engine.scheduler import Scheduler
 from gangsched.host.default import Host
 
 LOOK_EVERY = 32
-"""Pods handled between two looks at the time."""
+"""The number of pods handled between two checks of the time limit."""
 GIVE_UP_AT = 600 * 10**9
-"""Engine time after which nobody waits for retries under a user's plugin, which may reject a pod for ever."""
+"""The engine time at which a trial stops waiting for retries. A user's plugin may reject a pod for ever."""
 
 
 class SchedulingTrial:
@@ -35,11 +35,11 @@ class SchedulingTrial:
         for obj in (*workload.nodes, *workload.queues, *workload.owners, *workload.groups, *workload.before):
             self.core.add(obj)
         self._cycles(float("inf"))
-        self.core.snapshot.refresh()  # the nodes have their rows before the clock starts
+        self.core.snapshot.refresh()  # build the node table before the clock starts
         self._handled = 0
 
     def run(self, limit: float | None = None) -> Outcome:
-        """Figures per pod: adding (and deleting) spread over all pods, cycles over the pods they handled."""
+        """Time the run per pod. Adds and deletes are divided by all pods, and cycles by the pods that they handled."""
         adding, cycling = Stopwatch(), Stopwatch()
         end = time.perf_counter() + (float("inf") if limit is None else limit)
         complete, added = True, 0
@@ -77,7 +77,7 @@ class SchedulingTrial:
             core.add(pod)
 
     def _cycles(self, end: float) -> bool:
-        """Cycles until nothing is ready (or due); False when the time is up before that."""
+        """Run cycles until nothing is ready or due. Returns False if the time runs out first."""
         core, carry_out, clock = self.core, self.host.carry_out, time.perf_counter
         handled = look = self._handled
         while True:

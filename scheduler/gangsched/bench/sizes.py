@@ -14,7 +14,10 @@ _SIZES = re.compile(r"(\d+)Nodes_(?:(\d+)Pods|(\d+)x(\d+)(?:x(\d+))?)")
 
 @frozen
 class Sizes:
-    """``entities``: plain pods, gangs of ``members`` pods, or trees of ``children`` gangs each; 0 = not there."""
+    """A case's size. ``entities`` counts plain pods, gangs of ``members`` pods, or trees of ``children`` gangs.
+
+    ``members`` and ``children`` are 0 where they do not apply.
+    """
 
     nodes: int
     entities: int
@@ -58,7 +61,7 @@ class Sizes:
         return (bool(self.children), bool(self.members)) == (bool(other.children), bool(other.members))
 
     def with_pods(self, pods: int) -> Sizes:
-        """At most about ``pods`` pods: fewer entities, and when one entity is still too large, fewer members."""
+        """Shrink to about ``pods`` pods: first by fewer entities, then by fewer members if one is still too large."""
         if pods >= self.pods:
             return self
         each = self.pods // self.entities

@@ -1,4 +1,4 @@
-"""Tenants that share a cluster: what they are, and the cost of keeping them and their jobs in order."""
+"""Benchmarks of fair sharing: the tenants, and the cost of keeping them and their jobs in order."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from gangsched_framework.objects import QUEUE_NAME, Queue
 from gangsched_framework.testing import make_node, make_pod
 
 GANGS_OF = 100
-"""Tenants the gangs of a case are spread over."""
+"""The number of tenants over which a case's gangs are spread."""
 _DEPARTMENTS = 5
 _SHAPES = tuple(make_pod("template").requests(cpu=f"{cpu}m", memory="500Mi") for cpu in (100, 250, 500, 1000))
 
@@ -38,7 +38,7 @@ def tenants(count: int) -> tuple[Queue, ...]:
 
 
 def gangs_of_tenants(sizes: Sizes) -> Workload:
-    """The gangs of ``gangs``, dealt out to tenants."""
+    """The workload of ``gangs``, with the gangs assigned to the tenants in turn."""
     plain, queues = gangs(sizes), tenants(GANGS_OF)
     owned = tuple(
         evolve(group, annotations={QUEUE_NAME: queues[g % GANGS_OF].name}) for g, group in enumerate(plain.groups)
@@ -47,7 +47,7 @@ def gangs_of_tenants(sizes: Sizes) -> Workload:
 
 
 def _wait(core: Scheduler, n: int, queues: Sequence[Queue]) -> None:
-    """``n`` pods of four shapes, dealt out to the tenants, that ask for about twice what there is."""
+    """Add ``n`` pods of four shapes, spread over the tenants. Together they request about twice the cluster."""
     for queue in queues:
         core.add(queue)
     shaped = [pods_like(template, n, f"shape-{s}") for s, template in enumerate(_SHAPES)]
@@ -59,7 +59,7 @@ def _wait(core: Scheduler, n: int, queues: Sequence[Queue]) -> None:
 
 def _pop_of(count: int, tiers: tuple[str, ...], suffix: str) -> Operation:
     def prepare(core: Scheduler, n: int) -> Work:
-        """A pop and what it is for: the pod is placed, so its tenant's share and its job's grow."""
+        """Pop a pod and count it as placed, so that the shares of its tenant and its job grow."""
         _wait(core, n, tenants(count))
         queue, accounts, pops = core.queue, core.world.accounts, max(1, min(n // 4, REPEATS))
         assert accounts is not None
@@ -71,7 +71,7 @@ def _pop_of(count: int, tiers: tuple[str, ...], suffix: str) -> Operation:
                 accounts.see(info.pod, placed=True)
             return pops
 
-        work()  # not counted: whoever looks first puts those that arrived in order
+        work()  # not timed: the first read sorts the new pods
         return work
 
     return Operation(

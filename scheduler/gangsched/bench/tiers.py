@@ -13,7 +13,7 @@ HIERARCHICAL = ("HDRF",)
 
 
 def profile_of(tiers: Sequence[str], registry: Registry) -> SchedulerConfig:
-    """The default plugins; ``tiers`` are the plugins at queueSort, none = PrioritySort."""
+    """The default configuration, with ``tiers`` at queueSort. Without tiers it keeps PrioritySort."""
     if not tiers:
         return default_config(FeatureGates(), registry)
     return load_config(document_of(tiers), FeatureGates(), registry)

@@ -1,4 +1,4 @@
-"""What a case brings to the engine."""
+"""The objects and steps that a case gives to the engine."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from gangsched_framework.objects import Group, Node, Pod, Queue, SelectorOwner
 
 @frozen
 class Step:
-    """Pods that go and pods that come; then the engine runs until nothing is ready."""
+    """Pods to delete and pods to add. The engine then runs until nothing is ready."""
 
     add: tuple[Pod, ...]
     delete: tuple[Pod, ...] = ()
@@ -17,8 +17,11 @@ class Step:
 
 @frozen
 class Workload:
-    """``nodes``, ``groups``, ``owners`` (services and controllers) and ``before`` (pods already assigned, or tried
-    before the clock starts) are not timed; nor are ``queues``, which share the cluster by ``tiers``."""
+    """The objects of a case. Only its ``steps`` are timed.
+
+    ``owners`` are Services and controllers. ``before`` holds the pods that are already assigned, or are tried before
+    the clock starts. ``queues`` share the cluster by the sort plugins in ``tiers``.
+    """
 
     nodes: tuple[Node, ...]
     steps: tuple[Step, ...]

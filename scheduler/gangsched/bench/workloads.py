@@ -1,4 +1,4 @@
-"""Builders of the workloads, one for each family; a size in, everything the engine is given out."""
+"""Builds the workload of each family of cases from its size."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def pods_like(template: PodBuilder, count: int, prefix: str = "pod", group: str 
 
 
 def _assigned(template: PodBuilder, count: int, nodes_: int, prefix: str) -> tuple[Pod, ...]:
-    """Running pods, dealt out to the nodes."""
+    """Running pods, assigned to the nodes in turn."""
     pods = pods_like(template, count, prefix)
     return tuple(evolve(pod, node_name=f"node-{i % nodes_:06}") for i, pod in enumerate(pods))
 
@@ -47,23 +47,23 @@ def _assigned(template: PodBuilder, count: int, nodes_: int, prefix: str) -> tup
 
 
 def basic(sizes: Sizes) -> Workload:
-    """Like pods on like nodes."""
+    """Identical pods on identical nodes."""
     return Workload(nodes.plain(sizes.nodes), (Step(pods_like(DEFAULT, sizes.entities)),))
 
 
 def unschedulable(sizes: Sizes) -> Workload:
-    """Like pods that fit, while as many that fit nowhere wait (scheduler_perf's Unschedulable)."""
+    """Identical pods that fit, while as many unschedulable pods wait (scheduler_perf's Unschedulable)."""
     parked = pods_like(TOO_LARGE, sizes.entities, "large")
     return Workload(nodes.plain(sizes.nodes), (Step(pods_like(DEFAULT, sizes.entities)),), before=parked)
 
 
 def fits_nowhere(sizes: Sizes) -> Workload:
-    """Pods that fit nowhere: the attempts themselves."""
+    """Pods that fit nowhere, to time the failed attempts."""
     return Workload(nodes.plain(sizes.nodes), (Step(pods_like(TOO_LARGE, sizes.entities, "large")),))
 
 
 def churn(sizes: Sizes) -> Workload:
-    """A tenth of the running pods goes and as many come, ten times over."""
+    """Ten steps, each of which deletes a tenth of the running pods and adds as many new ones."""
     running = _assigned(DEFAULT, sizes.entities, sizes.nodes, "old")
     new = pods_like(DEFAULT, sizes.entities)
     share = -(-sizes.entities // 10)
@@ -78,7 +78,7 @@ def preemption(sizes: Sizes) -> Workload:
 
 
 def gang_preemption(sizes: Sizes) -> Workload:
-    """The same for gangs: each member needs the room of three."""
+    """As ``preemption``, for gangs: each member needs the room of three running pods."""
     running = _assigned(_LOW, 4 * sizes.nodes, sizes.nodes, "low")
     groups, pods = _gangs(sizes, _HIGH)
     urgent = tuple(evolve(group, priority=10) for group in groups)
@@ -93,7 +93,7 @@ def mixed_shapes(sizes: Sizes) -> Workload:
 
 
 def distinct_shapes(sizes: Sizes) -> Workload:
-    """No two pods alike, on a random cluster."""
+    """Pods that all differ, on a random cluster."""
     shapes = [make_pod("x").requests(cpu=f"{100 + i % 900}m", memory=f"{128 + i}Mi") for i in range(sizes.entities)]
     pods = tuple(pod for i, shape in enumerate(shapes) for pod in pods_like(shape, 1, f"pod-{i:06}"))
     return Workload(nodes.mixed(sizes.nodes), (Step(pods),))
@@ -125,12 +125,12 @@ def taints_and_affinity(sizes: Sizes) -> Workload:
 
 
 def hard_spread(sizes: Sizes) -> Workload:
-    """Zones filled evenly, as a filter."""
+    """Pods with a hard topology spread constraint over zones (DoNotSchedule)."""
     return _spread(sizes, "DoNotSchedule")
 
 
 def soft_spread(sizes: Sizes) -> Workload:
-    """Zones filled evenly, as a score."""
+    """Pods with a soft topology spread constraint over zones (ScheduleAnyway)."""
     return _spread(sizes, "ScheduleAnyway")
 
 
@@ -147,7 +147,7 @@ def default_spread(sizes: Sizes) -> Workload:
 
 
 def anti_affinity(sizes: Sizes) -> Workload:
-    """One pod a node, by required anti-affinity to its like."""
+    """One pod per node, through required anti-affinity between the pods."""
     pod = DEFAULT.label("app", "lonely").anti_affinity(nodes.HOSTNAME, {"app": "lonely"})
     return Workload(nodes.in_zones(sizes.nodes), (Step(pods_like(pod, sizes.entities)),))
 
@@ -174,14 +174,14 @@ def gangs(sizes: Sizes) -> Workload:
 
 
 def gangs_in_racks(sizes: Sizes) -> Workload:
-    """Gangs that must stand in one rack each (topology-aware scheduling)."""
+    """Gangs that must each fit in one rack (topology-aware scheduling)."""
     groups, pods = _gangs(sizes)
     racked = tuple(evolve(group, topology_key=nodes.RACK) for group in groups)
     return Workload(nodes.in_racks(sizes.nodes), (Step(pods),), racked)
 
 
 def trees_in_zones(sizes: Sizes) -> Workload:
-    """Trees that must stand in one zone each, every gang of them in one rack."""
+    """Trees that must each fit in one zone, with each of their gangs in one rack."""
     groups, pods = _trees(sizes, (DEFAULT,) * sizes.children)
     placed = tuple(evolve(g, topology_key=nodes.RACK if isinstance(g, PodGroup) else nodes.ZONE) for g in groups)
     return Workload(nodes.in_racks_and_zones(sizes.nodes), (Step(pods),), placed)
@@ -194,7 +194,7 @@ def trees(sizes: Sizes) -> Workload:
 
 
 def rolled_back_trees(sizes: Sizes) -> Workload:
-    """Trees whose last gang fits nowhere, so that all that was placed before is taken back (S→F)."""
+    """Trees whose last gang fits nowhere, so that the earlier gangs are reverted (S→F)."""
     groups, pods = _trees(sizes, (DEFAULT,) * (sizes.children - 1) + (TOO_LARGE,))
     return Workload(nodes.plain(sizes.nodes), (Step(pods),), groups)
 

@@ -20,7 +20,7 @@ from gangsched_framework.errors import GangschedError, InputError
 _PREFIX = "gangsched-builder/"
 _OUTCOME: Path = (*ANNOTATIONS, f"{_PREFIX}outcome")
 _OUTCOME_FIELDS: dict[str, Path] = {"bound": ("spec", "nodeName"), "ended": ("status", "phase")}
-"""What the export writes into a pod to stand for earlier stages. The import removes it again."""
+"""The fields that the export sets on a pod to record the outcome of earlier stages. The import removes them."""
 
 
 def import_sources(sources: Iterable[Source]) -> dict[str, Any]:
@@ -49,7 +49,7 @@ def import_sources(sources: Iterable[Source]) -> dict[str, Any]:
 
 
 def export(entries: Sequence[Entry]) -> dict[str, str]:
-    """YAML on which ``gangsched run`` ends as the scenario does. It fixes as few pods to nodes as that takes."""
+    """YAML on which ``gangsched run`` ends as the scenario does. It pins as few pods to nodes as possible."""
     wanted, stages = Simulation(entries).play().nodes_of_pods(), last_stage(entries)
     note = "gangsched run -f scenario.yaml puts every pod where the builder does."
     for played in sorted({0, stages - 1, stages}):
@@ -69,7 +69,7 @@ def _file(note: str, manifests: Iterable[Manifest]) -> dict[str, str]:
 
 
 def _exported(entry: Entry, played: int, nodes: Mapping[str, str]) -> Manifest:
-    """The manifest as it stands after ``played`` stages, which left the pods on ``nodes``."""
+    """The manifest after ``played`` stages, which left the pods on ``nodes``."""
     manifest = entry.manifest
     for field, text in entry.timing.items():
         manifest = put(manifest, (*ANNOTATIONS, _PREFIX + field), text)

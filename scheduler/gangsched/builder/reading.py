@@ -50,7 +50,7 @@ class SizeLimit:
 
 
 def read(manifests: Iterable[Manifest], decoder: Decoder, now: int = 0) -> tuple[ClusterObject, ...]:
-    """Raises InputError; ``index_of`` tells for which manifest."""
+    """Decode manifests. Raises InputError, and ``index_of`` then gives the manifest at fault."""
     lines = "\n".join(map(json.dumps, manifests))
     return read_files([STDIN], stdin=io.StringIO(lines), decoder=decoder, now=now).objects if lines else ()
 

@@ -1,7 +1,7 @@
 """A row is one form of the editor. This module turns a row into a manifest, and a manifest into a row.
 
-Every value of a row is text as it was typed. What has no field is kept in ``extra``, a merge patch in YAML, so an
-imported object loses nothing. Shared addresses hold rows: a field must keep its name and meaning.
+Every value of a row is text as it was typed. Anything without a field is kept in ``extra``, a merge patch in YAML, so
+an imported object loses nothing. Shared links contain rows, so a field must keep its name and meaning.
 """
 
 from __future__ import annotations
@@ -147,14 +147,15 @@ def row_of(manifest: Manifest, keep_in_extra: list[str]) -> Row:
     if kind == "pods" and "gpu" in row:
         manifest = put(manifest, _GPU_REQUEST, None)
     defaults = _defaults(row)
-    if "minimum" in FIELDS[kind] and not get(manifest, "spec", "workloadRef"):  # it needs one to get a parent later
+    # A group needs a workloadRef to get a parent later.
+    if "minimum" in FIELDS[kind] and not get(manifest, "spec", "workloadRef"):
         del defaults["spec"]
     extra = merge_patch_between(defaults, {"metadata": {}, **manifest})
     return {**row, "extra": as_yaml(extra)} if extra else row
 
 
 def _defaults(row: Row) -> Manifest:
-    """What a valid object needs and the form does not ask for."""
+    """The fields that a valid object needs, but that the form does not ask for."""
     kind = row["kind"]
     if kind == "other":
         return {}

@@ -92,7 +92,7 @@ def decode(entries: Sequence[Entry], decoder: Decoder, now: int = 0) -> tuple[Cl
         field = field_at(row, error.path)
         owner = row.get("parent") or row.get("queue")
         if owner and (field == "parent" or (field, row["kind"]) == ("name", "pods")):
-            row, field = {"id": owner}, "name"  # the bad text was typed there
+            row, field = {"id": owner}, "name"  # the bad name was typed in the owner's row
         place = f"{path_text(error.path)}: " if field == "extra" and error.path else ""
         raise FieldError(row, field, place + error.message) from None
 

@@ -21,7 +21,7 @@ SECONDS_BETWEEN_STAGES = 10
 
 
 class Observer:
-    """Is told what happens in a simulation. This base class ignores it."""
+    """Receives the events of a simulation. This base class ignores them."""
 
     def stage_began(self, stage: int, added: Sequence[ClusterObject], deleted: Sequence[ClusterObject]) -> None: ...
     def popped(self, entity: PoppedEntity) -> None: ...
@@ -32,7 +32,7 @@ class Observer:
 class Simulation(Engine):
     """An engine that lets objects arrive in the middle of a cycle, and gives up at the builder's time limit."""
 
-    # Forks are built without __init__, so these defaults are theirs.
+    # Class-level defaults, because forks are built without __init__.
     observer = Observer()
     _mid_cycle: Sequence[Entry] = ()
 
@@ -100,7 +100,7 @@ class Simulation(Engine):
         return objects
 
     def _keep_workloads(self, entries: Sequence[Entry]) -> None:
-        """The engine gets only pods and groups, but a workload's manifest says what follows from an eviction."""
+        """Store the workloads' manifests. The engine gets only pods and groups, but needs these after an eviction."""
         facts = Facts(self.decoder.context.facts)
         for entry in filter(_is_workload, entries):
             facts.keep(entry.manifest)

@@ -22,7 +22,7 @@ class Walk:
 
     def __init__(self, board: Board, report: CycleReport) -> None:
         self._board = board
-        # What follows the root's verdict are the dry runs of preemption.
+        # The steps after the root's verdict are preemption's dry runs, which are left out.
         self._trace = deque(takewhile(lambda step: step.kind != "root", report.trace))
 
     def show(self) -> None:

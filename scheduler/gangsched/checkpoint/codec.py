@@ -22,7 +22,7 @@ from gangsched_framework.saved_state import Derived
 from gangsched_framework.values import Unset
 
 _FACTORIES: Mapping[str, Any] = {each.__name__: each for each in (int, float, str, list, dict, set, Counter)}
-"""What a stored ``defaultdict`` may call."""
+"""The factories that a stored ``defaultdict`` may have."""
 
 _BUILD: Mapping[str, Callable[[list[Any]], Any]] = {
     "list": list,
@@ -39,7 +39,7 @@ _BUILD: Mapping[str, Callable[[list[Any]], Any]] = {
     "key": lambda items: EntityKey(*items),
     "gates": lambda items: FeatureGates(*items),
 }
-"""A JSON array is a tag followed by items. Tag -> what makes the value from the decoded items."""
+"""A JSON array is a tag followed by items. For each tag, the function that builds the value from those items."""
 
 
 def encode(state: object) -> dict[str, Any]:

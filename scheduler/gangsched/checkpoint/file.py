@@ -19,7 +19,7 @@ from gangsched_framework.saved_state import State
 
 FORMAT = "gangsched-checkpoint"
 MAX_BYTES = 2**30
-"""Of the JSON text, after decompression."""
+"""The size limit of the JSON text, after decompression."""
 
 _BLOCK = 2**20
 _DAMAGED = "the checkpoint is truncated or damaged"
@@ -59,7 +59,7 @@ def _text(name: str) -> bytearray:
         text = bytearray(file.read(_BLOCK))
         if not text:
             raise GangschedError(f"{_DAMAGED}: the file is empty")
-        if FORMAT.encode() not in text.replace(b"\0", b""):  # the zeros of UTF-16, which json reads too
+        if FORMAT.encode() not in text.replace(b"\0", b""):  # strip the zero bytes of UTF-16, which json also reads
             raise GangschedError("not a checkpoint; expected a file written by Engine.save")
         while block := file.read(_BLOCK):
             text += block

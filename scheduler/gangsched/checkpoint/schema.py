@@ -21,7 +21,7 @@ from gangsched_framework.errors import GangschedError
 VERSION = 1
 
 MIGRATIONS: dict[int, Callable[[dict[str, Any]], dict[str, Any]]] = {}
-"""Version n -> what turns the JSON ``content`` of version n into that of n + 1. An added key or field needs none."""
+"""For version n, the function that converts its JSON ``content`` to n + 1. An added key or field needs none."""
 
 
 class StoredType(NamedTuple):

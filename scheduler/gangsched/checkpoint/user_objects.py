@@ -13,7 +13,7 @@ from gangsched_framework.errors import GangschedError, GangschedWarning
 
 
 def copied_plugin(plugin: object, memo: dict[int, Any]) -> object:
-    """A class or a name is its own copy. An instance is never shared unasked: the fork's cycles would change it."""
+    """Deep-copy a plugin, so that the fork's cycles cannot change the original. A class or a name is not copied."""
     try:
         return deepcopy(plugin, memo)
     except Exception as problem:
@@ -37,7 +37,7 @@ def copied_attributes(attributes: Mapping[str, Any], memo: dict[int, Any]) -> di
 
 
 def picklable_attributes(attributes: Mapping[str, Any], engine: object) -> dict[str, Any]:
-    """Those that pickle takes. The others are left out, with a warning."""
+    """The attributes that can be pickled. The others are left out, with a warning."""
 
     class Trial(pickle.Pickler):
         def persistent_id(self, obj: object) -> str | None:

@@ -33,7 +33,7 @@ def problems(affinity: Mapping[str, Any]) -> Iterator[Problem]:
         yield from (problem.under(at) for problem in _term_problems(term))
     for index, preferred in enumerate(affinity.get(_PREFERRED, ())):
         for problem in _term_problems(preferred.get("preference", {})):
-            # the real text leaves "preference" out
+            # upstream's message leaves "preference" out
             text = f"{dotted((_PREFERRED, index))}.{problem.text}"
             yield Problem((_PREFERRED, index, "preference", *problem.path), text, problem.hint)
 

@@ -27,11 +27,11 @@ Args = Mapping[str, Any]
 
 @frozen
 class Arguments:
-    """Shape, defaults and ranges of one plugin's arguments.
+    """The shape, defaults and valid ranges of one plugin's arguments.
 
-    ``with_defaults(args)`` gives the effective arguments; ``problems`` of those tells what is out of range, with
-    paths that begin inside the arguments. ``checked_when_built``: not before a profile with the plugin is built, in
-    messages without the beginning of the path.
+    ``with_defaults(args)`` returns the effective arguments, and ``problems`` lists what is out of range in them. The
+    paths of problems are relative to the arguments. With ``checked_when_built``, the check runs only when a profile
+    with the plugin is built, and its messages omit the start of the path.
     """
 
     shape: Fields
@@ -73,7 +73,7 @@ def _in_range(args: Args, key: str, at: ValuePath, low: int, high: int | None = 
 
 
 def _resources(given: Sequence[Args]) -> list[dict[str, Any]]:
-    """Weight 0 or absent is 1; no resources are cpu and memory."""
+    """Apply the defaults: cpu and memory if no resource is listed, and weight 1 if it is 0 or absent."""
     if not given:
         return [{"name": "cpu", "weight": 1}, {"name": "memory", "weight": 1}]
     return [{"name": item.get("name", ""), "weight": item.get("weight") or 1} for item in given]
@@ -269,7 +269,7 @@ def _half_life_problems(args: Args) -> Iterator[Problem]:
 
 
 def _sound(_args: Args) -> Iterator[Problem]:
-    """Whatever has the right shape is right."""
+    """Report no problems: every value of the right shape is valid."""
     return iter(())
 
 

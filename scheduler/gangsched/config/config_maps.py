@@ -41,7 +41,7 @@ def _config_maps(document: Any, path: ValuePath) -> Iterator[tuple[ValuePath, di
 
 
 def _inner(source: Source, document: int, path: ValuePath, text: str) -> Source:
-    """A literal block keeps the line numbers of its file. Other text is named after its key and counts from 1."""
+    """The source of a ConfigMap's value. A literal block keeps its file's line numbers; other text counts from 1."""
     line = line_of(source.text, document, path) if source.text else None
     if source.text and line and re.search(r":\s+\|", "".join(source.text.splitlines()[line - 1 : line])):
         return Source(source.name, "\n" * line + text)

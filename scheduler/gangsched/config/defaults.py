@@ -49,7 +49,7 @@ _PLUGINS: tuple[tuple[str, int, str], ...] = (
 KNOWN_PLUGINS = tuple(name for name, _, _ in _PLUGINS)
 _GATE_OF = {name: gate for name, _, gate in _PLUGINS}
 
-# No longer in v1, and refused by name.
+# These plugins are no longer in v1. Naming one is an error.
 REMOVED_PLUGINS = ("AzureDiskLimits", "CinderLimits", "EBSLimits", "GCEPDLimits")
 
 

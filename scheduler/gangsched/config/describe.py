@@ -29,8 +29,9 @@ class Setting:
 class PluginRow:
     """A plugin in a profile.
 
-    ``points`` where it serves, in the order of ``POINTS``; ``off``: points it could serve and does not. ``weights`` by
-    weighted point. ``arguments`` with defaults. ``origins``: of its points and arguments, each once.
+    ``points`` lists the extension points where it runs, in the order of ``POINTS``. ``off`` lists those that it
+    implements but does not run at. ``weights`` has its weight at each weighted point. ``arguments`` includes the
+    defaults. ``origins`` lists, without repeats, where its points and arguments came from.
     """
 
     profile: str
@@ -52,7 +53,7 @@ class Description:
     _document: Mapping[str, Any]
 
     def as_dict(self) -> dict[str, Any]:
-        """Settings, ``profiles`` (plugins by extension point in call order, arguments), gates, origins by path."""
+        """The settings, profiles, gates and origins. A profile has its plugins in call order, and their arguments."""
         return dict(self._document)
 
 

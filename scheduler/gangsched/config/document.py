@@ -47,7 +47,7 @@ _DOCUMENT = Fields(
         "nodeOrder": OneOf(get_args(NodeOrder)),  # ours
         "retry": OneOf(get_args(Retry)),  # ours (docs/policies.md)
         "extenders": ListOf(FreeMap()),
-        # Known, and without meaning for decisions: read and left.
+        # Valid fields that do not affect decisions. They are read and ignored.
         "delayCacheUntilActive": Bool(),
         "enableProfiling": Bool(),
         "enableContentionProfiling": Bool(),
@@ -71,7 +71,7 @@ _DOCUMENT = Fields(
 
 @frozen
 class Entry:
-    """A plugin as it stands in a list; ``path`` is () for one of the default list."""
+    """A plugin's entry in a list. ``path`` is () for an entry of the default list."""
 
     name: str
     weight: int = 0
@@ -112,7 +112,7 @@ class WrittenProfile:
 
 @frozen
 class Document:
-    """What a configuration says: of the top level's numbers, groupScheduling and nodeOrder what was written."""
+    """A configuration as written. It holds only the top-level settings that the file sets, without defaults."""
 
     source: Source
     settings: Mapping[str, int] = {}
@@ -144,7 +144,7 @@ def parse_document(source: Source) -> object:
     try:
         documents = parse(text, source.name)
     except InputError as error:
-        unread = Source(source.name)  # its lines are as unreadable as the rest
+        unread = Source(source.name)  # without its text, as no line can be looked up in broken YAML
         raise ConfigFileError(unread, "decode", [Problem((), error.message)], error.line) from None
     written = [index for index, document in enumerate(documents) if document is not None]
     if len(written) > 1:

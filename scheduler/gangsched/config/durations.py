@@ -26,7 +26,7 @@ def _decimal(amount: int, unit: int) -> str:
 
 
 def nanoseconds(text: str) -> int | None:
-    """The duration, fractions of a nanosecond dropped; None when the text is none or leaves 64 bits."""
+    """The duration in whole nanoseconds; None if the text is not a duration or does not fit in 64 bits."""
     parts = duration_parts(text[1:] if text.startswith(("-", "+")) else text)
     if parts is None:
         return None

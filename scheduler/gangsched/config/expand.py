@@ -31,8 +31,9 @@ class BuildError(Exception):
 
 
 def merge(defaults: Sequence[Entry], written: PluginSet) -> tuple[Entry, ...]:
-    """The multiPoint list: defaults kept or replaced in their places, then the other enabled ones."""
-    # Of a name enabled twice the last entry replaces; the first is appended, and refused as a repetition later.
+    """The multiPoint list: the defaults in their order, with the written overrides, then the other enabled plugins."""
+    # If a name is enabled twice, the last entry replaces the default. The first is appended, and is later rejected as a
+    # duplicate.
     enabled = {entry.name: entry for entry in written.enabled}
     kept = [enabled.get(entry.name, entry) for entry in defaults if not written.disables(entry.name)]
     return (*kept, *(entry for entry in written.enabled if not any(entry is other for other in kept)))
@@ -43,7 +44,7 @@ def expand(
 ) -> dict[str, tuple[Entry, ...]]:
     """The plugins of each extension point that has any, in call order, with their weights of that point.
 
-    Raises BuildError for what the scheduler refuses when it builds a profile, in its words.
+    Raises BuildError, with kube-scheduler's message, for a profile that kube-scheduler would refuse to build.
     """
     order = (*_BUILD_ORDER, *(point for point in POINTS if point not in _BUILD_ORDER))
     for point in order:
@@ -75,7 +76,7 @@ def _check_exists(entry: Entry, point: str, registry: Registry) -> None:
 
 
 def _at_point(point: str, multi_point: Sequence[Entry], own: PluginSet, registry: Registry) -> tuple[Entry, ...]:
-    """Overrides in the order of the point, then what multiPoint brings, then the point's other plugins."""
+    """A point's plugins: those that override multiPoint, then multiPoint's other plugins, then the point's own."""
     if any(entry.name == "*" for entry in own.disabled):
         return own.enabled
     mine = {entry.name for entry in own.enabled}

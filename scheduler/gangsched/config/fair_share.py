@@ -1,4 +1,4 @@
-"""The dynamic form of queueSort in a profile: several tiers, and what they bring."""
+"""The dynamic form of queueSort in a profile. Each of its fair-share plugins is a *tier* of the order."""
 
 from __future__ import annotations
 
@@ -18,17 +18,17 @@ Points = Mapping[str, tuple[Entry, ...]]
 
 
 def is_dynamic(points: Points, registry: Registry) -> bool:
-    """Whether a profile orders by tiers that follow shares; the checks of ``with_fair_share`` have passed."""
+    """Whether a profile's queueSort has a fair-share plugin. ``with_fair_share`` must have checked the points."""
     return any(registry.sorts_dynamically(entry.name) for entry in points.get("queueSort", ()))
 
 
 def with_fair_share(
     points: Points, written: Mapping[str, PluginSet], registry: Registry
 ) -> dict[str, tuple[Entry, ...]]:
-    """The points of a profile as its tiers need them; those of a static profile are left as they are.
+    """Adjust a profile's points for its fair-share plugins. A static profile is returned unchanged.
 
-    A tier replaces the queueSort plugin of the default list; one that limits tenants is asked inside the cycle too, as
-    a PreFilter, unless it is disabled there. Raises BuildError for plugins that cannot stand together.
+    A fair-share plugin replaces the default queueSort plugin. If it limits tenants, it also runs at PreFilter, unless
+    it is disabled there. Raises BuildError for plugins that cannot be combined.
     """
     result = dict(points)
     if not is_dynamic(points, registry):

@@ -37,7 +37,7 @@ _UPSTREAM: dict[str, bool] = {
     "TopologyAwareWorkloadScheduling": False,
 }
 
-# What the recordings run with, and so the product.
+# gangsched's defaults. The conformance recordings were made with these gates.
 _BASE: dict[str, bool] = {
     **_UPSTREAM,
     "GenericWorkload": True,
@@ -49,7 +49,7 @@ _BASE: dict[str, bool] = {
     "NominatedNodeNameForExpectation": False,
 }
 
-# Locked by upstream; and the one whose plugin (DeferredPodScheduling) is not built.
+# The gates that upstream locks, and the one whose plugin (DeferredPodScheduling) is not implemented.
 _LOCKED = (
     "DRAExtendedResource",
     "DynamicResourceAllocation",
@@ -60,7 +60,7 @@ _LOCKED = (
 )
 _UNSUPPORTED = ("InPlacePodVerticalScalingSchedulerPreemption",)
 
-# What these switch is always done here, so off would be a lie.
+# The engine always behaves as if these gates were on, so it refuses to switch them off.
 _ALWAYS_ON = (
     "InPlacePodLevelResourcesVerticalScaling",
     "MatchLabelKeysInPodTopologySpread",

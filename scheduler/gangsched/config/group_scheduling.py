@@ -1,6 +1,6 @@
-"""``groupScheduling``: what upstream still debates about groups, as fields, as option text, as a value.
+"""``groupScheduling``: the choices about groups that upstream still debates, read from a file or an option.
 
-An extension of ours to KubeSchedulerConfiguration; what each choice does stands in docs/choices.md.
+This section is our extension to KubeSchedulerConfiguration. docs/choices.md explains each choice.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ GROUP_SCHEDULING = Fields(_SHAPES)
 
 
 def fields_of(choices: GroupScheduling) -> dict[str, str | bool]:
-    """The choices under the names of the section."""
+    """The choices, keyed by their field names in the section."""
     return {name: getattr(choices, attribute) for name, attribute in _ATTRIBUTES.items()}
 
 
@@ -62,7 +62,7 @@ def parse_choices(text: str) -> dict[str, str | bool]:
 
 
 def check_choices(values: Mapping[str, Any]) -> dict[str, str | bool]:
-    """The values, if they are a section. Raises ConfigurationError for the first that is wrong."""
+    """Check the values against the section's shape. Raises ConfigurationError for the first invalid one."""
     problems: list[Problem] = []
     found: dict[str, str | bool] = read(plain_document(values), GROUP_SCHEDULING, (SECTION,), problems)
     for problem in problems:

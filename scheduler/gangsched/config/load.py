@@ -41,7 +41,7 @@ from gangsched_plugins.default_registry import default_registry
 ConfigSource = str | os.PathLike[str] | Mapping[str, Any]
 
 _GIVEN = "configuration"
-"""How a configuration that came as a mapping is called in messages."""
+"""The name that messages use for a configuration that was passed as a mapping."""
 
 
 def default_config(
@@ -235,7 +235,10 @@ class _Builder:
         return Profile(name, refs, args, nodes, placements)
 
     def _arguments(self, written: WrittenProfile, name: str, needed: set[str]) -> dict[str, Mapping[str, Any]]:
-        """Effective arguments of the plugins that have any, in name order; checks those checked when built."""
+        """The effective arguments of the plugins that have any, in name order.
+
+        Runs the ``checked_when_built`` checks.
+        """
         given = {item.name: item for item in written.plugin_config}
         result: dict[str, Mapping[str, Any]] = {}
         for plugin in sorted(needed):
@@ -257,12 +260,12 @@ class _Builder:
     def _origin(self, path: ValuePath) -> str:
         if self._lines is None:
             return f"{self._document.source.name} {dotted(path)}"
-        while path not in self._lines:  # inside what an alias repeats
+        while path not in self._lines:  # a value inside a YAML alias has no line of its own
             path = path[:-1]
         return f"{self._document.source.name}:{self._lines[path]}"
 
     def _misspelt(self) -> Iterator[str]:
-        """Names that upstream lets pass in silence, though they are probably misspelt."""
+        """Warnings about unknown plugin names that upstream silently accepts, but that are probably misspelt."""
         for profile in self._document.profiles:
             disabled = (entry for plugins in profile.plugins.values() for entry in plugins.disabled)
             named = [(entry.name, (*entry.path, "name")) for entry in disabled]
@@ -304,7 +307,7 @@ def _check_when_built(plugin: str, found: Sequence[Problem], path: ValuePath) ->
 
 
 def _check_same_sort(first: Profile, other: Profile, path: ValuePath) -> None:
-    """The queue is shared, whatever list brought the plugin that orders it."""
+    """All profiles share one queue, so their queueSort plugins must be equal, wherever they were enabled."""
     sort, other_sort = ([ref.name for ref in profile.points["queueSort"]] for profile in (first, other))
     if sort != other_sort or any(first.args.get(name) != other.args.get(name) for name in sort):
         shown = f'queue sort plugin "{", ".join(other_sort)}"'

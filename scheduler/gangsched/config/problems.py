@@ -12,7 +12,7 @@ from gangsched.documents.yaml_lines import ValuePath, line_of
 from gangsched_framework.errors import ConfigurationError, did_you_mean, on_one_line
 
 Stage = Literal["decode", "validate", "build"]
-"""Where the real scheduler would stop: reading the file, checking its values, building the profiles."""
+"""The stage at which kube-scheduler would fail: reading the file, checking its values or building the profiles."""
 
 
 @frozen
@@ -28,21 +28,21 @@ class Source:
 
 @frozen
 class Problem:
-    """One complaint: the place, the text, which begins with the place, and what may help (``; did you mean …?``)."""
+    """One error: its path, its text (which begins with the path), and a hint such as ``; did you mean …?``."""
 
     path: ValuePath
     text: str
     hint: str = ""
 
     def under(self, base: ValuePath) -> Problem:
-        """The complaint about a part, as one about the whole that has the part at ``base``."""
+        """This problem, with ``base`` put in front of its path and its text."""
         return evolve(self, path=(*base, *self.path), text=f"{dotted(base)}.{self.text}")
 
 
 class ConfigFileError(ConfigurationError):
-    """A refused configuration: ``FILE:LINE: what``, several complaints as ``[a, b]`` with the line of the first.
+    """An invalid configuration: ``FILE:LINE: message``. Several problems show as ``[a, b]``, at the first one's line.
 
-    ``message`` is the text without place and hint, as the real scheduler words it; ``stage`` says when it would stop.
+    ``message`` is kube-scheduler's own text, without the place and the hint. ``stage`` says when it would fail.
     """
 
     def __init__(self, source: Source, stage: Stage, problems: Sequence[Problem], line: int | None = None) -> None:
@@ -65,7 +65,7 @@ def dotted(path: Sequence[str | int]) -> str:
 
 
 def shown(value: object) -> str:
-    """A value as it stands in a message: JSON, cut when long."""
+    """A value for a message: JSON, shortened if it is long."""
     text = json.dumps(value, default=str, separators=(",", ":"))
     return text if len(text) <= 60 else text[:57] + "..."
 

@@ -20,7 +20,7 @@ _OTHERS = (
 
 
 def without_scheduler_plugins(document: Document, registered: Registry) -> tuple[Document, list[tuple[str, ...]]]:
-    """The document without that project's plugins, and those that each profile enabled; [] if none did."""
+    """Remove that project's plugins. Also returns which of them each profile enabled, or [] if none did."""
     absent = [name for name in (*_SORTING, *_OTHERS) if name not in registered]
     enabled = [tuple(name for name in absent if _enables(profile, name)) for profile in document.profiles]
     if not any(enabled):

@@ -48,12 +48,12 @@ class TextMap:
 
 @frozen
 class FreeMap:
-    """A mapping that is not looked into."""
+    """A mapping whose content is not checked."""
 
 
 @frozen
 class ListOf:
-    """A list of like things."""
+    """A list of items of one shape."""
 
     item: Shape
 
@@ -69,7 +69,10 @@ Shape = Int | Number | Bool | Text | OneOf | TextMap | FreeMap | ListOf | Fields
 
 
 def read(value: object, shape: Shape, path: ValuePath, problems: list[Problem]) -> Any:
-    """The value without the fields that are null, which count as absent (as in Go's decoder). Appends what is wrong."""
+    """Check a value against its shape, and append the errors to ``problems``.
+
+    Returns the value without its null fields, which count as absent, as in Go's decoder.
+    """
     match shape:
         case Fields(fields):
             return _read_fields(value, fields, path, problems)

@@ -17,7 +17,7 @@ from gangsched_framework.volcano.tiers import DEFAULT_VOLCANO, PluginOption
 from gangsched_plugins import names
 
 _FIRST_ANSWER_WINS = ("queueSort", "postFilter", "bind", "placementGenerate", "podGroupPostFilter")
-"""Points where a plugin behind the in-tree one might never be asked, so a user's plugin goes first."""
+"""At these points an in-tree plugin may answer first and end the run, so a user's plugin is put before it."""
 
 _SPELLINGS = {
     **{point.lower(): methods[0] for point, methods in POINTS.items()},
@@ -88,7 +88,7 @@ def require_same_plugins(config: SchedulerConfig, registry: Registry) -> None:
 
 
 def _enable_in_sessions(config: SchedulerConfig, registry: Registry) -> SchedulerConfig:
-    """A session plugin that no tier lists goes first in the first tier, where each of its callbacks has a say."""
+    """Put each unlisted session plugin first in the first tier, so that all its callbacks count."""
     volcano = config.volcano or DEFAULT_VOLCANO
     supplied = list(filter(registry.opens_sessions, registry.supplied))
     added = [PluginOption(name, origin="option") for name in supplied if name not in volcano.plugins]

@@ -15,7 +15,7 @@ from gangsched.documents.yaml_lines import ValuePath
 from gangsched_framework.registry import Registry
 
 MAX_SECONDS = (2**63 - 1) // 10**9
-"""Longest time of 64 bits of nanoseconds."""
+"""The most seconds that fit in 64 bits of nanoseconds."""
 
 
 def problems(document: Document, settings: Mapping[str, int], registry: Registry) -> Iterator[Problem]:
@@ -89,13 +89,13 @@ def _removed(entry: Entry) -> Problem:
 
 
 def _are_tiers(entries: Sequence[Entry], registry: Registry) -> bool:
-    """Whether entries of queueSort are tiers; a name among them that does not exist is told of when it is built."""
+    """Whether the queueSort entries are all fair-share plugins. An unknown name is reported later, by the build."""
     known = [entry for entry in entries if entry.name in registry]
     return bool(known) and all(registry.sorts_dynamically(entry.name) for entry in known)
 
 
 def _queue_sort_problems(profiles: tuple[WrittenProfile, ...], registry: Registry) -> Iterator[Problem]:
-    """All profiles share one queue, so its order must be theirs."""
+    """All profiles share one queue, so they must agree on its order."""
     if not profiles:
         return
     first, first_args = _queue_sort(profiles[0])

@@ -80,7 +80,7 @@ class VolcanoReader:
         )
 
     def _refuse_slip(self, name: str, path: ValuePath, what: str, known: Collection[str]) -> None:
-        """Vendors add plugins and their settings, so only a name close to a known one is taken for a mistake."""
+        """Reject a name only if it is close to a known one, because vendors add their own plugins and settings."""
         if not name or (did_you_mean(name, known) and any(is_near_miss(name, each) for each in known)):
             self._require(name, path, what, known)
 
@@ -179,7 +179,7 @@ class VolcanoReader:
         return kept
 
     def _decoded(self, written: Any, path: ValuePath, kind: type) -> Any:
-        """mapstructure cuts off a fraction, and converts nothing else."""
+        """Convert a value as mapstructure does: it truncates a fraction, and converts nothing else."""
         if type(written) not in ((int, float) if kind in (int, float) else (kind,)):
             text = f"found {shown(written)}, but expected {_TYPES[kind]}; Volcano's scheduler would exit"
             raise self._error(path, text)

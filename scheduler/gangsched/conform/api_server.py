@@ -1,7 +1,7 @@
-"""A stand-in for the API server: stores manifests, applies defaults and patches, and tells what became visible.
+"""A stand-in for the API server. It stores manifests, applies defaults and patches, and delivers watch events.
 
-Changes made by a scenario step are delivered at once; what the scheduler writes during a
-cycle is stored at once and becomes visible with ``publish``, pods first, then groups, each by ``namespace/name``.
+A scenario step's changes are delivered at once. The scheduler's writes during a cycle are stored at once, but are
+delivered only by ``publish``: pods first, then groups, each by ``namespace/name``.
 """
 
 from __future__ import annotations
@@ -127,7 +127,7 @@ class ApiServer:
     # --- writes of the scheduler ------------------------------------------------------------------------------------
 
     def bind(self, full_name: str, uid: str, node_name: str) -> None:
-        """The binding subresource. Raises NotFound when the pod has gone or is another one by now."""
+        """The binding subresource. Raises NotFound if the pod was deleted or replaced."""
         identity = _pod(full_name)
         if identity not in self._objects or self._objects[identity]["metadata"]["uid"] != uid:
             raise NotFound(f'pods "{identity.name}" not found')
@@ -184,7 +184,7 @@ class ApiServer:
         return stored
 
     def _change(self, identity: Identity) -> Manifest:
-        """A fresh copy of a stored object, in its place: what was delivered before keeps its value."""
+        """Replace a stored object with a copy and return it, so that earlier events keep their content."""
         stored = self._objects[identity] = copy.deepcopy(self._get(identity))
         return stored
 
@@ -197,7 +197,7 @@ def rfc3339(nanoseconds: int) -> str:
 
 
 def _check_shape(kind: str, stored: Manifest) -> None:
-    """What this store itself relies on; the decoder checks the rest."""
+    """Check the fields that this store itself relies on. The decoder checks the rest."""
     for part in ("metadata", "spec", "status"):
         if part in stored and not isinstance(stored[part], dict):
             raise ConformError(f"{kind}: {part}: found {stored[part]!r}, expected an object")

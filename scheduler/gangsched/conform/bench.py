@@ -1,4 +1,4 @@
-"""The small world of one node-plugin case: its objects in a core with upstream's node order, asked point by point."""
+"""Sets up one node-plugin case in a core with upstream's node order, so that each extension point can be called."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ _OTHERS = {
 
 
 class Bench:
-    """One case, ready to be asked. ``algorithm`` searches node by node, in upstream's order."""
+    """One case, set up. ``algorithm`` searches node by node, in upstream's order."""
 
     def __init__(self, case: Mapping[str, Any]) -> None:
         defaults = Defaults(api_defaulting=not case.get("noDefaulting"), merge_match_label_keys=False)
@@ -45,7 +45,7 @@ class Bench:
         self.core = core
         (self.framework,) = core.frameworks.values()
         self.pod = self.pod_of(case["pod"])
-        core.world.pods[self.pod.key] = self.pod  # listed, though it waits in no queue
+        core.world.pods[self.pod.key] = self.pod  # known to the world, but not queued
         self._snapshot = core.snapshot
         self._snapshot.refresh()
         self.algorithm = PodAlgorithm(core.snapshot, core.nominator, upstream_order=True)
@@ -54,7 +54,7 @@ class Bench:
         pod = self.pod_of(manifest)
         if "startTime" in manifest.get("status", {}):
             return pod
-        # of equally important victims the recorded scheduler spared those first that were added first
+        # Among equally important victims, the recorded scheduler spared the earliest added first.
         return evolve(pod, status=evolve(pod.status, start_time=number))
 
     @property
@@ -76,7 +76,7 @@ class Bench:
         return decoded
 
     def run(self) -> Record:
-        """One run of the whole algorithm, the search going on where the last one ended."""
+        """Run the whole algorithm once. The node search starts where the last one ended."""
         start, count = self.algorithm.next_start, len(self.nodes)
         found = self.algorithm.find_feasible(self.framework, CycleState(), self.pod, self.nodes)
         if isinstance(found, FitError | Status):

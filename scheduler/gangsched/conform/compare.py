@@ -20,7 +20,7 @@ def differences(expected: Any, got: Any, fields: Fields, step: int | None = None
 
 
 def broken(problem: Exception, step: int | None = None) -> Difference:
-    """An engine that raised instead of answering."""
+    """The difference to report when the engine raised an exception."""
     return Difference(step, "engine", "no exception", f"{type(problem).__name__}: {problem}")
 
 

@@ -17,10 +17,10 @@ from gangsched_plugins.default_registry import default_registry
 
 _WEIGHTED = ("score", "placementScore")
 _OURS = ("permit",)
-"""Points that differ by decision: GangScheduling has no Permit here."""
+"""Points that differ from upstream on purpose: our GangScheduling has no Permit."""
 
 _OUR_EVENTS = {"GangScheduling": ("scheduling.k8s.io/CompositePodGroup/Update",)}
-"""Registrations v1.37.2 lacks by decision."""
+"""Events that we register on purpose although v1.37.2 does not."""
 
 
 def compare_configuration(scenario: Scenario, options: Options) -> list[Difference]:
@@ -60,14 +60,14 @@ def _refusal(refusal: ConfigFileError) -> Record:
 
 
 def _without_positions(want: Mapping[str, Any]) -> Record:
-    """The recording without what tells of the real program's sources and YAML reader."""
+    """The recording without the error details that come from kube-scheduler's source files and YAML parser."""
     text = re.sub(r' in scheme "[^"]*"', "", want.get("error", ""))
     text = re.sub(r"strict decoding error: (yaml: unmarshal errors:\s+line \d+: )?|yaml: line \d+: ", "", text)
     return {**want, "error": text}
 
 
 def _recorded(want: Mapping[str, Any]) -> Record:
-    """The recording without what is decided otherwise: all nodes are scored unless a file says something else."""
+    """The recording without the fields in which we differ on purpose, such as the default of scoring all nodes."""
     record = {key: value for key, value in want.items() if (key, value) != ("percentageOfNodesToScore", 0)}
     if "profiles" in record:
         record["profiles"] = {

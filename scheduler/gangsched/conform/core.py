@@ -1,4 +1,4 @@
-"""From what a recording says of its configuration to a core that runs under it."""
+"""Builds a core from the configuration of a recording."""
 
 from __future__ import annotations
 
@@ -18,18 +18,18 @@ from gangsched_framework.registry import Registry
 from gangsched_plugins.default_registry import default_registry
 
 SILENT = {"apiVersion": "kubescheduler.config.k8s.io/v1", "kind": "KubeSchedulerConfiguration"}
-"""A configuration document that says nothing."""
+"""A configuration document that sets nothing."""
 
 NOT_MODELLED = ("NominatedNodeNameForExpectation", "SchedulerAsyncAPICalls", "SchedulerPreQueueingHints")
-"""Gates whose effect on what a kube scenario records is not built."""
+"""Gates whose effect on a recorded kube scenario is not implemented."""
 
 
 @frozen
 class Setup:
-    """Profiles, gates and backoffs of one recording, and the plugins there are.
+    """The profiles, gates and backoffs of one recording, and the available plugins.
 
-    Making one raises NotBuilt when the recording needs a plugin that does not exist, ConfigurationError for what
-    cannot be a configuration at all.
+    Creating one raises NotBuilt if the recording needs a missing plugin, and ConfigurationError if its configuration is
+    invalid.
     """
 
     config: SchedulerConfig
@@ -37,7 +37,7 @@ class Setup:
 
     @classmethod
     def of_scenario(cls, config: Mapping[str, Any], file: str | None = None, plugins: tuple[str, ...] = ()) -> Setup:
-        """The ``config`` of a kube scenario. ``file`` stands in where it brings no document."""
+        """The setup for a kube scenario's ``config``. ``file`` is used if that has no configuration document."""
         gates = FeatureGates(config.get("gates"))
         for name in NOT_MODELLED:
             if gates[name]:

@@ -17,7 +17,7 @@ from gangsched_framework.errors import unreadable
 
 KUBE_FORMAT = "gangsched conformance v1"
 MAX_BYTES = 64 << 20
-"""Longest document; what is longer, a gzip bomb say, is refused before it fills the memory."""
+"""The size limit of a document. It stops a gzip bomb before it fills the memory."""
 
 SUFFIXES = (".json", ".jsonl", ".json.gz", ".jsonl.gz")
 
@@ -89,7 +89,7 @@ def _lines(file: Path) -> Iterator[tuple[int, str]]:
 
 
 def _parse(text: str, where: str, first_line: int) -> Any:
-    """JSON text as a value; ``first_line`` 1 = a position inside the text is worth telling."""
+    """Parse JSON text. If ``first_line`` is 1, an error also names the line inside the text."""
     try:
         return json.loads(text, parse_constant=_refuse_constant)
     except json.JSONDecodeError as problem:

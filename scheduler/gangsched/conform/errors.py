@@ -1,4 +1,4 @@
-"""What may stop a scenario from being played."""
+"""The errors that stop a scenario from being played."""
 
 from __future__ import annotations
 

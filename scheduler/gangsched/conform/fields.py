@@ -1,7 +1,7 @@
 """Which fields of a recording are compared.
 
-Fields are selected by name: a path counts when one of its field names is wanted (all are, unless some are named) and
-none is unwanted. The field ``msg`` also stands for the text part of conditions and events.
+Fields are selected by name. A path is compared if one of its names is selected and none is excluded. By default all
+names are selected. The field ``msg`` also covers the text part of conditions and events.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ NOT_BINDING = frozenset({"trace"})
 
 @frozen
 class Fields:
-    """Which fields are compared. ``only`` empty = all; ``without`` are left out and win."""
+    """Which fields are compared. An empty ``only`` selects all. ``without`` excludes fields, and takes precedence."""
 
     only: frozenset[str] = frozenset()
     without: frozenset[str] = NOT_BINDING

@@ -1,4 +1,4 @@
-"""The hints of a node-plugin case: each change becomes its events, each event a question to all who registered."""
+"""Plays the hints of a node-plugin case: turns each change into events, and calls the hints registered for each."""
 
 from __future__ import annotations
 

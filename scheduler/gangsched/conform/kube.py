@@ -127,9 +127,9 @@ class KubePlayer:
             self._api.delete(step["kind"], step.get("namespace"), step["name"], graceful=graceful)
 
     def _deliver(self, event: Event) -> None:
-        """Hand a visible change to the core; a pod that has ended is gone for it."""
+        """Deliver a visible change to the core. A finished pod is delivered as a deletion."""
         known, manifest = self._known.get(event.identity), event.manifest
-        if not self._groups:  # without their gate groups are unheard of, and pods belong to none
+        if not self._groups:  # with the feature gate off, groups and pods' memberships are dropped
             if event.identity.kind in ("PodGroup", "CompositePodGroup"):
                 return
             manifest = _alone(manifest)
@@ -220,7 +220,7 @@ class Host:
                 self.events.append(f"{decision.type} {decision.reason} {decision.regarding}: {decision.note}")
 
     def evict_waiting(self) -> None:
-        """The evictions that run beside the cycle, after its bindings."""
+        """Carry out the asynchronous evictions, after the cycle's bindings."""
         for eviction in self._evictions:
             self._api.evict(eviction.pod, eviction.uid, at_once=self._at_once)
         self._evictions = []

@@ -42,7 +42,7 @@ def compare_case(scenario: Scenario, options: Options) -> list[Difference]:
 
 
 def play_case(bench: Bench, case: Mapping[str, Any]) -> Record:
-    """Everything ``want`` may hold, as this engine has it."""
+    """This engine's result for every field that the case's ``want`` may hold."""
     record: Record = {"nodeOrder": [node.name for node in bench.nodes]}
     refused = bench.framework.run_pre_enqueue(bench.pod)
     if refused is not None:
@@ -116,7 +116,7 @@ def _scores(bench: Bench, state: CycleState, feasible: Sequence[NodeInfo]) -> Re
 
 
 def _result(bench: Bench) -> Record:
-    """What the whole algorithm says, and the post-filter when nothing fits."""
+    """The result of the whole algorithm, and of the post-filter if no node fits."""
     state = CycleState()
     answer = bench.algorithm.schedule(bench.framework, state, bench.pod)
     if isinstance(answer, str):

@@ -12,7 +12,7 @@ _COMPARED = ("value", "milli", "canonical", "format", "sign", "error")
 
 
 def compare_quantity(scenario: Scenario, options: Options) -> list[Difference]:
-    """Numbers that the real parser wraps are not compared: ours are exact and refused later."""
+    """Compare one quantity. Numbers that overflow upstream's parser are skipped: ours are exact, and refused later."""
     document = scenario.document
     expected = {key: document[key] for key in _COMPARED if key in document}
     try:
@@ -35,5 +35,5 @@ def compare_quantity(scenario: Scenario, options: Options) -> list[Difference]:
 
 
 def _wrongly_negative(quantity: Quantity) -> bool:
-    """A negative quantity in need of 2**63 nano-units or of digits beyond nano."""
+    """True for a negative quantity that needs 2**63 nano-units or more, or digits beyond nano."""
     return quantity.nano < 0 and (abs(quantity.nano) > MAX_INT64 or abs(quantity.nano) == 1)

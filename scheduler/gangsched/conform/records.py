@@ -22,7 +22,7 @@ def seconds(nanoseconds: int) -> int | float:
 
 
 def without_empty(record: Record) -> Record:
-    """Absent lists and maps are empty, absent numbers are 0, absent texts and truths are empty and false."""
+    """Drop the fields that the recordings omit: empty lists, maps and texts, False, and 0 except in times."""
     return {key: value for key, value in record.items() if value or (value == 0 and key in ("t", "ts", "expires"))}
 
 

@@ -15,7 +15,7 @@ from gangsched_framework.errors import GangschedError
 
 
 def selected(scenarios: Iterable[Scenario], pattern: str) -> Iterator[Scenario]:
-    """Those whose name contains ``pattern``, or matches it when it holds wildcards (``*``, ``?``, ``[``).
+    """The scenarios whose name contains ``pattern``, or matches it if it has wildcards (``*``, ``?``, ``[``).
 
     Raises ConformError when there is none.
     """

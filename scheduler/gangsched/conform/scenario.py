@@ -1,4 +1,4 @@
-"""What a recorded scenario is to the runner, and what comes out of playing one."""
+"""The runner's types: a recorded scenario, the options for playing it, and the outcome."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ Format = Literal["kube", "node-plugin", "quantity", "configuration", "facts", "v
 
 @frozen
 class Scenario:
-    """One recorded scenario: its JSON ``document`` and ``where`` it stands, ``FILE[:LINE]``."""
+    """One recorded scenario: its JSON ``document``, and ``where`` it was read, as ``FILE[:LINE]``."""
 
     name: str
     format: Format
@@ -31,9 +31,9 @@ class Scenario:
 
 @frozen
 class Options:
-    """How to play: the fields to compare, and a configuration file for kube scenarios that bring none.
+    """How to play: the fields to compare, and a configuration file for kube scenarios that have none.
 
-    ``state_only``: of Volcano's sessions, compare what was known when the first one opened.
+    With ``state_only``, a Volcano scenario compares only the state at the opening of its first session.
     """
 
     fields: Fields = Factory(Fields)
@@ -45,7 +45,7 @@ class Options:
 
 @frozen
 class Difference:
-    """One place where the engine and the recording part. ``step`` counts from 0; None where there are no steps."""
+    """One field in which the engine differs from the recording. ``step`` counts from 0, or is None without steps."""
 
     step: int | None
     field: str

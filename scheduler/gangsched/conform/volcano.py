@@ -16,14 +16,14 @@ from gangsched.conform.volcano_quirks import DEPARTURES, stale_heap_may_explain
 from gangsched_framework.errors import ConfigurationError, GangschedError
 
 TOLERANCE = 1e-9
-"""Relative difference at which numbers still are equal."""
+"""Numbers count as equal up to this relative difference."""
 
 _OPENING = ("open", "orders")
 _WHOLE = (*_OPENING, "probes", "enqueue", "binds", "evicts", "pipelined", "tasks", "nodes", "end", "podGroups")
 
 
 def play(scenario: Scenario, *, state_only: bool = False, oracle: bool = False) -> Outcome:
-    """A record that cannot be read or played fails alone."""
+    """Play one Volcano recording. If it cannot be read or played, only this scenario fails."""
     if "unreadable" in scenario.document:
         return Outcome(scenario.name, scenario.where, "failed", reason=scenario.document["unreadable"])
     try:
@@ -38,7 +38,7 @@ def play(scenario: Scenario, *, state_only: bool = False, oracle: bool = False) 
 
 
 def _explaining_quirks(scenario: Scenario, found: list[Difference]) -> list[str]:
-    """The record's quirks that account for its differences. Its label alone excuses nothing."""
+    """The quirks that explain the record's differences. A quirk's label is not enough; each is checked."""
     listed = [quirk for quirk in DEPARTURES if quirk in (scenario.document.get("quirks") or ())]
     # The label S20 marks only the effect on scores and pod counts, not a Bound victim that became Running.
     pods = scenario.document["scenario"].get("pods") or ()
@@ -86,7 +86,7 @@ def _comparable(recorded: Record, got: Record) -> Record:
     expected["orders"] = dict(recorded["orders"])
     if "queues" not in got["orders"] or expected["orders"].get("queues") is None:
         expected["orders"]["queues"] = got["orders"].get("queues", 0)
-    for name in ("open", "end"):  # of a broken hierarchy, Volcano shows what it had summed when it gave up
+    for name in ("open", "end"):  # for a broken hierarchy, Volcano records partial sums
         expected[name] = {k: v for k, v in (recorded.get(name) or {}).items() if k != "capacity" or k in got[name]}
     expected["podGroups"] = {
         name: {**status, "conditions": [{**each, "message": 0} for each in status.get("conditions") or ()]}

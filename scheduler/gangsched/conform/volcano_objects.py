@@ -110,7 +110,8 @@ def pod_of(raw: Raw) -> Pod:
         annotations=_annotations(raw, {"role": "task-spec", "preemptable": "preemptable"}),
         creation_timestamp=raw.get("created", 0) * SECOND,
         deletion_timestamp=0 if raw.get("deleting") else None,
-        scheduler_name=VOLCANO if raw.get("group") else "",  # no controller gave the others a PodGroup
+        # A pod without a group got no PodGroup, so no session sees it.
+        scheduler_name=VOLCANO if raw.get("group") else "",
         priority=raw.get("priority", 1),
         priority_class_name=raw.get("priorityClassName", ""),
         preemption_policy=raw.get("preemptionPolicy") or PREEMPT_LOWER_PRIORITY,

@@ -45,7 +45,7 @@ def hide_restored_victims(session: Session) -> None:
 
 
 def stale_heap_may_explain(sessions: Sequence[Record], found: Sequence[Difference]) -> bool:
-    """Whether S13 can be the cause: the session opened alike, and preempt or reclaim then decided otherwise."""
+    """Whether quirk S13 can be the cause: the sessions opened equal, and then preempt or reclaim differed."""
     fields = {each.field.partition(".")[0].partition("[")[0] for each in found}
     if fields & {"open", "orders", "probes"} or not fields & {"evicts", "pipelined"}:
         return False

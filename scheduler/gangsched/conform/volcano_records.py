@@ -81,7 +81,7 @@ def _hdrf(session: Session, node: HdrfNode) -> Record:
 
 
 def orders(session: Session) -> Record:
-    """``queues`` is absent when their comparison runs in a circle, as no order is the right one then."""
+    """The orders of jobs, tasks and queues. ``queues`` is left out if their comparison is cyclic."""
     keys = {queue.name: session.queue_key(queue) for queue in _busy(session)}
     jobs = {queue.name: sorted(queue.jobs.values(), key=session.job_key) for queue in _busy(session)}
     tasks = {key: [task for task in job.tasks if task.status == PENDING] for key, job in session.jobs.items()}

@@ -1,4 +1,4 @@
-"""The error of a reader: where, which object, which field, what was found, what is allowed."""
+"""Builds the readers' errors, which name the place, the object, the field, the value found and what is allowed."""
 
 from __future__ import annotations
 
@@ -23,14 +23,14 @@ def invalid(message: str, *path: Step, where: str = "", label: str = "") -> Inpu
 
 
 def found(what: str, allowed: str, *path: Step, hint: str = "", where: str = "") -> InputError:
-    """``found …, but expected …; did you mean …?`` at ``path``, seen from the raising function's object."""
+    """The error ``found …, but expected …; did you mean …?``. ``path`` is relative to the caller's object."""
     text = f"{MISSING}; expected {allowed}" if what == "nothing" else f"found {what}, but expected {allowed}"
     text += f"; did you mean {hint}?" if hint else ""
     return invalid(text, *path, where=where)
 
 
 def not_one_of(value: str, allowed: Iterable[str], *path: Step) -> InputError:
-    """An unknown word where one of ``allowed`` stands."""
+    """The error for a value that is not one of ``allowed``."""
     words = list(allowed)
     return found(describe(value), _listing(words), *path, hint=closest(value, words))
 
@@ -44,7 +44,7 @@ def unknown_field(name: object, owner: str, fields: Iterable[str]) -> InputError
 
 
 def missing(name: str, what: str) -> InputError:
-    """A field that must be there and is not."""
+    """The error for a required field that is missing."""
     return found("nothing", what, name)
 
 
@@ -67,7 +67,7 @@ def describe(value: object) -> str:
 
 
 def closest(word: str, words: Iterable[str]) -> str:
-    """The one of ``words`` that ``word`` was probably meant to be, or nothing."""
+    """The word of ``words`` that was probably meant by ``word``; '' if none is close."""
     by_lower = {known.lower(): known for known in words}
     near = difflib.get_close_matches(word.lower()[:_LONGEST_FOUND], list(by_lower), 1, 0.7)
     return by_lower[near[0]] if near else ""
@@ -82,7 +82,7 @@ def is_near_miss(word: str, meant: str) -> bool:
 
 
 def printable(value: object) -> str:
-    """``value`` on one line, short, and free of characters a terminal would obey."""
+    """``value`` as one short line, with unprintable characters escaped so that it is safe in a terminal."""
     text = str(value)
     if len(text) > _LONGEST_FOUND:
         text = text[:_LONGEST_FOUND] + "…"

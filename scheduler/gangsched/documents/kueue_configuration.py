@@ -36,7 +36,7 @@ class KueueConfig:
     backoff_max: int = 3600 * SECOND
     excluded_prefixes: tuple[str, ...] = ()
     not_modelled: tuple[str, ...] = ()
-    """The fields that are set, and would decide in a cluster."""
+    """The fields that are set and would affect admissions in a cluster, but are not modelled."""
 
 
 def is_kueue_configuration(document: object) -> bool:

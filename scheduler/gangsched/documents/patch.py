@@ -8,7 +8,7 @@ from typing import Any
 from gangsched.documents.errors import invalid
 
 MAX_DEPTH = 100
-"""Deepest patch; deeper than any object of the API."""
+"""The deepest nesting allowed in a patch. No API object is that deep."""
 
 
 def apply_merge_patch(document: Any, patch: Any) -> Any:

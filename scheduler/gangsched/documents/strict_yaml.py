@@ -1,9 +1,8 @@
-"""Strict, fast reading of YAML and JSON text into plain values, and places of values for error messages.
+"""Reads YAML and JSON text into plain values, strictly and fast.
 
-What Kubernetes' own readers refuse or what could hurt is refused: duplicate keys, tags, recursive aliases, aliases that
-expand to very much, deep nesting, numbers that are not finite. Documents are built from the parser's events in one
-loop, so no input can exhaust the stack, and nothing about places is kept: only when an error is to be reported does
-``yaml_lines`` read the text again (parse fast first).
+It rejects what Kubernetes' own readers reject and what could do harm: duplicate keys, tags, recursive aliases, aliases
+that expand too far, deep nesting and numbers that are not finite. One loop builds a document from the parser's events,
+so no input can exhaust the stack. No line numbers are kept: to report an error, ``yaml_lines`` reads the text again.
 """
 
 from __future__ import annotations
@@ -24,16 +23,16 @@ from gangsched.documents.pasted_text import NO_BREAK, NO_BREAK_SPACES, pasting_f
 from gangsched_framework.errors import InputError, path_text, unreadable
 
 MAX_DEPTH = 100
-"""Lists and mappings inside each other; the deepest Kubernetes object has about 30."""
+"""The deepest nesting of lists and mappings. The deepest Kubernetes object has about 30 levels."""
 
 MAX_BYTES = 2**24
-"""Size of a file read as a whole by :func:`read_text`."""
+"""The size limit of a file that ``read_text`` reads."""
 
 MAX_ALIASED_NODES = 100_000
-"""Values a document may gain by its aliases."""
+"""The most values that aliases may add to a document."""
 
 Repeated = Callable[[str, int], None]
-"""Is told a key that a mapping has twice, and its line."""
+"""Called with a key that a mapping repeats, and its line."""
 
 EVENT_LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)  # a wheel without libyaml has only the slow one
 _LONE = "half of a character pair stands alone (\\uD800 … \\uDFFF)"
@@ -48,7 +47,7 @@ _WORDS: dict[str, bool | None] = {
 _LETTERS = {"y": True, "Y": True, "n": False, "N": False}
 _HASH = re.compile(r"[0-9]+e[0-9]+\Z")
 """A hash such as 5976e84321 overflows a float, so kubectl prints it without quotes and reads it as text."""
-_NOT_TEXT = frozenset(["", *"-+.0123456789~nNtTfFyYoO"])  # what a plain scalar that is no text begins with
+_NOT_TEXT = frozenset(["", *"-+.0123456789~nNtTfFyYoO"])  # the first characters of plain scalars that may not be text
 _INT = re.compile(r"[-+]?(0b[01_]+|0o?[0-7_]+|0x[0-9a-fA-F_]+|[1-9][0-9_]*|0)\Z")
 _FLOAT = re.compile(r"[-+]?(\.[0-9]+|[0-9]+(\.[0-9]*)?)([eE][-+]?[0-9]+)?\Z")
 _NOT_FINITE = re.compile(r"[-+]?\.(inf|Inf|INF)\Z|\.(nan|NaN|NAN)\Z")
@@ -105,7 +104,7 @@ def parse(text: str, source: str, repeated: Repeated | None = None, booleans: Co
         try:
             return [parse_json(text, source)]
         except InputError:
-            pass  # a flow document of YAML, or an error whose line the other reader knows
+            pass  # it may be YAML in flow style; if not, the YAML parser reports the error with its line
     builder = _Builder(source, repeated, booleans)
     try:
         for event in yaml.parse(text, Loader=EVENT_LOADER):
@@ -159,7 +158,7 @@ class _Builder:
         self._booleans = booleans
         self.documents: list[Any] = []
         self._open: list[tuple[Any, str | None, int]] = []
-        """Per container around the current one: the container, its anchor, the count of values when it began."""
+        """The enclosing containers, each with its anchor and the value count at its start."""
         self._container: Any = None
         self._key: str | _Merge | None = None
         self._anchor: str | None = None
@@ -168,7 +167,7 @@ class _Builder:
         self._aliased = 0
         self._anchors: dict[str, tuple[Any, int]] = {}
         self._merges: list[dict[Any, Any]] = []
-        """Open mappings with a merge key, which is in them until they are complete."""
+        """The open mappings that have a merge key. The key stays in them until they are complete."""
 
     def take(self, event: Any) -> None:
         kind = event.__class__
@@ -226,7 +225,7 @@ class _Builder:
         self._container, self._anchor, self._start = self._open.pop()
 
     def _merge(self, mapping: dict[Any, Any]) -> None:
-        """Replace merge keys by what they bring. In a list of mappings, the first one with a field wins."""
+        """Replace merge keys with their fields. In a list of mappings, the first one that has a field wins."""
         written = list(mapping.items())
         mapping.clear()
         for key, value in written:
@@ -274,7 +273,7 @@ class _Builder:
             if self._repeated is None:
                 raise self._error(event, f'key "{key}" already set in map')
             self._repeated(key, event.start_mark.line + 1)
-            del self._container[key]  # its new position decides against a merge key
+            del self._container[key]  # reinsert it at the end, as its position relative to a merge key matters
         if event.anchor is not None:
             self._anchors[event.anchor] = (key, 1)
         return key
@@ -305,7 +304,7 @@ class _Builder:
         return InputError(self.source, event.start_mark.line + 1, message)
 
     def _error_in_field(self, event: Any, message: str) -> InputError:
-        """The same with the path of the field whose value is being read."""
+        """As ``_error``, with the path of the field whose value is being read."""
         path: list[str | int] = []
         for container, _, _ in self._open[1:]:
             path.append(len(container) - 1 if isinstance(container, list) else _name(next(reversed(container))))
@@ -388,6 +387,6 @@ def _syntax_error(error: yaml.YAMLError, text: str, source: str) -> InputError:
 
 
 def _line(error: yaml.MarkedYAMLError, text: str) -> int | None:
-    """The line the parser complains of; an unexpected end belongs to the last line with text, not to one after it."""
+    """The line of a parser error. An unexpected end of the text is reported on the last line that has text."""
     mark = error.problem_mark or error.context_mark
     return min(mark.line, text.rstrip().count("\n")) + 1 if mark else None

@@ -12,7 +12,7 @@ from gangsched_framework.errors import InputError
 
 def write_whole(name: str, content: bytes) -> None:
     """After any failure the file holds its old content or the new one. Raises InputError."""
-    target = Path(os.path.realpath(name))  # a symbolic link stays one
+    target = Path(os.path.realpath(name))  # so that a symbolic link is not replaced
     try:
         if target.exists() and not target.is_file():
             raise InputError(name, None, "cannot be written: it is not a regular file")

@@ -1,4 +1,4 @@
-"""Where values of a YAML or JSON text stand: asked for when an error is to be reported, never before."""
+"""Finds the line of a value in a YAML or JSON text. It is used only to report errors."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ ValuePath = tuple[str | int, ...]
 
 
 def line_of(text: str, document: int, path: Sequence[str | int]) -> int | None:
-    """Line (from 1) of the value at ``path`` in the document with that number (from 0), keys counting as their values.
+    """The line (from 1) of the value at ``path`` in a document (from 0). A mapping's value has the line of its key.
 
     If there is no such value, the line of the nearest one above it. None when the text cannot be read that far.
     """
@@ -36,7 +36,7 @@ def lines(text: str, document: int = 0) -> dict[ValuePath, int]:
 
 
 def _walk(text: str) -> Iterator[tuple[int, list[str | int], int]]:
-    """Document number, path and line of each value that can be read; the path is one list that changes on the way."""
+    """Yield the document number, path and line of each readable value. The path list is reused and changes."""
     document = -1
     path: list[str | int] = []
     in_map: list[bool] = []
@@ -65,5 +65,5 @@ def _walk(text: str) -> Iterator[tuple[int, list[str | int], int]]:
                 if kind is yaml.MappingStartEvent or kind is yaml.SequenceStartEvent:
                     in_map.append(kind is yaml.MappingStartEvent)
                     path.append(-1)
-    except (yaml.YAMLError, UnicodeEncodeError):  # already reported by who asks
+    except (yaml.YAMLError, UnicodeEncodeError):  # the caller has already reported the syntax error
         return

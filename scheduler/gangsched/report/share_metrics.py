@@ -1,4 +1,4 @@
-"""Shares as Prometheus metrics of Volcano's names and units, so that dashboards made for it read this engine too.
+"""Exports shares as Prometheus metrics with Volcano's names and units, so that Volcano's dashboards work.
 
 Needs the ``metrics`` extra. With ``gangsched top queues -o metrics``, or in a process of one's own::
 
@@ -91,7 +91,7 @@ def _client(name: str) -> Any:
 
 
 def _job_shares(jobs: Iterable[JobShare]) -> dict[tuple[str, ...], float]:
-    """``job_id`` is the bare name, as in Volcano. A job whose name a PodGroup has taken keeps its whole key."""
+    """Shares by namespace and ``job_id``: the bare name as in Volcano, or the whole key if a PodGroup has that name."""
     shares: dict[tuple[str, ...], float] = {}
     for job in sorted(jobs, key=lambda job: EntityKey(job.key).kind != POD_GROUP):
         key = EntityKey(job.key)

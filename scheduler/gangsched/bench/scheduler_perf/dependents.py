@@ -8,11 +8,11 @@ from typing import Any
 Manifest = dict[str, Any]
 
 MOST_DEVICES = 128
-"""The API server takes no more in one ResourceSlice."""
+"""The API server's limit on the devices of one ResourceSlice."""
 
 
 def changed(manifest: Manifest, section: str, /, **fields: Any) -> Manifest:
-    """A copy with ``fields`` set in one section. A section that is no mapping stays, for the decoder to report."""
+    """A copy with ``fields`` set in one section. A section that is not a mapping is left for the decoder to report."""
     old = manifest.get(section) or {}
     return {**manifest, section: {**old, **fields} if isinstance(old, dict) else old}
 
