@@ -47,7 +47,11 @@ class Owner:
 
 @define
 class Workload:
-    """An object of a workload kind that is being expanded."""
+    """A manifest, such as a Job's, that is being expanded to pods. It is not the API kind Workload.
+
+    Its fields already have the types that the lists of fields give them. Read a number with ``count``, check it against
+    the limit with ``reserve``, and then make the pods with ``pods``.
+    """
 
     context: Context
     reader: PodReader
