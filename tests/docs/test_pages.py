@@ -1,4 +1,6 @@
-"""The tutorial and the README print what they show."""
+"""The tutorial, the README and the first example of each page print what they show."""
+
+import re
 
 import pytest
 
@@ -20,6 +22,24 @@ def test_the_transcripts_of_the_readme(monkeypatch):
     replay, why = follow("README.md")
     assert_shown(*replay)
     assert_shown(*why)
+
+
+@pytest.mark.parametrize("page", ["choices", "claims", "gpu-sharing", "inputs", "policies", "volcano-plugins"])
+def test_the_transcripts_of_a_page(page, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "examples").symlink_to(ROOT / "examples")
+    steps = list(follow(f"docs/{page}.md"))
+    assert steps
+    for step in steps:
+        assert_shown(*step)
+
+
+def test_the_fork_and_the_checkpoint_of_their_page(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    page = (ROOT / "docs/checkpoints.md").read_text(encoding="utf-8")
+    names = {}
+    exec(re.search(r"```python\n(.*?)```", page, re.DOTALL)[1], names)
+    assert names["loaded"].bindings == {"default/train": "n2"}
 
 
 def test_a_wrong_transcript_is_noticed():
