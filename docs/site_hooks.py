@@ -43,7 +43,9 @@ RESULTS = (
 _INTERNAL = (
     *("has_untried", "volcano_note", "share_watch", "with_decisions", "export_state", "restore_state"),
     *("lifecycle", "is_carrying_out", "on_victim", "on_carried_out"),
+    *("before_1_37", "requires_equal_priority", "beside_the_point", "titles", "titled"),
 )
+"""A new member becomes public by being listed (docs/api.md), so name the internal ones here before a release."""
 HIDDEN = f"!^(_|({'|'.join(_INTERNAL)})$)"
 
 
