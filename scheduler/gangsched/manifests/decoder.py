@@ -8,7 +8,7 @@ from functools import partial
 from typing import Any
 
 from gangsched.documents.errors import describe, found, printable
-from gangsched.manifests.context import BUILT_IN_CLASSES, GROUP_WORKLOADS, Context, Defaults, RuntimeClass
+from gangsched.manifests.context import BUILT_IN_CLASSES, GROUP_WORKLOADS, KUEUE_IN_USE, Context, Defaults, RuntimeClass
 from gangsched.manifests.expansion import Earlier, Expansion, Expansions
 from gangsched.manifests.facts import Facts, dig, key_of_manifest
 from gangsched.manifests.fields import Raw
@@ -16,7 +16,7 @@ from gangsched.manifests.groups import read_pod_group
 from gangsched.manifests.kinds import CLASS_KINDS, GROUP_WORKLOAD, KIND_NAMES, Kind, kind_of
 from gangsched.manifests.kueue import store as kueue
 from gangsched.manifests.lists import flattened, is_list
-from gangsched.manifests.marks import KUEUE_OBJECTS, warn_of_marks
+from gangsched.manifests.marks import KUEUE_OBJECTS, has_kueue, warn_of_marks
 from gangsched.manifests.metadata import Metadata, Scope, read_metadata
 from gangsched.manifests.observations import observe, warn_of_edit
 from gangsched.manifests.odd_objects import read_odd, summable
@@ -117,9 +117,12 @@ class Decoder:
         classes = context.priority_classes.copy(), context.runtime_classes.copy(), context.training_runtimes.copy()
         default = context.global_default
         tables = {name: context.facts.get(name, {}).copy() for name in ("LimitRange", "holds", KUEUE_OBJECTS, *TABLES)}
+        had_kueue = has_kueue(context)
         try:
             yield
         except BaseException:
+            if not had_kueue:
+                context.facts.pop(KUEUE_IN_USE, None)
             context.priority_classes, context.runtime_classes, context.training_runtimes = classes
             context.global_default = default
             context.facts.update((name, table) for name, table in tables.items() if name in context.facts)
@@ -186,12 +189,12 @@ class Decoder:
             if context.from_server:
                 Facts(context.facts).note_dump()
             return kind_of(context, manifest)
-        if context.from_server and not self.expansions.names_only:
-            warn_of_edit(context, manifest)
-        key = key_of_manifest(manifest)
         if kueue.is_of_kueue(manifest):
             self._kueue_object(manifest, is_deleted=self.expansions.names_only)
             return None
+        if context.from_server and not self.expansions.names_only:
+            warn_of_edit(context, manifest)
+        key = key_of_manifest(manifest)
         if self.expansions.names_only:
             kind = None if manifest.get("kind") == "LimitRange" else kind_of(context, manifest)
             if manifest["kind"] not in KIND_NAMES:  # a dump may hold the pods of a CronJob, say

@@ -18,6 +18,7 @@ from gangsched.manifests.hypernodes import check_tree
 from gangsched.manifests.kinds import CLASS_KINDS, WORKLOAD_KINDS
 from gangsched.manifests.links import Links
 from gangsched.manifests.lists import flattened, is_list, list_item
+from gangsched.manifests.marks import is_mark_of_kueue
 from gangsched.manifests.observations import note_ended_pod, warn_of_edit
 from gangsched.manifests.reference_checks import ReferenceChecks
 from gangsched.manifests.resource_quota import relate_quotas
@@ -185,7 +186,8 @@ class _Reading:
         if from_server and kind == "Pod" and event != "DELETED":
             # An admitted pod needs no class, so it is decoded now and its manifest is freed.
             spec = manifest.get("spec")
-            if manifest.get("apiVersion") == "v1" and isinstance(spec, dict) and spec.get("priority") is not None:
+            is_admitted = isinstance(spec, dict) and spec.get("priority") is not None
+            if manifest.get("apiVersion") == "v1" and is_admitted and not _is_pending_under_kueue(manifest):
                 (pod,) = self._decode(place, manifest)
                 assert isinstance(pod, Pod)
                 entry = pod
@@ -236,6 +238,14 @@ class _Reading:
     def _warn(self, where: str, subject: str, message: str) -> None:
         self._context.where, self._context.label = where, ""
         self._context.warn_once(subject, message)
+
+
+def _is_pending_under_kueue(pod: Raw) -> bool:
+    """What its marks mean depends on Kueue's objects, which may come later in the input."""
+    if pod["spec"].get("nodeName"):
+        return False
+    maps = (pod["metadata"].get(name) for name in ("labels", "annotations"))
+    return any(is_mark_of_kueue(key) for marks in maps if isinstance(marks, dict) for key in marks)
 
 
 @contextmanager

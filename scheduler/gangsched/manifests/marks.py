@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Container, Iterable
 from functools import lru_cache
 
 from gangsched.documents.errors import printable
@@ -10,6 +10,8 @@ from gangsched.manifests.context import KUEUE_IN_USE, Context
 from gangsched_framework.hypernodes import TOPOLOGY_MODE, TOPOLOGY_TIER
 
 KUEUE_QUEUE = "kueue.x-k8s.io/queue-name"
+KUEUE_DEFAULT_QUEUE = "default"
+"""A LocalQueue of this name gets the jobs of its namespace that name no queue."""
 KUEUE_OBJECTS = "kueue"
 """The table of ``Context.facts`` that holds Kueue's manifests."""
 _SIMULATED = tuple(
@@ -17,17 +19,20 @@ _SIMULATED = tuple(
     for name in (
         *("queue-name", "priority-class", "job-min-parallelism", "job-completions-equal-parallelism", "managed"),
         *("cluster-queue-name", "local-queue-name", "podset", "workload", "role-hash", "job-uid", "admission"),
+        *("pod-group-name", "pod-group-total-count", "pod-group-serving", "pod-suspending-parent"),
     )
 )
 """The marks that Kueue's simulation heeds, or that Kueue itself writes."""
-_LEFT_OUT_OF_KUEUE = "Kueue's topology, pod groups, elastic jobs, time limits and provisioning are not modelled"
+_KUEUE_PREFIXES = ("kueue.x-k8s.io/", "provreq.kueue.x-k8s.io/")
+_LEFT_OUT_OF_KUEUE = "some features of Kueue are not modelled, such as topology, admission checks and elastic jobs"
+NO_KUEUE_QUEUES = "Kueue's queues are not in the input"
+_KUEUE_OUTSIDE_ENGINE = (
+    "Kueue's objects are skipped here, and its jobs are read as admitted, "
+    "unless a replay has --policy kueue and those objects in --queues"
+)
 _MIN_MEMBER = "scheduling.volcano.sh/group-min-member"
 
 _PROJECTS = {
-    "Kueue's quotas, admission and topology are not modelled, so its jobs are read as admitted": (
-        "kueue.x-k8s.io/",
-        "provreq.kueue.x-k8s.io/",
-    ),
     "YuniKorn's queues and gangs (task groups) are not modelled": ("yunikorn.apache.org/",),
     "KAI's queues, gangs and GPU sharing are not modelled": (
         *("kai.scheduler/", "scheduling.run.ai/", "runai/queue", "pod-group-name", "gpu-fraction", "gpu-memory"),
@@ -53,9 +58,9 @@ def warn_of_marks(context: Context, kind: str, *maps: Iterable[str]) -> None:
         for key in keys:
             if kind == "Pod" and key in (TOPOLOGY_MODE, TOPOLOGY_TIER):
                 continue
-            if "kueue.x-k8s.io/" in key and has_kueue(context):
-                if key not in _SIMULATED:
-                    context.warn_not_heeded(_LEFT_OUT_OF_KUEUE, printable(key))
+            if is_mark_of_kueue(key):
+                if key not in _SIMULATED or not has_kueue(context):
+                    context.warn_not_heeded(_missing_of_kueue(context), printable(key))
             elif missing := missing_for(key):
                 context.warn_not_heeded(missing, printable(key))
             elif key == _MIN_MEMBER and kind not in _READ_MIN_MEMBER:
@@ -63,19 +68,43 @@ def warn_of_marks(context: Context, kind: str, *maps: Iterable[str]) -> None:
                 context.warn_per_object(f"misplaced {key}", text)
 
 
+def is_mark_of_kueue(key: object) -> bool:
+    """For a label, an annotation or an API version."""
+    return isinstance(key, str) and key.startswith(_KUEUE_PREFIXES)
+
+
+def _missing_of_kueue(context: Context) -> str:
+    if context.manifest is None:  # no engine reads, so this is a trace, say
+        return _KUEUE_OUTSIDE_ENGINE
+    return _LEFT_OUT_OF_KUEUE if has_kueue(context) else f"{NO_KUEUE_QUEUES}, so its jobs are read as admitted"
+
+
 def has_kueue(context: Context) -> bool:
     """Whether the input has enough of Kueue's objects to simulate it."""
     return KUEUE_IN_USE in context.facts
 
 
+def is_queued_in_kueue(context: Context, namespace: str, labels: Container[str]) -> bool:
+    """Whether a new job names a LocalQueue, or gets the default one of its namespace."""
+    default_queue = f"LocalQueue/{namespace}/{KUEUE_DEFAULT_QUEUE}"
+    return KUEUE_QUEUE in labels or (has_kueue(context) and default_queue in context.facts.get(KUEUE_OBJECTS, {}))
+
+
 def warn_of_project(context: Context, api: str, kind: str) -> bool:
     """Warn about a kind of such a project; False if it belongs to none."""
-    if missing := missing_for(api):
+    if is_mark_of_kueue(api):  # an engine's reader has kept the kinds that are simulated
+        missing = _KUEUE_OUTSIDE_ENGINE if context.manifest is None else _LEFT_OUT_OF_KUEUE
+    else:
+        missing = missing_for(api)
+    if missing:
         context.warn_not_heeded(missing, printable(kind))
     return bool(missing)
 
 
 @lru_cache(maxsize=4096)
 def missing_for(key: str) -> str:
-    """What is not modelled about a label, annotation, gate or API version; '' if nothing."""
+    """What is not modelled about a label, annotation, gate or API version; '' if nothing.
+
+    For those of Kueue that depends on the input, so the reader notes it with each object.
+    """
     return next((text for text, prefixes in _PROJECTS.items() if key.startswith(prefixes)), "")

@@ -13,7 +13,7 @@ from gangsched.manifests.expansion import MAX_PREFIX, Earlier
 from gangsched.manifests.facts import key_of
 from gangsched.manifests.fields import Raw, texts
 from gangsched.manifests.groups import read_pod_group
-from gangsched.manifests.marks import KUEUE_QUEUE, warn_of_marks
+from gangsched.manifests.marks import is_queued_in_kueue, warn_of_marks
 from gangsched.manifests.metadata import Metadata, Scope, read_metadata
 from gangsched.manifests.own_annotations import warn_of_unread
 from gangsched.manifests.pods import PodReader
@@ -205,9 +205,9 @@ class Workload:
     def suspended(self, raw: Raw, *path: Step) -> bool:
         """Whether ``raw["suspend"]`` keeps the pods from being created; a warning says so.
 
-        A job in a Kueue queue is suspended only until Kueue admits it, and is read as admitted.
+        A job in a Kueue queue is suspended only until Kueue admits it, so the host holds its pods instead.
         """
-        if not raw.get("suspend") or KUEUE_QUEUE in self.meta.labels:
+        if not raw.get("suspend") or is_queued_in_kueue(self.context, self.meta.namespace, self.meta.labels):
             return False
         field_path = path_text((*path, "suspend"))
         key = key_of(self.manifest["kind"], self.meta.namespace, self.meta.name)

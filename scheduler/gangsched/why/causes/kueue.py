@@ -6,7 +6,7 @@ from attrs import evolve
 
 from gangsched.host.names import Name, means
 from gangsched.manifests.facts import text_at
-from gangsched.manifests.marks import KUEUE_QUEUE, missing_for
+from gangsched.manifests.marks import NO_KUEUE_QUEUES
 from gangsched.manifests.observations import KUEUE_API
 from gangsched.manifests.server import runs_elsewhere
 from gangsched.manifests.uncreated import is_suspended
@@ -75,9 +75,7 @@ def without_pods(given: Cluster, key: str, waiting: Answer, *, alone: bool) -> A
             details=(*filter(None, [queued.obstacle()]), *queued.wait_lines(), *queued.quota_lines()),
             observed=True,
             reported=tuple(queued.conditions()),
-            not_modelled=tuple(
-                queued.not_modelled() if queued.simulated else [missing_for(KUEUE_QUEUE).partition(", so ")[0]]
-            ),
+            not_modelled=tuple(queued.not_modelled() if queued.simulated else [NO_KUEUE_QUEUES]),
             forecast=queued.place() if alone else None,
         )
     manifest = given.manifest(key) or {}
