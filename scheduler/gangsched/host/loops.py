@@ -31,6 +31,9 @@ class EvictionLoop:
         return tuple(dict.fromkeys(name for by, job, _ in self.evictions for name in (by, job)))
 
     def __str__(self) -> str:
+        if all(by.startswith("localqueue/") for by, _, _ in self.evictions):
+            jobs = listed(dict.fromkeys(job for _, job, _ in self.evictions))
+            return f"Kueue evicts {jobs} again and again, because pods find no node within waitForPodsReady.timeout"
         pairs = dict.fromkeys(f"{by} evicts {job}" for by, job, _ in self.evictions)
         return f"{listed(pairs)} again and again, because the victims come back and take their room again"
 
