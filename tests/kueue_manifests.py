@@ -1,4 +1,8 @@
-"""Short ways to write Kueue's objects and the Jobs that use them."""
+"""Short ways to write Kueue's objects and the Jobs that use them, and to run them."""
+
+from collections import Counter
+
+from gangsched import Engine
 
 GPU = "nvidia.com/gpu"
 API = "kueue.x-k8s.io/v1beta2"
@@ -56,3 +60,16 @@ def job(name, to, pods=1, gpus=1, *, priority=None, minimum=None, seconds=None, 
     if minimum is not None:
         manifest["metadata"]["annotations"]["kueue.x-k8s.io/job-min-parallelism"] = str(minimum)
     return manifest
+
+
+def after(engine, *objects):
+    """The bound pods of each job, once the objects are applied."""
+    engine.apply(*objects)
+    engine.run_ready()
+    return Counter(pod.workload[1] for view in engine.cluster.nodes.values() for pod in view.pods)
+
+
+def cluster(*objects, gpus=64, **options):
+    engine = Engine(**options)
+    engine.apply(node(gpus=gpus), flavor(), *objects)
+    return engine

@@ -15,7 +15,7 @@ FINAL_SHARE, INITIAL_SHARE = "LessThanOrEqualToFinalShare", "LessThanInitialShar
 _STRATEGIES = (FINAL_SHARE, INITIAL_SHARE)
 _DEFAULT_TIMEOUT = 30 * 60 * SECOND
 _NOT_MODELLED = (
-    *("admissionFairSharing", "featureGates", "manageJobsWithoutQueueName"),
+    *("admissionFairSharing", "featureGates", "manageJobsWithoutQueueName", "managedJobsNamespaceSelector"),
     *("resources.transformations", "resources.deviceClassMappings", "resources.quotaCheckStrategy"),
 )
 _ALLOWED: Mapping[type, str] = {bool: "true or false", int: "a whole number", str: "text", list: "a list"}
@@ -35,6 +35,8 @@ class KueueConfig:
     backoff_base: int = 60 * SECOND
     backoff_max: int = 3600 * SECOND
     excluded_prefixes: tuple[str, ...] = ()
+    frameworks: tuple[str, ...] = ()
+    """The integrations that are on, such as ``batch/job``. Empty if none are listed, and then all count as on."""
     not_modelled: tuple[str, ...] = ()
     """The fields that are set and would affect admissions in a cluster, but are not modelled."""
 
@@ -73,6 +75,7 @@ def read_kueue_configuration(document: Mapping[str, Any]) -> KueueConfig:
         backoff_base=_value(document, f"{requeuing}.backoffBaseSeconds", int, default=60) * SECOND,
         backoff_max=_value(document, f"{requeuing}.backoffMaxSeconds", int, default=3600) * SECOND,
         excluded_prefixes=tuple(map(str, _value(document, "resources.excludeResourcePrefixes", list, default=()))),
+        frameworks=tuple(map(str, _value(document, "integrations.frameworks", list, default=()))),
         not_modelled=tuple(path for path in _NOT_MODELLED if _value(document, path, object)),
     )
 

@@ -2,31 +2,31 @@
 
 import json
 import runpy
-from collections import Counter
 from pathlib import Path
 
 import pytest
 
 from gangsched import Engine, GangschedError, replay_trace
 from gangsched.manifests import read_files
-from tests.kueue_manifests import configuration, flavor, job, kueue, node, priority_class, queue, queued, template
+from tests.kueue_manifests import (
+    GPU,
+    after,
+    cluster,
+    configuration,
+    flavor,
+    job,
+    kueue,
+    node,
+    priority_class,
+    queue,
+    queued,
+    template,
+)
 
 SECOND = 10**9
 RECLAIMS = {"cohortName": "c", "preemption": {"reclaimWithinCohort": "Any"}}
+IN_A, IN_B = ({"name": name, "resources": [{"name": GPU, "nominalQuota": 1}]} for name in "ab")
 EXAMPLE = Path(__file__).parents[3] / "examples" / "kueue"
-
-
-def after(engine, *objects):
-    """The bound pods of each job, once the objects are applied."""
-    engine.apply(*objects)
-    engine.run_ready()
-    return Counter(pod.workload[1] for view in engine.cluster.nodes.values() for pod in view.pods)
-
-
-def cluster(*objects, gpus=64, **options):
-    engine = Engine(**options)
-    engine.apply(node(gpus=gpus), flavor(), *objects)
-    return engine
 
 
 @pytest.mark.parametrize(("strategy", "bound"), [("BestEffortFIFO", {"a": 3, "c": 1}), ("StrictFIFO", {"a": 3})])
@@ -97,6 +97,7 @@ def test_endless_timeouts_end_a_run_as_a_loop():
     engine = cluster(queue("x", 8), job("wide", "x", 1, 8), gpus=4, finish_by_duration=True)
     engine.run()
     assert "job/default/wide" in engine.eviction_loop.jobs
+    assert str(engine.eviction_loop).endswith("pods find no node within waitForPodsReady.timeout")
 
 
 def test_a_config_map_may_hold_the_configuration(tmp_path):
@@ -115,6 +116,7 @@ def test_a_config_map_may_hold_the_configuration(tmp_path):
         (queue("x", "lots"), "nominalQuota"),
         (queue("x", 2, {"lendingLimit": 3}, cohortName="c"), "at most the nominalQuota"),
         (queue("x", 2, {"borrowingLimt": 3}, cohortName="c"), "borrowingLimit"),
+        ([kueue("ClusterQueue", "x", resourceGroups=[{"flavors": [IN_A]}, {"flavors": [IN_B]}])], "listed twice"),
         ([configuration(waitForPodsReady={"timeout": "soon"})], "a duration"),
     ],
 )
@@ -132,6 +134,21 @@ def test_without_kueues_objects_a_job_is_read_as_admitted():
     assert "read as admitted" in engine.warnings[0]
 
 
+def test_a_dumped_workload_that_is_evicted_already_is_the_first_victim():
+    def admitted(name, priority, *conditions):
+        pod_set = {"name": "main", "flavors": {GPU: "a"}, "resourceUsage": {GPU: "1"}}
+        status = {
+            "admission": {"clusterQueue": "x", "podSetAssignments": [pod_set]},
+            "conditions": [{"type": each, "status": "True"} for each in conditions],
+        }
+        return {**kueue("Workload", name, queueName="x", priority=priority), "status": status}
+
+    preempting = queue("x", 2, preemption={"withinClusterQueue": "LowerPriority"})
+    engine = cluster(preempting, priority_class(9), admitted("low", 0), admitted("leaving", 5, "Evicted"))
+    assert after(engine, job("j", "x", priority=9)) == {"j": 1}
+    assert engine.lifecycle.kueue.members.workloads["Workload/default/low"].is_dumped
+
+
 def test_a_host_of_ones_own_gets_none_of_kueues_objects():
     assert [type(each).__name__ for each in read_files([str(EXAMPLE / "cluster.yaml")]).objects] == ["Node"]
 
@@ -139,7 +156,8 @@ def test_a_host_of_ones_own_gets_none_of_kueues_objects():
 def test_why_forecasts_the_admission():
     answer = cluster(queue("x", 2), job("a", "x", 2, seconds=60), job("b", "x", 2)).why("b")
     assert (answer.cause, answer.forecast.starts_in_seconds) == ("queue", 60)
-    assert answer.remedies[0].text == "wait for job/default/a to end"
+    assert [remedy.kind for remedy in answer.remedies] == ["raise-nominal-quota", "wait-for-jobs"]
+    assert answer.remedies[1].text == "wait for job/default/a to end"
 
 
 @pytest.mark.parametrize(

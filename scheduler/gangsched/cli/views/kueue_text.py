@@ -64,4 +64,5 @@ def settings_document(config: KueueConfig) -> dict[str, Any]:
         f"{requeuing}.backoffBaseSeconds": config.backoff_base // 10**9,
         f"{requeuing}.backoffMaxSeconds": config.backoff_max // 10**9,
         "resources.excludeResourcePrefixes": list(config.excluded_prefixes),
+        "integrations.frameworks": list(config.frameworks),
     }

@@ -58,6 +58,11 @@ class Catalog:
                 return condition.get("status") == "True"
         return is_from_server(queue) and not self._has_flavors
 
+    def not_modelled(self, queue: ClusterQueue) -> list[str]:
+        """The rules of the queue and of its flavors that are left out."""
+        flavors = (self.flavors[name] for group in queue.groups for name in group.flavors if name in self.flavors)
+        return list(dict.fromkeys((*queue.not_modelled, *(text for each in flavors for text in each.not_modelled))))
+
     def missing_flavor(self, queue: ClusterQueue) -> str:
         return next((name for group in queue.groups for name in group.flavors if name not in self.flavors), "")
 

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import json
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from heapq import heappop, heappush
 from typing import Protocol
 
@@ -26,7 +26,7 @@ from gangsched.host.kueue.catalog import Catalog
 from gangsched.host.kueue.cycle import run_cycle
 from gangsched.host.kueue.flavors import Assigner, Assignment, Progress, mismatch
 from gangsched.host.kueue.members import Members
-from gangsched.host.kueue.pod_sets import returns_quota_by_pod
+from gangsched.host.kueue.pod_sets import POD_GROUP_COUNT, count_with_quota, is_ready, pods_per_job
 from gangsched.host.kueue.queues import Queues
 from gangsched.host.kueue.quota import Queue, QuotaNode
 from gangsched.host.kueue.workload import Usage, Workload
@@ -59,7 +59,9 @@ class Kueue:
     def __init__(self, lifecycle: _Lifecycle, context: Context, config: KueueConfig | None, *, takes_all: bool) -> None:
         self._lifecycle, self._admission, self._core = lifecycle, lifecycle.admission, lifecycle.jobs.core
         self._context, self._given_config, self._takes_all = context, config, takes_all
-        self.members = Members(lifecycle.jobs, lifecycle.workloads.manifest, takes_all=takes_all)
+        self.members = Members(
+            context, lifecycle.jobs, lifecycle.workloads.manifest, self._admission.pod, takes_all=takes_all
+        )
         self.elsewhere: dict[str, Usage] = {}
         """By ClusterQueue: what a dump reports as used beyond the Workloads that it holds."""
         self._named_queues: dict[str, None] = {}  # those that jobs have named, if the queues share by weight
@@ -83,7 +85,7 @@ class Kueue:
             self._is_stale = True
         for key in changes:
             if key.startswith("Workload/") and key in table:
-                self.members.add_dumped(self._context, key, table[key])
+                self.members.add_dumped(key, table[key])
             elif (workload := self.members.dumped(key)) is not None:
                 self._delete_dumped(workload)
 
@@ -105,7 +107,7 @@ class Kueue:
                 self.catalog.add(manifest)
         self.config = self._given_config or self.catalog.config or KueueConfig()
         self.assigner = Assigner(self.catalog.flavors, self.config)
-        self.members.use(self.catalog)
+        self.members.use(self.catalog, self.config)
 
     def _rebuild(self, judged: Iterable[str] = ()) -> None:
         """Every Workload is judged again, except those in ``judged``."""
@@ -160,7 +162,7 @@ class Kueue:
         if key in self.members.of_pod:
             workload = self.members.of_pod[key][0]
             workload.unready.pop(key, None)
-            if not workload.unready and workload in self._starting:
+            if workload in self._starting:
                 self._watch_readiness(workload)
 
     def forget(self, key: str) -> None:
@@ -183,7 +185,9 @@ class Kueue:
         workload, pod_set = self.members.of_pod[pod.key]
         if pod_set.pods[pod.key]:
             return None
-        text = "Kueue has admitted only a part of its job" if workload.admitted_by else "Kueue has not admitted its job"
+        text = "Kueue has not admitted its job"
+        if workload.admitted_by:
+            text = f"Kueue has admitted its job with only {pod_set.admitted:,} of {pod_set.count:,} pods at a time"
         return Obstacle("kueue", text, waits_for=workload.key)
 
     def as_admitted(self, pod: Pod) -> Pod:
@@ -239,6 +243,7 @@ class Kueue:
         if not workload.count and (workload.pod_sets or not workload.is_dumped):
             self._remove(workload)
             return
+        self._note_caveats(workload)
         if not workload.admitted_by and not workload.admission and self._has_started(workload):
             self._adopt(workload)
         if workload.admitted_by:
@@ -249,6 +254,18 @@ class Kueue:
         workload.is_dumped = workload.is_dumped or self._is_suspended_in_dump(workload)
         self._enqueue(workload, was_judged=workload.is_dumped)
 
+    def _note_caveats(self, workload: Workload) -> None:
+        """Every answer about the job then names them."""
+        for text in self.not_modelled(workload):
+            for key in {workload_key(pod) or f"Pod/{pod.key}": None for pod in self._each_pod(workload.pod_keys())}:
+                Facts(self._context.facts).note_caveat(key, text)
+
+    def not_modelled(self, workload: Workload) -> list[str]:
+        """The rules of its ClusterQueue, of that queue's flavors and of the Configuration that are left out."""
+        queue = self.queues.route(workload)[0]
+        of_queue = () if queue is None else self.catalog.not_modelled(queue.spec)
+        return [*of_queue, *(f"{name} of Kueue's Configuration is not modelled" for name in self.config.not_modelled)]
+
     def _enqueue(self, workload: Workload, *, was_judged: bool = False) -> None:
         if not self.refusal(workload):
             workload.priority = self.catalog.priorities.get(workload.priority_class, workload.pod_priority)
@@ -258,6 +275,10 @@ class Kueue:
         """Why a Workload that is not admitted is not in its line either, or ''."""
         if not workload.is_active:
             return "its Workload is deactivated"
+        if reason := self.members.never_resumed(workload):
+            return reason
+        if workload.count < workload.group_size and not workload.admission:
+            return f"its group has {workload.count} of the {workload.group_size} pods that {POD_GROUP_COUNT} asks for"
         if workload.timer is not None:
             return "its pods were not ready in time, so it backs off"
         if workload.priority_class and workload.priority_class not in self.catalog.priorities:
@@ -308,6 +329,7 @@ class Kueue:
         workload.usage, workload.size, workload.is_dumped = entry.usage, workload.count, False
         for pod_set, count, flavors in zip(workload.pod_sets, entry.counts, entry.flavors, strict=True):
             pod_set.admitted, pod_set.flavors = count, flavors
+            pod_set.pods_per_job = pods_per_job(workload, self._each_pod(pod_set.pods))
         self.queues.charge(workload)
         self._let_pods_in(workload)
         self._admission.retry_refused()  # a dump's suspension ends too
@@ -351,10 +373,10 @@ class Kueue:
 
     def _return_quota(self, workload: Workload) -> None:
         queue = self.queues.all.get(workload.admitted_by)
-        has_shrunk = any(pod_set.count < pod_set.admitted for pod_set in workload.pod_sets)
-        if queue is not None and has_shrunk and returns_quota_by_pod(workload):
-            for pod_set in workload.pod_sets:
-                pod_set.admitted = min(pod_set.admitted, pod_set.count)
+        counts = [count_with_quota(workload, each, self._each_pod(each.pods)) for each in workload.pod_sets]
+        if queue is not None and counts != [pod_set.admitted for pod_set in workload.pod_sets]:
+            for pod_set, count in zip(workload.pod_sets, counts, strict=True):
+                pod_set.admitted = count
             self.queues.lower_usage(workload, self._usage_of(workload, queue))
 
     def _usage_of(self, workload: Workload, queue: Queue) -> Usage:
@@ -380,7 +402,10 @@ class Kueue:
         self._watch_readiness(workload)
 
     def _pods(self, keys: Iterable[str]) -> list[Pod]:
-        return [pod for pod in map(self._admission.pod, keys) if pod is not None]
+        return list(self._each_pod(keys))
+
+    def _each_pod(self, keys: Iterable[str]) -> Iterator[Pod]:
+        return filter(None, map(self._admission.pod, keys))
 
     def _evict(self, workload: Workload, by: EntityKey) -> None:
         """Its quota returns at once, since a pod that is terminating is no longer active."""
@@ -388,6 +413,7 @@ class Kueue:
         self.queues.release(workload)
         self._starting.pop(workload, None)
         workload.unready, workload.was_ready, workload.timer, workload.is_dumped = {}, False, None, False
+        workload.is_evicted = False
         for pod_set in workload.pod_sets:
             pod_set.pods, pod_set.admitted, pod_set.flavors = dict.fromkeys(pod_set.pods, False), 0, {}
         self.members.changed[workload] = None
@@ -396,8 +422,7 @@ class Kueue:
     # --- waitForPodsReady ---------------------------------------------------------------------------------------------
 
     def _watch_readiness(self, workload: Workload) -> None:
-        """A pod that has a node counts as ready."""
-        if not workload.unready:
+        if is_ready(workload):
             self._starting.pop(workload, None)
             workload.was_ready, workload.timer = True, None
         elif workload not in self._starting:

@@ -40,11 +40,15 @@ def read_workload(context: Context, key: str, manifest: Raw, serial: int) -> Wor
     workload.priority = workload.pod_priority = _whole(dig(manifest, "spec", "priority"), 0)
     workload.is_active = dig(manifest, "spec", "active") is not False
     workload.pod_sets = list(_pod_sets(manifest))
+    workload.min_count = max(
+        (_whole(each.get("minCount"), 0) for each in items_at(manifest, "spec", "podSets")), default=0
+    )
     workload.admitted_by = text_at(manifest, "status", "admission", "clusterQueue")
     if workload.admitted_by:
         reserved = _time(context, text_at(holding.get("QuotaReserved"), "lastTransitionTime")) or created
         workload.admission = reserved - 2**63  # before every admission of the simulation
         workload.usage, workload.size, workload.was_ready = _usage(manifest, workload), workload.count, True
+        workload.is_evicted = "Evicted" in holding
     return workload
 
 

@@ -86,9 +86,13 @@ class Assigner:
         return best
 
     def requests_of(self, pod_set: PodSet, queue: Queue) -> dict[str, int]:
-        """What one pod is charged."""
+        """What one pod is charged. A request of 0 counts only if the queue covers the resource."""
         excluded = self._config.excluded_prefixes
-        requests = {name: amount for name, amount in pod_set.requests.items() if not name.startswith(excluded)}
+        requests = {
+            name: amount
+            for name, amount in pod_set.requests.items()
+            if (amount or name in queue.group_of) and not name.startswith(excluded)
+        }
         if PODS in queue.group_of:
             requests[PODS] = 1
         return requests
@@ -136,7 +140,8 @@ class Assigner:
         for resource, verdict in best_verdicts.items():
             key = best_flavor, resource
             result.flavors[index][resource] = best_flavor
-            result.usage[key] = result.usage.get(key, 0) + amounts[resource]
+            if amounts[resource]:
+                result.usage[key] = result.usage.get(key, 0) + amounts[resource]
             result.reach = max(result.reach, verdict.reach)
             if verdict.mode is not Mode.FIT:
                 result.short[key] = None
@@ -157,7 +162,7 @@ class Assigner:
         if amount > queue.capacity(key):
             return _NO_FIT
         reach, fits_below_root = queue.reach(key, amount)
-        if amount <= queue.free(key):
+        if amount <= max(0, queue.free(key)):
             return _Verdict(Mode.FIT, reach)
         reclaims_fairly = bool(self._config.fair_strategies) and queue.spec.reclaim != NEVER
         if not (

@@ -7,14 +7,15 @@ from collections.abc import Callable, Iterable
 
 from attrs import asdict, evolve
 
+from gangsched.documents.kueue_configuration import KueueConfig
 from gangsched.host.jobs import JobIndex
 from gangsched.host.kueue import dumps
 from gangsched.host.kueue.catalog import Catalog
 from gangsched.host.kueue.flavors import with_flavors
 from gangsched.host.kueue.pod_sets import (
-    MANAGED_KINDS,
-    POD_GROUP_NAME,
     Marks,
+    group_size_of,
+    kind_of,
     marks_of,
     marks_of_pod,
     pod_set_for,
@@ -25,20 +26,35 @@ from gangsched.host.owners import belongs_to_node, expansion_key, owner_keys
 from gangsched.manifests.context import Context
 from gangsched.manifests.facts import has_server_uid, key_of_manifest
 from gangsched.manifests.fields import Raw
+from gangsched.manifests.marks import KUEUE_DEFAULT_QUEUE, KUEUE_QUEUE
 from gangsched_framework.objects import Pod
 from gangsched_framework.pod_spec import PodSpec
 from gangsched_framework.saved_state import State, detached
 
-_DEFAULT_QUEUE = "default"
-"""A LocalQueue of this name gets the jobs of its namespace that name no queue."""
+_UNMANAGED_NAMESPACES = ("kube-system", "kueue-system")
+"""The default of ``managedJobsNamespaceSelector``."""
+_NO_MARKS = Marks()
 
 
 class Members:
-    """``manifest_of`` finds a job's manifest by its key. With ``takes_all``, a job needs no label of Kueue."""
+    """``manifest_of`` finds a job's manifest by its key, and ``pod_of`` a pod, created or held.
 
-    def __init__(self, jobs: JobIndex, manifest_of: Callable[[str], Raw | None], *, takes_all: bool) -> None:
-        self._jobs, self._manifest_of, self._takes_all = jobs, manifest_of, takes_all
+    With ``takes_all``, a job needs no label of Kueue.
+    """
+
+    def __init__(
+        self,
+        context: Context,
+        jobs: JobIndex,
+        manifest_of: Callable[[str], Raw | None],
+        pod_of: Callable[[str], Pod | None],
+        *,
+        takes_all: bool,
+    ) -> None:
+        self._context, self._jobs, self._takes_all = context, jobs, takes_all
+        self._manifest_of, self._pod_of = manifest_of, pod_of
         self.catalog = Catalog({})
+        self._integrations: set[str] = set()  # the kinds that the Configuration lists, in lower case
         self.workloads: dict[str, Workload] = {}
         self.of_pod: dict[str, tuple[Workload, PodSet]] = {}
         self.changed: dict[Workload, None] = {}
@@ -50,8 +66,9 @@ class Members:
         self._marks: dict[str, Marks | None] = {}
         self._with_flavors: dict[tuple[PodSpec, tuple[str, ...]], PodSpec] = {}
 
-    def use(self, catalog: Catalog) -> None:
+    def use(self, catalog: Catalog, config: KueueConfig) -> None:
         self.catalog = catalog
+        self._integrations = {name.rpartition("/")[2] for name in config.frameworks}
         self._with_flavors.clear()
 
     def join(self, pod: Pod) -> Workload | None:
@@ -61,12 +78,21 @@ class Members:
             return None
         if not workload.pod_sets or workload.pod_sets[0].declared:  # the pods say more than a dumped Workload
             workload.pod_sets = []
-        spec = self.submitted.get(pod.spec, pod.spec)
-        pod_set = pod_set_for(workload, pod.labels, spec)
+        marks = self._marks_of(workload.owner) or _NO_MARKS
+        pod_set = pod_set_for(workload, pod, self.submitted.get(pod.spec, pod.spec), marks)
         pod_set.pods[pod.key] = False
+        if len(pod_set.pods) == 1 and workload.key == workload.owner and not self._was_dumped(workload):
+            workload.pod_priority = self._priority_of(workload, marks, pod)
         self.of_pod[pod.key] = workload, pod_set
         self.changed[workload] = None
         return workload
+
+    def _priority_of(self, workload: Workload, marks: Marks, newest: Pod) -> int:
+        """That of the job's own PriorityClass, or else of the first pod set that names one."""
+        if (of_job := self._context.priority_classes.get(marks.job_priority_class)) is not None:
+            return of_job.value
+        firsts = (self._pod_of(next(iter(each.pods))) or newest for each in workload.pod_sets if each.pods)
+        return next((pod.priority for pod in firsts if pod.priority_class_name), workload.pod_priority)
 
     def _dumped_workload_of(self, pod: Pod) -> Workload | None:
         for owner in (f"Pod/{pod.key}", *owner_keys(pod)) if self._dumped else ():
@@ -78,45 +104,83 @@ class Members:
         return None
 
     def _workload_of(self, pod: Pod) -> Workload | None:
-        if belongs_to_node(pod) or (POD_GROUP_NAME in pod.labels and not pod.workload):
+        if belongs_to_node(pod):
             return None
-        owner, marks = self._labelled_owner(pod)
-        key = workload_key_of(pod, owner)
-        priority = pod.priority
-        if not marks.local_queue and self._takes_all:
-            key = self._jobs.root_of(pod) or workload_key_of(pod, expansion_key(pod))
+        if (queued := self._queued_owner(pod)) is not None:
+            owner, marks = queued
+            key, priority = workload_key_of(pod, owner), pod.priority
+        elif self._takes_all:
+            owner, marks = next(each for each in self._owners(pod) if not each[1].exemption)
+            key, priority = self._jobs.root_of(pod) or workload_key_of(pod, expansion_key(pod)), pod.priority
             if key not in self.workloads:
                 marks, priority = evolve(marks, local_queue=self._jobs.queue_of(pod)), self._jobs.priority_of(pod)
-        elif not marks.local_queue:
-            if has_server_uid(pod) or (pod.namespace, _DEFAULT_QUEUE) not in self.catalog.local_queues:
-                return None
-            marks = evolve(marks, local_queue=_DEFAULT_QUEUE)
+        else:
+            return None
         if key not in self.workloads:
             self._serial += 1
             workload = Workload(str(key), pod.namespace, pod.creation_timestamp, self._serial, owner)
             workload.pod_priority = priority
+            workload.group_size = group_size_of(pod, key)
             marks.give_to(workload)
             self.workloads[key] = workload
         return self.workloads[key]
 
-    def _labelled_owner(self, pod: Pod) -> tuple[str, Marks]:
-        """The job whose labels count, and those labels. The job is '' if the pod's own count."""
-        owners = [(key, marks) for key in owner_keys(pod) if (marks := self._marks_of(key)) is not None]
-        for key, marks in owners:
-            if marks.local_queue or not key.startswith("Deployment/"):
-                return key, marks
-        return "", marks_of_pod(pod)
+    # --- which jobs Kueue manages -------------------------------------------------------------------------------------
+
+    def _owners(self, pod: Pod) -> list[tuple[str, Marks]]:
+        """From the top down to the pod itself, whose key is ''."""
+        owners = [(key, marks) for key in reversed(owner_keys(pod)) if (marks := self._marks_of(key)) is not None]
+        return [*owners, ("", marks_of_pod(pod))]
+
+    def _queued_owner(self, pod: Pod) -> tuple[str, Marks] | None:
+        """The topmost owner that is in a queue (FindAncestorJobManagedByKueue)."""
+        default_queue = KUEUE_DEFAULT_QUEUE if self._gets_default_queue(pod) else ""
+        warning = ""
+        for owner, marks in self._owners(pod):
+            if not (marks.local_queue or default_queue):
+                continue
+            exemption = self._exemption(owner, marks, pod.namespace)
+            if not exemption or marks.is_suspended:  # nothing resumes a suspended one, as ``never_resumed`` says
+                return owner, marks if marks.local_queue else evolve(marks, local_queue=default_queue)
+            if marks.local_queue:
+                warning = f"{KUEUE_QUEUE} has no effect, and the pods use no quota: {exemption}"
+        if warning and not (self._takes_all or has_server_uid(pod)):
+            self._context.tell(warning)
+        return None
+
+    def _gets_default_queue(self, pod: Pod) -> bool:
+        """A cluster's webhook has labelled its own jobs already."""
+        has_queue = (pod.namespace, KUEUE_DEFAULT_QUEUE) in self.catalog.local_queues
+        return has_queue and not self._takes_all and not has_server_uid(pod)
+
+    def _exemption(self, owner: str, marks: Marks, namespace: str) -> str:
+        """Why Kueue leaves the job alone, whatever its labels say; '' if it does not."""
+        kind = kind_of(owner) or "Pod"
+        if marks.exemption or self._takes_all:
+            return marks.exemption
+        if namespace in _UNMANAGED_NAMESPACES:
+            return f"Kueue does not manage the namespace {namespace}"
+        if self._integrations and kind.lower() not in self._integrations:
+            return f"integrations.frameworks of Kueue's Configuration does not list the kind {kind}"
+        return ""
+
+    def never_resumed(self, workload: Workload) -> str:
+        """Why a suspended job waits for a Kueue that leaves it alone, or ''."""
+        marks = self._marks_of(workload.owner)
+        if marks is None or not marks.is_suspended or self._takes_all or self._was_dumped(workload):
+            return ""
+        exemption = self._exemption(workload.owner, marks, workload.namespace)
+        return f"it is suspended, and {exemption}" if exemption else ""
 
     def _marks_of(self, key: str) -> Marks | None:
         if key not in self._marks:
-            manifest = self._manifest_of(key) if key.partition("/")[0] in MANAGED_KINDS else None
-            self._marks[key] = None if manifest is None else marks_of(manifest)
+            manifest = self._manifest_of(key) if key else None
+            self._marks[key] = None if manifest is None else marks_of(kind_of(key), manifest)
         return self._marks[key]
 
     def note_manifest(self, manifest: Raw) -> None:
         """For a replay, which puts a job's pods without applying the job."""
-        if manifest.get("kind") in MANAGED_KINDS:
-            self._marks[key_of_manifest(manifest)] = marks_of(manifest)
+        self._marks[key_of_manifest(manifest)] = marks_of(manifest["kind"], manifest)
 
     def read_marks_again(self, keys: Iterable[str]) -> None:
         """These jobs are applied or deleted."""
@@ -125,6 +189,8 @@ class Members:
             if (workload := self.workloads.get(key)) is not None and (marks := self._marks_of(key)) is not None:
                 marks.give_to(workload)
                 self.changed[workload] = None
+
+    # --- pods and Workloads that go -----------------------------------------------------------------------------------
 
     def leave(self, key: str) -> None:
         workload, pod_set = self.of_pod.pop(key)
@@ -158,18 +224,22 @@ class Members:
 
     # --- dumps --------------------------------------------------------------------------------------------------------
 
-    def add_dumped(self, context: Context, key: str, text: str) -> None:
+    def add_dumped(self, key: str, text: str) -> None:
         """A Workload that is known keeps the state that it has here."""
         manifest = json.loads(text)
         owners = dumps.owners_of(key, manifest)
         own_key = owners[0] if len(owners) == 1 else key
         self._serial += 1
-        workload = None if own_key in self.workloads else dumps.read_workload(context, own_key, manifest, self._serial)
-        if workload is not None:
+        if own_key in self.workloads:
+            return
+        if (workload := dumps.read_workload(self._context, own_key, manifest, self._serial)) is not None:
             self.workloads[own_key] = workload
             self.changed[workload] = None
             self._dumped.update(dict.fromkeys((key, *owners), own_key))
             self._own_keys[own_key] = [name for each in workload.pod_sets for name in each.spec.node_selector or ()]
+
+    def _was_dumped(self, workload: Workload) -> bool:
+        return workload.key in self._own_keys
 
     def dumped(self, key: str) -> Workload | None:
         """The Workload that was dumped under this key."""

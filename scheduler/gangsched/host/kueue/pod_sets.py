@@ -1,48 +1,59 @@
-"""Which Workload and pod set a pod belongs to, as Kueue's integrations with each kind of job decide it."""
+"""What differs by the kind of job: its Workloads and pod sets, when it is ready, and when its quota returns.
+
+These are the rules of Kueue's integrations (pkg/controller/jobs).
+"""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections import Counter
+from collections.abc import Iterable
 
 from attrs import frozen
 
-from gangsched.host.kueue.workload import PodSet, Workload
+from gangsched.host.kueue.workload import PodSet, Workload, placement_of
 from gangsched.manifests.facts import dig, text_at
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.marks import KUEUE_QUEUE
+from gangsched.manifests.uncreated import is_suspended
 from gangsched_framework.objects import Pod
 from gangsched_framework.pod_spec import PodSpec
 from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, MEMORY
 
-POD_GROUP_NAME = "kueue.x-k8s.io/pod-group-name"
+POD_GROUP_COUNT = "kueue.x-k8s.io/pod-group-total-count"
+_POD_GROUP_NAME = "kueue.x-k8s.io/pod-group-name"
 _PRIORITY_CLASS = "kueue.x-k8s.io/priority-class"
 _MIN_PARALLELISM = "kueue.x-k8s.io/job-min-parallelism"
 _COMPLETIONS_FOLLOW = "kueue.x-k8s.io/job-completions-equal-parallelism"
 _LWS_GROUP, _LWS_WORKER = "leaderworkerset.sigs.k8s.io/group-index", "leaderworkerset.sigs.k8s.io/worker-index"
-_ROLE_LABELS = (
-    "jobset.sigs.k8s.io/replicatedjob-name",
-    "training.kubeflow.org/replica-type",
-    "ray.io/group",
-    "spark-role",
-)
+_KUBEFLOW_ROLE = "training.kubeflow.org/replica-type"
+_ROLE_LABELS = ("jobset.sigs.k8s.io/replicatedjob-name", _KUBEFLOW_ROLE, "ray.io/group", "spark-role")
+_KUBEFLOW_ORDER = {role: at for at, role in enumerate(("chief", "master", "launcher", "ps", "worker", "evaluator"))}
+"""Their manifests have a map of roles, so Kueue fixes the order."""
+
+_OF_TRAINING_OPERATOR = ("JAXJob", "PaddleJob", "PyTorchJob", "TFJob", "XGBoostJob")
+_MADE_OF_JOBS = ("JobSet", "TrainJob")
 _KEEP_WHOLE_QUOTA = (
-    *("JAXJob", "MPIJob", "PaddleJob", "PyTorchJob", "TFJob", "XGBoostJob"),
-    *("RayCluster", "RayJob", "RayService", "SparkApplication"),
+    *(*_OF_TRAINING_OPERATOR, "MPIJob", "RayCluster", "RayJob", "RayService", "SparkApplication"),
+    *("StatefulSet", "LeaderWorkerSet"),
 )
-"""They hold their quota until the last pod has ended. The others return each pod's part."""
-_ADMITTED_WHOLE = ("Job", "JobSet", "TrainJob", "StatefulSet", *_KEEP_WHOLE_QUOTA)
-MANAGED_KINDS = (*_ADMITTED_WHOLE, "LeaderWorkerSet", "Deployment")
-"""Kueue reads its labels on these. The pods of any other kind count one by one, if they carry the labels."""
+_MANAGED_KINDS = ("Job", *_MADE_OF_JOBS, *_KEEP_WHOLE_QUOTA, "Deployment")
 
 
 @frozen
 class Marks:
-    """What a job's labels and annotations tell Kueue."""
+    """What a job's manifest, or a pod itself, tells Kueue."""
 
     local_queue: str = ""
     priority_class: str = ""
+    """A WorkloadPriorityClass."""
     min_count: int = 0
     runs_surplus: bool = False
+    job_priority_class: str = ""
+    """The PriorityClass of a Kubeflow job as a whole, which outranks those of its pods."""
+    has_leader_template: bool = False
+    is_suspended: bool = False
+    exemption: str = ""
+    """Why no Kueue manages such a job, or ''."""
 
     def give_to(self, workload: Workload) -> None:
         workload.local_queue = self.local_queue or workload.local_queue
@@ -54,45 +65,110 @@ def marks_of_pod(pod: Pod) -> Marks:
     return Marks(pod.labels.get(KUEUE_QUEUE, ""), pod.labels.get(_PRIORITY_CLASS, ""))
 
 
-def marks_of(manifest: Raw) -> Marks:
+def marks_of(kind: str, manifest: Raw) -> Marks:
     labels, annotations = dig(manifest, "metadata", "labels"), dig(manifest, "metadata", "annotations")
-    minimum = text_at(annotations, _MIN_PARALLELISM) if manifest.get("kind") == "Job" else ""
     has_completions = dig(manifest, "spec", "completions") is not None
     return Marks(
-        text_at(labels, KUEUE_QUEUE),
-        text_at(labels, _PRIORITY_CLASS),
-        int(minimum) if minimum.isdecimal() and len(minimum) < 10 else 0,
-        has_completions and text_at(annotations, _COMPLETIONS_FOLLOW).lower() != "true",
+        local_queue=text_at(labels, KUEUE_QUEUE),
+        priority_class=text_at(labels, _PRIORITY_CLASS),
+        min_count=_count(text_at(annotations, _MIN_PARALLELISM)) if kind == "Job" else 0,
+        runs_surplus=has_completions and text_at(annotations, _COMPLETIONS_FOLLOW).lower() != "true",
+        job_priority_class=text_at(manifest, "spec", "runPolicy", "schedulingPolicy", "priorityClass"),
+        has_leader_template=bool(dig(manifest, "spec", "leaderWorkerTemplate", "leaderTemplate")),
+        is_suspended=is_suspended(manifest),
+        exemption=_exemption(kind, manifest),
     )
+
+
+def _exemption(kind: str, manifest: Raw) -> str:
+    if kind not in _MANAGED_KINDS:
+        return f"Kueue has no integration for a {kind}"
+    if kind == "RayJob" and dig(manifest, "spec", "clusterSelector"):
+        return "Kueue does not manage a RayJob with a clusterSelector"
+    return ""
+
+
+def _count(text: str) -> int:
+    return int(text) if text.isdecimal() and len(text) < 10 else 0
+
+
+def kind_of(key: str) -> str:
+    return key.partition("/")[0]
 
 
 def workload_key_of(pod: Pod, owner: str) -> str:
     """``owner`` is the key of the job whose labels count, or '' if the pod's own do."""
-    kind = owner.partition("/")[0]
-    if kind in _ADMITTED_WHOLE:
-        return owner
+    kind = kind_of(owner)
     if kind == "LeaderWorkerSet":
         return f"{owner}-{pod.labels.get(_LWS_GROUP, '0')}"
+    if kind in _MANAGED_KINDS and kind != "Deployment":
+        return owner
+    if group := pod.labels.get(_POD_GROUP_NAME):
+        return f"Workload/{pod.namespace}/{group}"
     return f"Pod/{pod.key}"
 
 
-def returns_quota_by_pod(workload: Workload) -> bool:
-    return workload.key.partition("/")[0] not in _KEEP_WHOLE_QUOTA
+def group_size_of(pod: Pod, workload_key: str) -> int:
+    """How many pods Kueue waits for, if the Workload is that of a group of plain pods. Otherwise 0."""
+    return _count(pod.annotations.get(POD_GROUP_COUNT, "")) if kind_of(workload_key) == "Workload" else 0
 
 
-def pod_set_for(workload: Workload, labels: Mapping[str, str], spec: PodSpec) -> PodSet:
-    """The Workload's pod set for such a pod. It is added if there is none."""
-    role = next((labels[name] for name in _ROLE_LABELS if name in labels), "")
-    if labels.get(_LWS_WORKER) == "0":
+def pod_set_for(workload: Workload, pod: Pod, spec: PodSpec, marks: Marks) -> PodSet:
+    """The Workload's pod set for the pod, whose ``spec`` is without flavors. It is added if there is none."""
+    role = next((pod.labels[name] for name in _ROLE_LABELS if name in pod.labels), "")
+    if marks.has_leader_template and pod.labels.get(_LWS_WORKER) == "0":
         role = "leader"
     for pod_set in workload.pod_sets:
-        if pod_set.role == role and (pod_set.spec is spec or pod_set.requests == requests_of(spec)):
+        if pod_set.role == role and (pod_set.spec is spec or _are_alike(workload, pod_set, spec)):
             return pod_set
-    workload.pod_sets.append(PodSet(role, spec, requests_of(spec)))
-    return workload.pod_sets[-1]
+    added = PodSet(role, spec, requests_of(spec))
+    workload.pod_sets.append(added)
+    if _KUBEFLOW_ROLE in pod.labels:
+        workload.pod_sets.sort(key=lambda each: _KUBEFLOW_ORDER.get(each.role, len(_KUBEFLOW_ORDER)))
+    return added
+
+
+def _are_alike(workload: Workload, pod_set: PodSet, spec: PodSpec) -> bool:
+    """Plain pods name no role, so their selectors and tolerations tell the roles apart too."""
+    if workload.group_size and placement_of(pod_set.spec) != placement_of(spec):
+        return False
+    return pod_set.requests == requests_of(spec)
 
 
 def requests_of(spec: PodSpec) -> dict[str, int]:
+    """A request of 0 is among them if it is written, since it gets a flavor like any other."""
     requested = spec.requests.requested
-    names = (CPU, MEMORY, EPHEMERAL_STORAGE, *sorted(requested.scalars))
-    return {name: amount for name in names if (amount := requested.get(name))}
+    written = {name for container in spec.containers for name in container.requests}
+    names = (CPU, MEMORY, EPHEMERAL_STORAGE, *sorted(written.union(requested.scalars)))
+    return {name: requested.get(name) for name in names if requested.get(name) or name in written}
+
+
+def is_ready(workload: Workload) -> bool:
+    """For ``waitForPodsReady``. A pod that has a node counts as ready."""
+    if not workload.unready:
+        return True
+    kind = kind_of(workload.key)
+    if kind in _OF_TRAINING_OPERATOR:  # Kueue asks for the condition Running, which one pod is enough for
+        leading = next((each for each in workload.pod_sets if each.role in ("chief", "master", "worker")), None)
+        return leading is not None and any(key not in workload.unready for key in leading.pods)
+    if kind == "RayJob":  # only its cluster counts, and not the submitter, which has no role
+        submitters = [key for each in workload.pod_sets if not each.role for key in each.pods]
+        return all(key in submitters for key in workload.unready)
+    return False
+
+
+def pods_per_job(workload: Workload, pods: Iterable[Pod]) -> int:
+    """For the pods of a replicated job: how many each of its Jobs has. 0 for any other pod set."""
+    if kind_of(workload.key) not in _MADE_OF_JOBS:
+        return 0
+    return max(Counter(pod.owner for pod in pods).values(), default=0)
+
+
+def count_with_quota(workload: Workload, pod_set: PodSet, pods: Iterable[Pod]) -> int:
+    """How many pods the pod set is still charged for, when only ``pods`` are left of it (ReclaimablePods)."""
+    if kind_of(workload.key) in _KEEP_WHOLE_QUOTA:
+        return pod_set.admitted
+    if pod_set.pods_per_job:
+        unfinished_jobs = {pod.owner for pod in pods}
+        return min(pod_set.admitted, len(unfinished_jobs) * pod_set.pods_per_job)
+    return min(pod_set.admitted, pod_set.count)

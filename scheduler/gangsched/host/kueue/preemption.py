@@ -40,9 +40,10 @@ class Preemptor:
         allowed = (other for other in queue.admitted if may_evict(policy, self.workload, other))
         return [Victim(other, queue) for other in allowed if not other.usage.keys().isdisjoint(self.short)]
 
-    def order(self, victim: Victim) -> tuple[bool, int, int]:
-        """Other queues come first, then low priorities, then late admissions."""
-        return victim.queue is self.queue, victim.workload.priority, -victim.workload.admission
+    def order(self, victim: Victim) -> tuple[bool, bool, int, int]:
+        """Those that are evicted already come first, then other queues, low priorities and late admissions."""
+        workload = victim.workload
+        return not workload.is_evicted, victim.queue is self.queue, workload.priority, -workload.admission
 
     def fits(self, *, may_borrow: bool) -> bool:
         return (may_borrow or self.queue.holds(self.usage)) and self.queue.fits(self.usage)
@@ -86,7 +87,11 @@ def classic_victims(preemptor: Preemptor) -> list[Victim]:
     others = list(_in_other_queues(preemptor, has_own=bool(own)))
     if not own and not others:
         return []
-    candidates = sorted((*others, *own), key=lambda each: (not each.is_outside, preemptor.order(each.victim)))
+
+    def order(candidate: _Candidate) -> tuple[bool, bool, tuple[int, ...]]:
+        return not candidate.victim.workload.is_evicted, not candidate.is_outside, preemptor.order(candidate.victim)
+
+    candidates = sorted((*others, *own), key=order)
     for may_borrow in _attempts(preemptor, others):
         released = []
         for candidate in candidates:

@@ -26,6 +26,8 @@ class PodSet:
     """The count of a dumped Workload whose pods are not in the input."""
     admitted: int = 0
     """The count that holds quota."""
+    pods_per_job: int = 0
+    """For a replicated job of a JobSet, whose quota returns Job by Job. Otherwise 0."""
     flavors: dict[str, str] = field(factory=dict)
     """By resource, while it is admitted."""
 
@@ -54,6 +56,8 @@ class Workload:
     """The smallest size for a partial admission, or 0."""
     runs_surplus: bool = False
     """Whether the pods that a partial admission has left out run later, as others succeed."""
+    group_size: int = 0
+    """For a group of plain pods: how many must exist before it joins a line. Otherwise 0."""
     pod_sets: list[PodSet] = field(factory=list)
 
     admitted_by: str = ""
@@ -73,6 +77,8 @@ class Workload:
 
     is_dumped: bool = False
     """Whether its present state is the one that a cluster has given it."""
+    is_evicted: bool = False
+    """Whether that cluster has evicted it, and has yet to take its quota back."""
 
     @property
     def name(self) -> str:
@@ -97,6 +103,10 @@ class Workload:
 
 
 def _shape_of(pod_set: PodSet) -> Hashable:
-    spec = pod_set.spec
-    selector = tuple(spec.node_selector.items()) if spec.node_selector else ()
-    return pod_set.count, tuple(pod_set.requests.items()), selector, spec.node_affinity, spec.tolerations
+    return pod_set.count, tuple(pod_set.requests.items()), placement_of(pod_set.spec)
+
+
+def placement_of(spec: PodSpec) -> Hashable:
+    """The parts of a spec that rule flavors out."""
+    selector = tuple(sorted(spec.node_selector.items())) if spec.node_selector else ()
+    return selector, spec.node_affinity, spec.tolerations

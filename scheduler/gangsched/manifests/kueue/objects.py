@@ -183,7 +183,7 @@ def _quotas(spec: Raw, *, has_parent: bool) -> dict[FlavorResource, Quota]:
     def read_group(group: Raw) -> None:
         if not group.get("flavors") or not _covered(group):
             raise missing("flavors", "at least one flavor with its resources")
-        each(group, "coveredResources", lambda name: _add_once(seen_resources, name))
+        each({"coveredResources": _covered(group)}, "coveredResources", lambda name: _add_once(seen_resources, name))
         each(group, "flavors", lambda flavor: read_flavor_quotas(flavor, _covered(group)))
 
     def read_flavor_quotas(flavor: Raw, covered: tuple[str, ...]) -> None:

@@ -78,7 +78,7 @@ class Queued:
 
         return wait_of(self._kueue, self.simulated)
 
-    def _cluster_queue(self) -> Queue | None:
+    def cluster_queue(self) -> Queue | None:
         return self._kueue.queues.route(self.simulated)[0] if self._kueue and self.simulated else None
 
     def _lacks_queue(self) -> bool:
@@ -88,31 +88,25 @@ class Queued:
         return not any(self._cluster.facts.manifests("LocalQueue", self.simulated.namespace))
 
     def quota_lines(self) -> list[str]:
-        """The quota and usage of the ClusterQueue, and what is not modelled about it."""
+        """The quota and usage of the ClusterQueue."""
         if not self.local:
             return []
-        if self.simulated is None or (queue := self._cluster_queue()) is None:
+        if self.simulated is None or (queue := self.cluster_queue()) is None:
             absent = f"ClusterQueue {self._name}" if self._name else f"LocalQueue {self.local}"
             return [] if self.wait or self._queue else [f"Kueue's {absent} is not in the input."]
         from gangsched.why.evidence.kueue_quota import quota_line
 
-        return [quota_line(self.simulated, queue), *(f"{text}." for text in self.not_modelled())]
+        return [quota_line(self.simulated, queue)]
 
     def not_modelled(self) -> list[str]:
-        """The rules of its ClusterQueue, of that queue's flavors and of Kueue's Configuration that are left out."""
-        if self._kueue is None or (queue := self._cluster_queue()) is None:
-            return []
-        flavors = filter(None, (self._kueue.catalog.flavors.get(name) for name, _ in queue.quotas))
-        settings = (f"{name} of Kueue's Configuration is not modelled" for name in self._kueue.config.not_modelled)
-        of_flavors = (text for flavor in flavors for text in flavor.not_modelled)
-        return list(dict.fromkeys((*queue.spec.not_modelled, *of_flavors, *settings)))
+        return self._kueue.not_modelled(self.simulated) if self._kueue and self.simulated else []
 
     def wait_lines(self) -> list[str]:
         """For a job of a dump. A reason that nothing ends is its ``obstacle`` instead."""
         if self.wait is not None:
             return [] if self.wait.is_final else [_sentence(self.wait.text)]
         workload = self.simulated
-        is_pending = workload is not None and workload.count and not workload.admitted_by and self._cluster_queue()
+        is_pending = workload is not None and workload.count and not workload.admitted_by and self.cluster_queue()
         return ["By the quotas in the input, Kueue could admit it now."] if is_pending else []
 
     def suspension_text(self) -> str:
@@ -139,7 +133,7 @@ class Queued:
     def place(self, forecast: Forecast | None = None) -> Forecast:
         """The forecast, with the job's place in the line of its ClusterQueue."""
         forecast = forecast or Forecast(reason="the model cannot tell when Kueue admits it")
-        queue = self._cluster_queue()
+        queue = self.cluster_queue()
         line = [] if queue is None else list(queue.line)
         if queue is None or self.simulated is None or self.simulated not in line:
             return forecast

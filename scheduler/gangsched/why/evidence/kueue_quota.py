@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from attrs import frozen
@@ -51,7 +52,7 @@ def wait_of(kueue: Kueue, workload: Workload) -> Wait | None:
     return None
 
 
-def _flavors_for(kueue: Kueue, pod_set: PodSet, queue: Queue, resource: str) -> list[str]:
+def flavors_for(kueue: Kueue, pod_set: PodSet, queue: Queue, resource: str) -> list[str]:
     names = queue.group_of[resource].flavors if resource in queue.group_of else ()
     flavors = kueue.catalog.flavors
     return [name for name in names if name in flavors and not mismatch(flavors[name], pod_set.spec)]
@@ -68,7 +69,7 @@ def _beyond_limits(kueue: Kueue, workload: Workload, queue: Queue) -> str:
                 uncovered[resource] = None
                 continue
             names = queue.group_of[resource].flavors
-            usable = _flavors_for(kueue, pod_set, queue, resource)
+            usable = flavors_for(kueue, pod_set, queue, resource)
             if not usable:
                 why = mismatch(kueue.catalog.flavors[names[0]], pod_set.spec)
                 return f"no flavor of ClusterQueue {queue.name} suits its pods; for flavor {names[0]}, {why}"
@@ -101,7 +102,7 @@ def _short(kueue: Kueue, workload: Workload, queue: Queue) -> dict[FlavorResourc
     needs: dict[FlavorResource, int] = {}
     for pod_set in workload.pod_sets:
         for resource, each in kueue.assigner.requests_of(pod_set, queue).items():
-            for flavor in _flavors_for(kueue, pod_set, queue, resource):
+            for flavor in flavors_for(kueue, pod_set, queue, resource):
                 needs[flavor, resource] = needs.get((flavor, resource), 0) + each * pod_set.count
     return {key: value for key, value in needs.items() if value > queue.free(key)}
 
@@ -131,9 +132,17 @@ def _for_quota(kueue: Kueue, workload: Workload, queue: Queue) -> Wait:
     if borrowers and queue.holds({key: short[key]}):
         text += f"; its own quota is borrowed by {listed(each.name for each in borrowers)}"
         text += f", and reclaimWithinCohort is {queue.spec.reclaim}"
-    elif holders:
-        text += f"; its quota is held by {listed(each.name for each in holders)}"
+    else:
+        text += _held_by(queue, key, holders)
     return Wait(text, holders=holders)
+
+
+def _held_by(queue: Queue, key: FlavorResource, holders: Sequence[Workload]) -> str:
+    own = listed(each.name for each in holders if each.admitted_by == queue.name)
+    others = listed(each.name for each in holders if each.admitted_by != queue.name)
+    text = f"; its quota is held by {own}" if own else ""
+    may_borrow = queue.capacity(key) > queue.total[key]
+    return f"{text}; what it may borrow is held by {others}" if others and may_borrow else text
 
 
 def quota_line(workload: Workload, queue: Queue) -> str:
