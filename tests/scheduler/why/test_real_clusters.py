@@ -295,7 +295,8 @@ def queued_job(name):
 def test_every_answer_says_that_kueue_would_not_admit_the_job(ask, command, objects, words):
     answer = ask(command, node("n"), *objects, queued_job("j"))
     assert "Kueue has not admitted its job" in str(answer)
-    assert answer["bindings"] == {} if command == "run" else words in str(answer)
+    assert words in str(answer)
+    assert not answer.get("bindings")
 
 
 def test_a_strict_queue_names_its_head():

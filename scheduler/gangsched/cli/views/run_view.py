@@ -137,6 +137,7 @@ class _Viewer:
         for name, entities in (("active", state.active), ("backoff", state.backoff), ("parked", state.parked)):
             self._states.update({entity.key: (name, entity) for entity in entities})
         self._queue = state
+        self._kueue_reasons: dict[str, str] = {}  # by Workload
 
     def view(self) -> RunView:
         pods = tuple(self._pod(pod) for pod in self._pods.values())
@@ -239,12 +240,24 @@ class _Viewer:
 
     def _why_untried(self, pod: Pod) -> str:
         if pod.key in self._held and (obstacle := self._rules.obstacle(pod)) is not None:
-            return f"is not created: {obstacle.text}"
+            reason = self._kueue_reason(pod) if obstacle.kind == "kueue" else ""
+            return f"is not created: {obstacle.text}" + (f": {reason}" if reason else "")
         if reason := why_not_queued(self._engine.core, self._queue, pod):
             return reason
         root = pod.entity_key if pod.group_key is None else self._root(pod.group_key)
         _, state = self._states.get(root, ("", None))
         return _held_text(state) if state is not None else ""
+
+    def _kueue_reason(self, pod: Pod) -> str:
+        from gangsched.why.evidence.kueue_quota import wait_of  # most inputs have no Kueue
+
+        kueue = self._engine.lifecycle.kueue
+        assert kueue is not None
+        workload, _ = kueue.members.of_pod[pod.key]
+        if workload.key not in self._kueue_reasons:
+            wait = wait_of(kueue, workload)
+            self._kueue_reasons[workload.key] = "" if wait is None else wait.text
+        return self._kueue_reasons[workload.key]
 
 
 def _passed_over(state: EntityState) -> bool:
