@@ -1,20 +1,29 @@
-"""Remedies for a job that waits for Kueue."""
+"""Remedies for a job that waits for Kueue: other jobs go, or a quota or a borrowing limit is raised."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from typing import TYPE_CHECKING
+import json
+from collections import Counter
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, cast
 
+from gangsched.manifests.marks import KUEUE_OBJECTS
+from gangsched.why.documents import quantity
 from gangsched.why.evidence.kueue import Queued
 from gangsched.why.forecast import never_ends
 from gangsched.why.model import Change, Remedy
 from gangsched.why.remedies.proof import Prover
 from gangsched.why.state.cluster import Cluster, Finding
 from gangsched.why.wording import listed
-from gangsched_framework.objects import Pod
+from gangsched_framework.objects import ClusterObject, Pod
 
 if TYPE_CHECKING:
-    from gangsched.host.kueue.workload import Workload
+    from gangsched.host.kueue.controller import Kueue
+    from gangsched.host.kueue.quota import Queue, QuotaNode
+    from gangsched.host.kueue.workload import Usage, Workload
+
+    _Raised = Mapping[QuotaNode, Usage]
+    """The new values, for each ClusterQueue or Cohort."""
 
 
 def wait_for_quota(cluster: Cluster, _finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
@@ -44,3 +53,116 @@ def delete_jobs_ahead(cluster: Cluster, _finding: Finding, prover: Prover) -> It
 
 def _pods(cluster: Cluster, workloads: Sequence[Workload]) -> tuple[Pod, ...]:
     return tuple(cluster.pods[key] for workload in workloads for key in workload.pod_keys() if key in cluster.pods)
+
+
+# --- edits of Kueue's objects -----------------------------------------------------------------------------------------
+
+
+class _Manifest(dict[str, Any]):
+    """Kueue's objects are none of the scheduler's, so a ``Change`` holds the edited manifest, which an engine applies.
+
+    Commands and JSON take an object's kind from the name of its class.
+    """
+
+    @property
+    def name(self) -> str:
+        return str(self["metadata"]["name"])
+
+
+class ClusterQueue(_Manifest):
+    pass
+
+
+class Cohort(_Manifest):
+    pass
+
+
+def raise_borrowing_limit(cluster: Cluster, _finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
+    """That of the job's ClusterQueue, and of each Cohort above it that stands in the way."""
+
+    def raised(queue: Queue, needs: Usage) -> _Raised:
+        with queue.charged(needs):
+            return {
+                node: {key: node.used[key] - node.total[key] for key in needs if _is_above_ceiling(node, key)}
+                for node in queue.path()
+            }
+
+    yield _smallest(cluster, prover, "raise-borrowing-limit", "borrowingLimit", raised)
+
+
+def _is_above_ceiling(node: QuotaNode, key: tuple[str, str]) -> bool:
+    return key in node.ceiling and node.used[key] > node.ceiling[key]
+
+
+def raise_nominal_quota(cluster: Cluster, _finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
+    """That of the job's ClusterQueue, by what is not free."""
+
+    def raised(queue: Queue, needs: Usage) -> _Raised:
+        lacking = {key: amount - queue.free(key) for key, amount in needs.items()}
+        return {queue: {key: queue.quotas[key].nominal + more for key, more in lacking.items() if more > 0}}
+
+    yield _smallest(cluster, prover, "raise-nominal-quota", "nominalQuota", raised)
+
+
+def _smallest(
+    cluster: Cluster, prover: Prover, kind: str, field: str, raised: Callable[[Queue, Usage], _Raised]
+) -> Remedy | None:
+    """Enough for the job, and for as few as possible of those ahead of it, which would take the new quota first."""
+    kueue, queued = cluster.engine.lifecycle.kueue, Queued.of(cluster, prover.goal.job)
+    workload, queue = queued.simulated, queued.cluster_queue()
+    if kueue is None or workload is None or queue is None or workload not in kueue.queues.line_of:
+        return None
+    table = cluster.engine.decoder.context.facts.get(KUEUE_OBJECTS, {})
+    if f"ClusterQueue/default/{queue.name}" not in table:  # the queues share by weight, so there is nothing to edit
+        return None
+    ahead = [each for each in queue.line if each.rank < workload.rank]
+
+    def remedy(count: int) -> Remedy:
+        needs = _needs(kueue, queue, [*ahead[: count - 1], workload])
+        edits = [_edit(table, node, field, values) for node, values in raised(queue, needs).items() if values]
+        patch = tuple((cast(ClusterObject, manifest), _patch_of(manifest)) for manifest, _ in edits)
+        return Remedy(kind, f"raise {' and '.join(text for _, text in edits)}", Change(patch=patch))
+
+    most = len(ahead) + 1
+    if not remedy(most).change.patch:
+        return None
+    return prover.smallest(remedy, most if queue.spec.is_strict else 1, most)
+
+
+def _needs(kueue: Kueue, queue: Queue, workloads: Sequence[Workload]) -> Usage:
+    """Each pod set is counted in the suitable flavor that lacks the least."""
+    from gangsched.why.evidence.kueue_quota import flavors_for  # most inputs have no Kueue
+
+    needs: Counter[tuple[str, str]] = Counter()
+
+    def lacking(flavor: str, amounts: Mapping[str, int]) -> float:
+        """The largest part of a request that is not free."""
+        return max(1 - (queue.free((flavor, name)) - needs[flavor, name]) / each for name, each in amounts.items())
+
+    for pod_set in (each for workload in workloads for each in workload.pod_sets):
+        requests = kueue.assigner.requests_of(pod_set, queue)
+        for group in queue.spec.groups:
+            amounts = {name: requests[name] * pod_set.count for name in group.resources if requests.get(name)}
+            flavors = flavors_for(kueue, pod_set, queue, group.resources[0])
+            if amounts and flavors:
+                best = min(flavors, key=lambda flavor: max(0, lacking(flavor, amounts)))
+                needs.update({(best, name): amount for name, amount in amounts.items()})
+    return needs
+
+
+def _edit(table: Mapping[str, str], node: QuotaNode, field: str, values: Usage) -> tuple[_Manifest, str]:
+    """The manifest with the new values, and the words for them."""
+    kind = Cohort if node.children else ClusterQueue
+    manifest = kind(json.loads(table[f"{kind.__name__}/default/{node.name}"]))
+    texts = []
+    for flavor in (each for group in manifest["spec"]["resourceGroups"] for each in group["flavors"]):
+        for quota in flavor["resources"]:
+            if (value := values.get((flavor["name"], quota["name"]))) is not None:
+                quota[field] = quantity(quota["name"], value)
+                texts.append(f"{quota['name']}={quota[field]} in flavor {flavor['name']}")
+    return manifest, f"the {field} of {kind.__name__} {node.name} to {', '.join(texts)}"
+
+
+def _patch_of(manifest: _Manifest) -> dict[str, Any]:
+    """A merge patch replaces a list whole."""
+    return {"spec": {"resourceGroups": manifest["spec"]["resourceGroups"]}}
