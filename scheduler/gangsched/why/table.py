@@ -42,7 +42,7 @@ from gangsched.why.remedies.edit_queue import (
     raise_weight,
 )
 from gangsched.why.remedies.edit_quota import raise_quota
-from gangsched.why.remedies.kueue import delete_jobs_ahead, wait_for_quota
+from gangsched.why.remedies.kueue import delete_jobs_ahead, raise_borrowing_limit, raise_nominal_quota, wait_for_quota
 from gangsched.why.remedies.proof import Prover
 from gangsched.why.remedies.wait import delete_quota_holders, delete_stuck, wait_for
 from gangsched.why.state.cluster import Cluster, Finding
@@ -72,7 +72,9 @@ _FOR_RESOURCES = (add_nodes, *_FOR_EVICTIONS, wait_for, lower_minimum)
 _FOR_QUEUES = (open_queue, lower_min_resources, delete_stuck, raise_limit, raise_quota, lower_guarantee)
 
 TABLE: Mapping[str, Row] = {
-    "kueue": Row(held_by_kueue, remedies=(wait_for_quota, delete_jobs_ahead)),
+    "kueue": Row(
+        held_by_kueue, remedies=(raise_borrowing_limit, raise_nominal_quota, wait_for_quota, delete_jobs_ahead)
+    ),
     "suspended": Row(suspended, remedies=(resume,)),
     "quota": Row(not_created, remedies=(raise_quota, delete_quota_holders, wait_for, lower_minimum)),
     "no-scheduler": Row(no_scheduler, _WHERE, (set_scheduler, change_config)),
