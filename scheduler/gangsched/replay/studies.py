@@ -37,6 +37,17 @@ def shape_jobs(source: EventSource, options: ReplayOptions) -> None:
         raise invalid("applies to job tables only; leave it out for a native trace", flag)
 
 
+def retry_of(options: ReplayOptions) -> str | None:
+    """Without gangs, a job is retried whenever resources are released, unless the user has chosen otherwise.
+
+    That is when kube-scheduler retries pods without a group. Their job is a ``basic`` PodGroup here, which would wait
+    for its backoff timer, so freed GPUs would go to whichever job's timer fires next.
+    """
+    if options.gangs == "none" and options.retry is None and options.policy != VOLCANO:
+        return "on-release"
+    return options.retry
+
+
 def config_for_topology(source: EventSource, engine: Engine) -> SchedulerConfig | None:
     """Volcano's default configuration ignores HyperNodes. If the jobs need them, this is it with their plugin."""
     if not isinstance(source, TableTrace) or source.scheduler != VOLCANO:

@@ -173,6 +173,13 @@ def test_a_job_without_a_gang_holds_its_gpus_until_its_peers_come(policy):
     assert run.summary["held_idle_gpu_seconds"] == pytest.approx(8 * 3590, abs=120)
 
 
+@pytest.mark.parametrize(("retry", "is_in_order"), [(None, True), ("backoff", False)])
+def test_without_gangs_kube_gives_freed_nodes_to_the_oldest_job_at_once(retry, is_in_order):
+    jobs = [job("first", 0, 103, 2), *(job(f"j{at}", at, 10, 2) for at in (1, 4, 7))]
+    starts = [row["placed"] for row in play(jobs, "2x8gpu", "kube", gangs="none", retry=retry).jobs]
+    assert (starts == [0, 103, 113, 123]) == is_in_order
+
+
 def test_a_deadlock_names_its_jobs():
     jobs = [job("first", 0, 100, 2), job("a", 1, 10, 4, priority=0), job("b", 2, 5, 4, priority=0)]
     run = play(jobs, "4x8gpu", "sjf", gangs="none")
