@@ -1,4 +1,4 @@
-"""Manifests of Kubernetes objects, YAML or JSON, to objects of the framework, strictly."""
+"""Reads Kubernetes manifests, in YAML or JSON, into the framework's objects, and validates them."""
 
 from gangsched.documents.patch import apply_merge_patch
 from gangsched.manifests.context import Defaults

@@ -1,4 +1,4 @@
-"""An allocation as the API server takes it, for a host that carries out ``ReserveClaim``."""
+"""Writes a claim's allocation in the API's format, for a host that carries out ``ReserveClaim``."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Quantities of manifests: text or number to nano-units."""
+"""Converts the quantities in manifests, given as text or as numbers, to nano-units."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ def amount_of(value: object) -> int:
 
 
 def amounts_of(raw: object, *, round_up: bool) -> dict[str, int]:
-    """Resource name -> nano-units of a map of quantities; ``round_up`` to whole milli-units."""
+    """Convert a map of quantities to nano-units, by resource name. ``round_up`` rounds up to whole milli-units."""
     if not raw:
         return {}
     assert isinstance(raw, Mapping)  # the shape was checked
@@ -52,7 +52,7 @@ def _text_of(value: object) -> str:
         raise found(describe(value), _ALLOWED)
     if isinstance(value, int) and abs(value) > 10**40:
         raise found("a number beyond 2**63 - 1", _ALLOWED)
-    # A float is printed with the digits it was written with, so nothing is lost on the way to a decimal.
+    # `repr` gives a float's digits as they were written, so parsing that text as a decimal loses nothing.
     return repr(value)
 
 

@@ -1,4 +1,4 @@
-"""Classes, budgets, namespaces and the owners that default spread constraints read."""
+"""Reads priority and runtime classes, PDBs, namespaces, and the selectors for default topology spreading."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from gangsched_framework.pod_spec import LabelSelector
 
 
 def read_priority_class(context: Context, manifest: Raw, meta: Metadata) -> PriorityClass:
-    """A priority class; known to the objects that follow."""
+    """Read a PriorityClass, and make it known to the objects that are read after it."""
     if context.strict:
         validate_priority_class(manifest)
     known = PriorityClass(
@@ -38,7 +38,7 @@ def read_priority_class(context: Context, manifest: Raw, meta: Metadata) -> Prio
 
 
 def read_runtime_class(context: Context, manifest: Raw, meta: Metadata) -> RuntimeClass:
-    """A runtime class; known to the pods that follow."""
+    """Read a RuntimeClass, and make it known to the pods that are read after it."""
     if context.strict:
         validate_runtime_class(manifest)
     overhead: Raw = manifest.get("overhead") or {}
@@ -55,7 +55,7 @@ def read_runtime_class(context: Context, manifest: Raw, meta: Metadata) -> Runti
 
 
 def read_disruption_budget(context: Context, manifest: Raw, meta: Metadata) -> PodDisruptionBudget:
-    """A budget; its controller's ``status.disruptionsAllowed`` is taken as it stands, absent = 0."""
+    """Read a PodDisruptionBudget. ``status.disruptionsAllowed`` is used as written, and is 0 if absent."""
     if context.strict:
         validate_disruption_budget(manifest)
     status: Raw = manifest.get("status") or {}
@@ -91,7 +91,7 @@ def read_selector_owner(context: Context, manifest: Raw, meta: Metadata) -> Sele
     spec: Raw = manifest.get("spec") or {}
     selector = part(spec, "selector", _plain_selector if plain else label_selector)
     if kind == "ReplicationController" and selector is None and spec.get("template"):
-        labels = (spec["template"].get("metadata") or {}).get("labels")  # what the API server fills in
+        labels = (spec["template"].get("metadata") or {}).get("labels")  # the API server's default
         selector = LabelSelector(match_labels(labels))
     return SelectorOwner(kind, meta.namespace, meta.name, selector)
 

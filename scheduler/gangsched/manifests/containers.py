@@ -1,4 +1,4 @@
-"""Containers and pod-level resources, with what the API server fills in."""
+"""Reads containers and pod-level resources, and applies the API server's defaults."""
 
 from __future__ import annotations
 
@@ -65,7 +65,7 @@ def with_pod_level(spec: PodSpec, raw: Raw, defaulting: bool) -> PodSpec:
 
 
 def _huge_page_limits(spec: PodSpec) -> dict[str, int]:
-    """Huge pages that only containers limit: their aggregate becomes the pod's limit."""
+    """The containers' total limit for each size of huge page. It is the default of the pod-level limit."""
     limited = evolve(
         spec,
         containers=tuple(evolve(c, requests=c.limits) for c in spec.containers),

@@ -42,14 +42,20 @@ KUEUE_IN_USE = "kueue in use"
 """``Context.facts`` has this empty table once Kueue is simulated."""
 
 OperatorGangs = Literal["auto", "always", "never"]
-"""Whether operators are taken to create gangs; ``auto`` = if the job names a gang scheduler or a scheduling policy."""
+"""Whether to assume that operators create gangs.
+
+``auto`` assumes it if the job names a gang scheduler or a scheduling policy.
+"""
 
 MAX_PODS = 100_000
-"""Most pods of one object: a slip of the finger must not fill the memory."""
+"""The most pods that one object may expand to, so that a mistyped count cannot fill the memory."""
 
 _MOST_NAMED = 10
 _NO_CAVEATS = ("Queue weight", "annotation ", "field ", "invalid ", "skipped ", "RuntimeClass/")
-"""Subjects of warnings that name no rule of the object, or one that its pods carry themselves."""
+"""Warnings with these subjects are not recorded as caveats of the object.
+
+They either concern no scheduling rule, or concern a rule that each pod records itself.
+"""
 
 
 @frozen
@@ -65,7 +71,7 @@ class Defaults:
     merge_match_label_keys: bool = True
 
     def __attrs_post_init__(self) -> None:
-        epoch_nanoseconds(self.start)  # a bad start is an error now, not at the first time that is read
+        epoch_nanoseconds(self.start)  # reject a bad start now, rather than when the first timestamp is read
 
 
 @frozen
@@ -108,15 +114,15 @@ class Context:
     claim_kinds: dict[str, None] = Factory(dict)
     """The volume and device kinds of which an object was read."""
     has_cluster_pods: bool = False
-    """Whether the input holds pods that a cluster has created, so that its workloads need no expanding."""
+    """True if the input has pods that a cluster created. The dumped workloads are then not expanded."""
     from_server: bool = False
     """Whether an API server has accepted the current object."""
     may_be_newer: bool = False
     """Whether the current object may have fields that we do not know: it is another project's kind, or has a uid."""
     facts: Tables = Factory(dict)
-    """What ``Facts`` reads and writes."""
+    """The tables that ``Facts`` reads and writes."""
     manifest: Raw | None = None
-    """The current object, if a warning about it is a caveat for the answers that concern it."""
+    """The manifest being read. If it is set, warnings are also recorded as caveats on answers about this object."""
     _warned_of_object: dict[str, None] = Factory(dict)
     _not_heeded: dict[str, tuple[str, ...]] = Factory(dict)
     _implied_classes: dict[str, PriorityClass] = Factory(dict)
@@ -130,7 +136,7 @@ class Context:
         return epoch_nanoseconds(text) - epoch_nanoseconds(self.defaults.start)
 
     def warn_once(self, subject: str, message: str) -> None:
-        """Warn about ``subject``, for the first object that has it; the others are counted."""
+        """Warn about ``subject`` for the first object that has the problem. Later objects only add to a count."""
         known = self._warned.get(subject)
         text, count = known or (": ".join(part for part in (self.where, self.label, message) if part), 0)
         self._warned[subject] = (text, count + 1)
@@ -138,7 +144,7 @@ class Context:
             self.note_caveat(f"{self.label}: {message}" if self.label else message)
 
     def note_caveat(self, text: str) -> None:
-        """Remember a rule of the current object that is not modelled."""
+        """Record that the current object has a scheduling rule that is not modelled."""
         if (manifest := self.manifest) is not None:
             name = self.label.partition("/")[2] or text_at(manifest, "metadata", "name")
             key = key_of(text_at(manifest, "kind"), text_at(manifest, "metadata", "namespace"), name)
@@ -168,13 +174,16 @@ class Context:
         self._warned_of_object.clear()
 
     def warn_per_object(self, subject: str, message: str) -> None:
-        """As ``warn_once``, but the current object counts once however often it gives cause."""
+        """Like ``warn_once``, but repeated calls for the current object count as one."""
         if subject not in self._warned_of_object:
             self._warned_of_object[subject] = None
             self.warn_once(subject, message)
 
     def warn_not_heeded(self, missing: str, mark: str) -> None:
-        """Add ``mark`` to the one warning that says what is ``missing``."""
+        """Warn that the feature ``missing`` is not modelled, and list the ignored label, annotation or kind ``mark``.
+
+        All marks of one feature share one warning.
+        """
         self.note_caveat(missing)
         marks = self._not_heeded.get(missing, ())
         if mark in marks or len(marks) >= _MOST_NAMED:
@@ -186,7 +195,10 @@ class Context:
             self.warn_once(missing, f"{missing}; not heeded: {mark}")
 
     def skip_workload(self, manifest: Raw, reason: str) -> None:
-        """Record that the pods of ``manifest`` are missing from the result. The first ones each get a warning."""
+        """Record that the pods of ``manifest`` are missing from the result.
+
+        The first few such workloads get a warning each.
+        """
         meta = manifest.get("metadata")
         meta = meta if isinstance(meta, Mapping) else {}
         name = str(meta.get("name") or meta.get("generateName") or "")
@@ -198,14 +210,14 @@ class Context:
         self.warn_once(f"skipped {subject}", f"its pods are skipped: {reason}")
 
     def unskip_workload(self, key: str) -> None:
-        """The rest of the input has shown that the workload's pods are to be made after all."""
+        """Undo ``skip_workload``, because later input shows that the workload can be expanded after all."""
         if self.skipped_workloads.pop(key, None) and not self._warned.pop(f"skipped {key}", None):
             text, count = self._warned.pop(f"skipped {_MOST_NAMED}", ("", 0))
             if count > 1:
                 self._warned[f"skipped {_MOST_NAMED}"] = text, count - 1
 
     def forget_object(self, key: str) -> None:
-        """The object is deleted, or is read anew, so what was said about it no longer holds."""
+        """Drop the facts and warnings about an object that is deleted or is being read again."""
         Facts(self.facts).forget(key)
         self.unskip_workload(key)
         self.withdraw(f"suspended {key}")
@@ -215,7 +227,10 @@ class Context:
         shape(type_name).check(value, self.unknown_field)
 
     def unknown_field(self, name: object, owner: Shape) -> None:
-        """Warn about a field that a newer version may have added. Raise InputError for one that must be a mistake."""
+        """Warn about an unknown field that a newer version may have added.
+
+        Raise InputError instead if the field must be a mistake.
+        """
         if (owner.name, name) in REMOVED_FIELDS:
             return
         if not self.from_server:
@@ -228,17 +243,20 @@ class Context:
         )
 
     def tell(self, warning: str) -> None:
-        """A warning that names its places itself."""
+        """Add a warning as it is. The text must already name its file and object."""
         warning = warning.removeprefix(": ")  # a dict has no file name
         self._warned[warning] = (warning, 1)
 
     @property
     def groups(self) -> bool:
-        """Whether there are groups; without their gate every pod stands alone."""
+        """Whether pod groups are enabled. With the GenericWorkload gate off, every pod is scheduled on its own."""
         return self.gates.get(GROUPS, True)
 
     def warn_off(self, gate: str, path: str = "") -> None:
-        """Warn about a field, or ('') the object itself, that decides nothing if ``gate`` is known to be off."""
+        """If ``gate`` is off, warn that the field at ``path`` has no effect.
+
+        An empty ``path`` means the whole object.
+        """
         if not self.gates.get(gate, True):
             field = f"{path}: " if path else ""
             kind = self.label.partition("/")[0]
@@ -246,11 +264,11 @@ class Context:
 
     @property
     def warnings(self) -> list[str]:
-        """One a subject, in the order they came up."""
+        """One warning for each subject, in order of first occurrence."""
         return [text if count == 1 else f"{text} ({count - 1} more)" for text, count in self._warned.values()]
 
     def new_uid(self, kind: str, key: str) -> str:
-        """``Kind|namespace/name#n``, n counting the objects of that kind and key."""
+        """A new uid of the form ``Kind|namespace/name#n``, where n counts the objects of this kind and key."""
         identity = f"{kind}|{key}"
         count = self._created.get(identity, 0) + 1
         self._created[identity] = count
@@ -276,10 +294,13 @@ class Context:
             counters.update(layer.maps[0])
 
     def class_of(self, name: str, priority: int | None) -> PriorityClass | None:
-        """The class of an object: the one it names, else the global default when it has no priority either.
+        """The PriorityClass of an object with this ``priorityClassName`` and ``priority``.
 
-        A dump seldom holds the classes, but its pods carry the value beside the name, and that defines the class.
-        Strict: raises InputError, below ``spec``, for an unknown class and for a priority the class does not have.
+        An object with neither gets the global default. A dump seldom holds the classes, so a pod that has both a name
+        and a value defines the class for later objects.
+
+        In strict mode, raises InputError for an unknown class, or for a priority that differs from the class's value.
+        The error's path is relative to ``spec``.
         """
         if not name:
             return self.global_default if priority is None else None
@@ -304,9 +325,9 @@ class Context:
         self._warned.pop(subject, None)
 
     def learn_pod_group(self, api: str, key: str) -> None:
-        """Raise InputError when ``key`` is a PodGroup of another API already; the scheduler could not tell them apart.
+        """Record the API group of a PodGroup. Raise InputError if another API group already has a PodGroup ``key``.
 
-        ``api`` '' = a group that was made of a workload.
+        The scheduler could not tell the two apart. ``api`` is '' for a group that was expanded from a workload.
         """
         group = api.rpartition("/")[0]
         known = self._group_apis.setdefault(key, group) if group else group
@@ -317,9 +338,9 @@ class Context:
         self._group_apis.pop(key, None)
 
     def learn_priority_class(self, known: PriorityClass) -> None:
-        """Make a class known to the objects that follow.
+        """Make a class known to the objects that are read after it.
 
-        Strict: raises InputError for a second default class and for another value of a class that is known.
+        In strict mode, raises InputError for a second default class, or if the value of a known class changes.
         """
         default, before = self.global_default, self.priority_classes.get(known.name)
         if self.strict:

@@ -1,4 +1,4 @@
-"""One manifest to framework objects: shape, validation, defaulting, reading, in this order."""
+"""Decodes one manifest into framework objects: it checks the shape, validates, applies defaults, and reads."""
 
 from __future__ import annotations
 
@@ -34,12 +34,13 @@ _POD_GROUP = Scope("PodGroup", namespaced=True)
 
 
 class Decoder:
-    """Turns manifests into objects; remembers what one needs to know of the others.
+    """Turns manifests into objects, and keeps the state that later manifests depend on.
 
-    It counts the objects of each kind and key (their uids are ``Kind|ns/name#n``), numbers ``generateName``, knows the
-    priority and runtime classes read so far, and shares one ``PodSpec`` between pods of equal specs. ``strict`` refuses
-    what the API server refuses; without it only wrong types, unknown fields and unreadable amounts are errors, as
-    recorded scenarios hold objects no API server would take.
+    It assigns uids (``Kind|ns/name#n``) and numbers the objects with a ``generateName``. It remembers the priority and
+    runtime classes read so far. Pods with equal specs share one ``PodSpec``.
+
+    With ``strict`` it rejects what the API server rejects. Without it, only wrong types, unknown fields and unreadable
+    amounts are errors. Recorded scenarios need that, since they hold objects that no API server would accept.
     """
 
     def __init__(self, defaults: Defaults | None = None, *, strict: bool = True) -> None:
@@ -50,9 +51,9 @@ class Decoder:
         """Set while an engine reads, so that a workload keeps its identity."""
 
     def heed_gates(self, gates: Mapping[str, bool]) -> None:
-        """From now on, warn about what decides nothing because its feature gate is off.
+        """Set the feature gates. From now on, a field or object whose gate is off gets a warning.
 
-        Without GenericWorkload groups are no objects, and pods belong to none.
+        With GenericWorkload off, group manifests yield no objects, and pods belong to no group.
         """
         self._context.gates = gates
         self._templates.forget()
@@ -64,7 +65,7 @@ class Decoder:
 
     @property
     def groups(self) -> bool:
-        """Whether there are groups, by the gates it heeds."""
+        """Whether the feature gates enable pod groups."""
         return self._context.groups
 
     def tell(self, warning: str) -> None:
@@ -73,7 +74,7 @@ class Decoder:
 
     @property
     def warnings(self) -> list[str]:
-        """Deciding fields and kinds that are not modelled, references that led nowhere: each once, counted."""
+        """The warnings so far, such as fields that are not modelled and missing references. Repeats are counted."""
         return self._context.warnings
 
     @property
@@ -84,11 +85,13 @@ class Decoder:
     def decode(
         self, manifest: Mapping[str, Any], *, where: str = "", now: int = 0, current: ClusterObject | None = None
     ) -> list[ClusterObject]:
-        """The objects of one manifest: one, none for skipped kinds and classes of runtimes, many for a ``List``.
+        """Decode one manifest. Raises InputError.
 
-        ``where`` names the place in errors and warnings; ``now`` is the engine time in nanoseconds, the creation time
-        of objects that give none. ``current`` is the stored object the manifest replaces: its uid, creation time,
-        generation and start time stand where the manifest is silent. Raises InputError.
+        A plain object yields one object, and a ``List`` yields many. A skipped kind or a RuntimeClass yields none.
+
+        ``where`` names the place in errors and warnings. ``now`` is the engine time in nanoseconds, and is the default
+        creation time. ``current`` is the stored object that the manifest replaces. Its uid, creation time, generation
+        and start time are kept unless the manifest sets them.
         """
         self._context.where = where
         try:
@@ -98,7 +101,7 @@ class Decoder:
             raise
 
     def learn(self, manifest: Mapping[str, Any], *, where: str = "") -> None:
-        """Make the priority and runtime classes in ``manifest`` known, so that objects before them may name them."""
+        """Read only the priority and runtime classes in ``manifest``, so that earlier objects may refer to them."""
         self._context.where = where
         try:
             for steps, item in _with_classes(manifest):
@@ -131,7 +134,10 @@ class Decoder:
             raise
 
     def forget(self, kind: str, name: str, namespace: str = "") -> None:
-        """An object was deleted: a priority class cannot be named any more, and a PodGroup's name is free."""
+        """Forget a deleted object.
+
+        Pods can no longer name a deleted PriorityClass, and a PodGroup's name is free again.
+        """
         if kind == "PodGroup":
             self._context.forget_pod_group(f"{namespace}/{name}")
             KnownWorkloads(self._context).forget_group(namespace, name)
@@ -167,7 +173,8 @@ class Decoder:
                 if not context.from_server:
                     raise
                 return read_odd(context, kind, manifest, error, partial(self._object, kind, now=now, current=current))
-            # A dump's pods are read before its Workloads, so their gangs come with the Workload.
+            # A gang of 1.35 needs both its Workload and a pod. A dump's pods are decoded first, so there the Workload
+            # yields the gangs.
             if GROUP_WORKLOADS in context.facts and not context.from_server:
                 return [*self._new_replica_groups(now), *objects]
             return objects
@@ -178,7 +185,7 @@ class Decoder:
             context.manifest = None
 
     def _kind(self, manifest: Raw) -> Kind | None:
-        """The kind of the object. While an engine reads, it also notes what the object shows beyond its fields."""
+        """The kind of the object. While an engine reads, this also records the ``Facts`` that the manifest shows."""
         context = self._context
         if manifest.get("kind") == "LimitRange":
             self._pods.defaulted.clear()
@@ -218,7 +225,7 @@ class Decoder:
             observe(context, manifest, workload=False)
 
     def _group_workload(self, manifest: Raw, now: int) -> list[ClusterObject]:
-        """A Workload of ``scheduling.k8s.io`` is remembered. Its objects are the gangs of 1.35 that pods have named."""
+        """Remember a Workload of ``scheduling.k8s.io``. Return those of its 1.35 gangs that pods have already named."""
         context, known = self._context, KnownWorkloads(self._context)
         context.label = label_of(manifest)
         meta = read_metadata(context, GROUP_WORKLOAD.scope, manifest, now, None)
@@ -297,7 +304,10 @@ class Decoder:
         return objects
 
     def _to_delete(self, kind: Kind, manifest: Raw, expansions: Expansions) -> list[ClusterObject] | None:
-        """What a deletion needs of a pod, workload or runtime, whose spec does not matter. None for other kinds."""
+        """The objects to delete for a pod, workload or runtime, found without reading its spec.
+
+        None for other kinds.
+        """
         context = self._context
         is_workload = kind.expand is not None or kind.shape == "DaemonSet"
         if kind.shape not in ("Pod", "RuntimeClass", "TrainingRuntime") and not is_workload:
@@ -319,7 +329,7 @@ class Decoder:
         return []
 
     def _expands(self, kind: Kind, manifest: Raw, meta: Metadata) -> bool:
-        """Whether the object's pods are to be made: not when a controller has made them already."""
+        """Whether to expand the workload into pods. False if a real controller has already created them."""
         context = self._context
         if manifest["metadata"].get("uid") or meta.owner or (context.from_server and context.has_cluster_pods):
             if not context.has_cluster_pods and wants_pods(manifest):
@@ -340,7 +350,7 @@ class Decoder:
 
 
 def label_of(manifest: object) -> str:
-    """``kind/name`` of a manifest that may be wrong in any way."""
+    """``kind/name`` for messages. The manifest may be malformed in any way."""
     if not isinstance(manifest, Mapping):
         return ""
     kind, meta = manifest.get("kind"), manifest.get("metadata")
@@ -350,7 +360,7 @@ def label_of(manifest: object) -> str:
 
 
 def _with_classes(manifest: object) -> list[tuple[tuple[str | int, ...], Raw]]:
-    """The class manifests in ``manifest``, itself or its items, with their paths. Whatever is wrong is found later."""
+    """The class manifests in ``manifest`` or among its list items, with their paths. Errors are left to ``decode``."""
     if not isinstance(manifest, Mapping):
         return []
     try:

@@ -1,4 +1,4 @@
-"""What a decoder remembers, as plain data: a copy of an engine must go on with the same uids, names and classes."""
+"""Exports and restores a decoder's state, so that a copied engine continues with the same uids, names and classes."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A workload's manifest with the objects that it stands for. This record gives a workload its identity."""
+"""Records which objects each workload manifest was expanded to, so that it can be updated or deleted later."""
 
 from __future__ import annotations
 
@@ -45,18 +45,18 @@ class Expansion:
 
 @frozen
 class Earlier:
-    """What exists of a workload that is read again."""
+    """The engine's current state of a workload whose manifest is being read again."""
 
     workload: Expansion | None = None
     names: Sequence[str] = ()
-    """The names of its pods, those to keep first."""
+    """The names of its pods. The pods that should be kept come first."""
     succeeded: Collection[str] = ()
     """The names of its pods that have succeeded."""
     in_dumped_groups: Mapping[str, Pod] = {}
-    """By name, its pods whose PodGroup a cluster has created."""
+    """Its pods that belong to a PodGroup from a dump, by name."""
 
     def names_by_prefix(self) -> dict[str, list[str]]:
-        """The names to use again for each ``generateName``, the first choice last."""
+        """The existing pod names to reuse, by ``generateName``. The preferred name is last in each list."""
         by_prefix: dict[str, list[str]] = {}
         for name in reversed(dict.fromkeys((*self.names, *self.succeeded))):
             prefix = name[:MAX_PREFIX] if len(name) == MAX_PREFIX + 5 else name.rpartition("-")[0] + "-"
@@ -64,7 +64,10 @@ class Earlier:
         return by_prefix
 
     def with_dumped_groups(self, objects: list[ClusterObject]) -> list[ClusterObject]:
-        """A real controller puts a uid or hash in a group's name. The workload keeps that name, and so its pods."""
+        """Rename the expanded groups to the names that they have in the dump, and update their pods.
+
+        A real controller puts a uid or hash in a group's name, so the expanded name differs.
+        """
         dumped = self.in_dumped_groups
         if not dumped:
             return objects
@@ -86,7 +89,7 @@ class Earlier:
 
 @define
 class Expansions:
-    """Collects the workloads of one read. ``applied`` gives what the engine already has of a workload."""
+    """Collects the workloads of one read. ``applied(key)`` returns the engine's current state of a workload."""
 
     applied: Callable[[str], Earlier] = lambda _: Earlier()
     names_only: bool = False
@@ -96,7 +99,7 @@ class Expansions:
     dumped: dict[str, bool] = Factory(dict)
     """The workloads that a cluster has expanded, and whether each has finished."""
     places: list[tuple[Sequence[ClusterObject], Callable[[], str]]] = Factory(list)
-    """The objects of each manifest in a file, and what finds its ``FILE:LINE``."""
+    """The objects of each manifest in a file, with a function that finds its ``FILE:LINE``."""
 
     def earlier(self, key: str) -> Earlier:
         earlier = self.applied(key)

@@ -1,4 +1,4 @@
-"""Walking a checked manifest: helpers that keep the field path for errors and read ``null`` as absent."""
+"""Helpers that read a checked manifest. They add the field path to errors, and treat ``null`` as absent."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ Raw = Mapping[str, Any]
 
 
 def part(raw: Raw, name: str, decode: Callable[[Any], T]) -> T | None:
-    """``decode`` of field ``name``, None when it is absent."""
+    """Apply ``decode`` to the field ``name``. None if the field is absent."""
     value = raw.get(name)
     if value is None:
         return None
@@ -25,7 +25,7 @@ def part(raw: Raw, name: str, decode: Callable[[Any], T]) -> T | None:
 
 
 def each(raw: Raw, name: str, decode: Callable[[Any], T]) -> tuple[T, ...]:
-    """``decode`` of every item of the list ``name``."""
+    """Apply ``decode`` to each item of the list ``name``."""
     items = raw.get(name)
     if not items:
         return ()
@@ -39,7 +39,7 @@ def each(raw: Raw, name: str, decode: Callable[[Any], T]) -> tuple[T, ...]:
 
 
 def texts(raw: Raw, name: str) -> dict[str, str]:
-    """The map of texts ``name``; null values read as empty text."""
+    """The field ``name`` as a map of strings. A null value is read as ''."""
     value = raw.get(name)
     if not value:
         return {}
@@ -47,7 +47,7 @@ def texts(raw: Raw, name: str) -> dict[str, str]:
 
 
 def need(raw: Raw, name: str, what: str) -> Any:
-    """Field ``name``, which must be there and not be empty text."""
+    """The required field ``name``. Raises InputError if it is absent or ''."""
     value = raw.get(name)
     if value is None or value == "":
         raise missing(name, what)
@@ -55,14 +55,17 @@ def need(raw: Raw, name: str, what: str) -> Any:
 
 
 def one_of(raw: Raw, name: str, words: tuple[str, ...]) -> None:
-    """Refuse a field ``name`` that is set, not empty, and none of ``words``."""
+    """Raise InputError unless the field ``name`` is absent, empty or one of ``words``."""
     value = raw.get(name)
     if value and value not in words:
         raise not_one_of(value, words, name)
 
 
 def unique(raw: Raw, name: str, key: Callable[[Any], Any], field: str = "") -> None:
-    """Refuse two items of the list ``name`` with one ``key``; ``field`` is the part of the item to point at."""
+    """Raise InputError if two items of the list ``name`` have the same ``key``.
+
+    The error points at the item's ``field``.
+    """
     seen: dict[Any, int] = {}
     for index, item in enumerate(raw.get(name) or ()):
         value = key(item)

@@ -1,4 +1,4 @@
-"""Files of manifests to objects: read fast, and again with positions only to report an error."""
+"""Reads files of manifests into objects. Line numbers are found only for errors, by parsing the text again."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from gangsched_framework.errors import InputError
 from gangsched_framework.objects import ClusterObject, HyperNode, Pod
 
 Progress = Callable[[str, int, float], None]
-"""Is told a source's name, the objects read so far, and the part of the source's text that is parsed."""
+"""A callback that gets a source's name, the number of objects read so far, and the fraction of its text parsed."""
 
 _PROGRESS_STEP = 1024
 _EVENTS = ("ADDED", "MODIFIED", "DELETED", "BOOKMARK", "ERROR")
@@ -36,7 +36,7 @@ _EVENTS = ("ADDED", "MODIFIED", "DELETED", "BOOKMARK", "ERROR")
 
 @frozen
 class Loaded:
-    """What was read: objects in file order, warnings fit to print, and how many objects of which kinds were skipped."""
+    """The result of a read: the objects in file order, printable warnings, and the count of each skipped kind."""
 
     objects: tuple[ClusterObject, ...]
     warnings: tuple[str, ...]
@@ -46,7 +46,7 @@ class Loaded:
 
 
 class _Place(NamedTuple):
-    """Where an object stands: ``steps`` lead to it from the top of its document."""
+    """The position of an object in a source. ``steps`` is its path from the top of its document."""
 
     source: Source
     document: int
@@ -77,12 +77,15 @@ def read_files(
 ) -> Loaded:
     """Read manifests from ``paths``: files, directories (their *.yaml, *.yml, *.json in name order), ``-``; also .gz.
 
-    A source may hold objects, lists, watch events or the output of ``kubectl cluster-info dump``.
-    The sources in ``first`` are read before the paths. ``known_nodes`` and ``known_queues`` name what exists already.
-    Priority and runtime classes are known to all objects, wherever they stand. ``now``: engine time in nanoseconds.
-    Objects given twice, nodes and parents of queues that are named and not there are warned about; ``beside`` are
-    objects that will be there, too. Raises InputError with file and line, for an unknown class that a strict
-    ``decoder`` meets (the default is strict), and when there is no object at all.
+    A source may hold objects, lists, watch events or the output of ``kubectl cluster-info dump``. The sources in
+    ``first`` are read before the paths. ``known_nodes`` and ``known_queues`` name what exists already. Priority and
+    runtime classes are known to all objects, wherever they are in the input. ``now``: engine time in nanoseconds.
+
+    Duplicate objects, missing nodes and missing parent queues get a warning. The objects in ``beside`` count as present
+    for these checks.
+
+    Raises InputError, with file and line, for a bad manifest. An unknown class is an error if ``decoder`` is strict, as
+    the default one is. So is an input without any object.
     """
     decoder = decoder or Decoder()
     warned, skipped = len(decoder.warnings), dict(decoder.skipped)
@@ -241,7 +244,10 @@ class _Reading:
 
 
 def _is_pending_under_kueue(pod: Raw) -> bool:
-    """What its marks mean depends on Kueue's objects, which may come later in the input."""
+    """Whether this is a pending pod with Kueue's labels or annotations.
+
+    Their meaning depends on Kueue's objects, which may come later in the input.
+    """
     if pod["spec"].get("nodeName"):
         return False
     maps = (pod["metadata"].get(name) for name in ("labels", "annotations"))
@@ -250,7 +256,7 @@ def _is_pending_under_kueue(pod: Raw) -> bool:
 
 @contextmanager
 def _collector_paused() -> Iterator[None]:
-    """Documents hold no cycles, and collecting among millions of new values costs more than reading them."""
+    """Pause the garbage collector. Documents have no cycles, and scanning them costs more than parsing them."""
     enabled = gc.isenabled()
     gc.disable()
     try:

@@ -21,7 +21,7 @@ COSCHEDULING_API = "scheduling.x-k8s.io"
 
 
 def gang_policy(minimum: int) -> Raw:
-    """The ``schedulingPolicy`` that stands for another project's ``minMember``, where 0 means no minimum."""
+    """The ``schedulingPolicy`` equivalent to another project's ``minMember``. A minimum of 0 gives the basic policy."""
     return {"gang": {"minCount": minimum}} if minimum > 0 else {"basic": {}}
 
 
@@ -38,17 +38,18 @@ def read_pod_group(context: Context, manifest: Raw, meta: Metadata) -> PodGroup:
 
 
 def spec_from_v1alpha2(spec: Raw) -> Raw:
-    """In Kubernetes 1.36 ``disruptionMode`` is a word."""
+    """Convert a v1alpha2 spec (Kubernetes 1.36), in which ``disruptionMode`` is a string and not an object."""
     one_of(spec, "disruptionMode", ("Pod", "PodGroup"))
     mode = "all" if spec.get("disruptionMode") == "PodGroup" else "single"
     return {**spec, "disruptionMode": {mode: {}}}
 
 
 def with_meaning_of(version: GroupVersion, group: PodGroup, spec: Raw) -> PodGroup:
-    """A group that was read by the rules of 1.37, with the priority rule and the condition of its own release."""
+    """Adjust a group that was read as one of 1.37 to the priority rule and condition name of its own release."""
     if not version.before_1_37:
         return group
-    # The default class does not apply: unless an alpha gate is on, such a group has no priority, and its pods decide.
+    # The default PriorityClass does not apply. Without an alpha gate such a group has no priority, so the priorities of
+    # its pods count.
     has_priority = spec.get("priority") is not None or bool(spec.get("priorityClassName"))
     conditions = tuple(
         evolve(each, type=ENGINE_CONDITION) if each.type == version.condition else each for each in group.conditions

@@ -42,7 +42,7 @@ def read_hypernode(context: Context, manifest: Raw, meta: Metadata) -> HyperNode
 
 
 def _valid(context: Context, validate: Callable[[], object], consequence: str, *path: str | int) -> bool:
-    """Raises InputError for a user's object; warns about one that a server has accepted."""
+    """Whether ``validate`` passes. A failure raises InputError for a user's object, and warns for a dumped one."""
     try:
         validate()
     except InputError as error:
@@ -93,9 +93,10 @@ def _validate_selector(selector: Raw) -> None:
 
 
 def check_tree(read: Mapping[str, tuple[HyperNode, Callable[[], str], bool]]) -> Iterator[str]:
-    """Warnings about HyperNodes read together, each given with its place and whether a user wrote it.
+    """Yield warnings about the tree that the HyperNodes of one read form.
 
-    Raises InputError if a user's HyperNode closes a cycle or gives another one a second parent.
+    ``read`` holds each HyperNode, a function that gives its place, and whether a user wrote it. Raises InputError if a
+    user's HyperNode closes a cycle or gives another one a second parent.
     """
     parents, problems = link_parents(hypernode for hypernode, _, _ in read.values())
     for name, problem in problems.items():

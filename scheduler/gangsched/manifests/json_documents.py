@@ -1,4 +1,4 @@
-"""JSON to plain values: the standard library's fast decoder, applied to one item of a list at a time."""
+"""Parses JSON with the standard library's fast decoder. A ``List`` is parsed one item at a time."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _TOO_DEEP = "found values nested too deeply"
 
 
 class _Fault(ValueError):
-    """Something the grammar allows and we do not; the text is the error's message."""
+    """Input that Python's decoder accepts but we reject. The exception's text is the message for the user."""
 
 
 class _RepeatedKey(ValueError):
@@ -46,11 +46,14 @@ _LENIENT = json.JSONDecoder()
 _LIST_START = re.compile(
     r"""\{\s*(?:"(?:apiVersion|kind|metadata)"\s*:\s*(?:"[^"\\]*"|\{[^{}]*\})\s*,\s*){0,3}"items"\s*:\s*\["""
 )
-"""A list up to its first item, as kubectl and the API server write it."""
+"""Matches the start of a ``List`` up to its first item, as kubectl and the API server write it."""
 
 
 class Piece(NamedTuple):
-    """A document, or item number ``item`` of the list that begins with ``header``. ``end``: characters read so far."""
+    """A whole document, or item number ``item`` of a list.
+
+    ``header`` holds the list's fields before ``items``. ``end`` is the number of characters read so far.
+    """
 
     document: int
     content: Any
@@ -60,16 +63,19 @@ class Piece(NamedTuple):
 
 
 class JsonReader:
-    """Reads documents that follow each other. Raises InputError with ``where``, ``NAME:LINE``.
+    """Reads consecutive JSON documents. Raises InputError with ``where`` set to ``NAME:LINE``.
 
-    A parsed dump takes many times the memory of its text. So a list yields its items one by one, and then
-    itself without them.
+    A parsed dump takes many times the memory of its text. So the items of a list are yielded one by one, followed by
+    the list without its items.
     """
 
     def __init__(self, text: str, name: str, repeated: Repeated) -> None:
         self._text, self._name, self._repeated = text, name, repeated
         self._trusted = False
-        """Whether the last value came from a server, which repeats no key. Looking for them doubles the parse time."""
+        """Whether the last value came from a server.
+
+        A server repeats no key, and checking for that doubles the parse time.
+        """
         self._told = False
 
     def pieces(self) -> Iterator[Piece]:
@@ -83,7 +89,10 @@ class JsonReader:
             start, index = _skip(text, end), index + 1
 
     def _list(self, index: int, start: int) -> Generator[Piece, None, int | None]:
-        """The pieces of the list at ``start``, and its end; None if the document must be read as a whole."""
+        """Yield the pieces of the list at ``start``, and return its end.
+
+        Return None if it must be parsed as a whole.
+        """
         text = self._text
         match = _LIST_START.match(text, start)
         if match is None or not _decodes(match[0] + "]}", 0, _FAST):
@@ -95,7 +104,7 @@ class JsonReader:
         while number or not text.startswith("]", position):
             item, end = self._value(position, "items", number)
             if not number and not (isinstance(item, dict) and {"kind", "apiVersion"} <= {*header, *item}):
-                return None  # the kind follows the items
+                return None  # the list's kind comes after its items
             yield Piece(index, item, end, number, header)
             position, number = _skip(text, end), number + 1
             if not text.startswith(",", position):
@@ -110,7 +119,7 @@ class JsonReader:
                 end += position - len(match[0])
                 yield Piece(index, rest, end)
                 return end
-        whole, end = self._value(start)  # names the fault, if there is one
+        whole, end = self._value(start)  # raises with the exact place, if the text has an error
         yield Piece(index, {**whole, "items": []}, end)
         return end
 
@@ -148,7 +157,10 @@ class JsonReader:
 
 
 def json_line(text: str, index: int, path: Sequence[Step]) -> int:
-    """Line of the value at ``path`` in document ``index``, or of the nearest value around it that exists."""
+    """The line of the value at ``path`` in document ``index``.
+
+    If there is no such value, that of its nearest parent.
+    """
     position = _skip(text, 0)
     for _ in range(index):
         position = _skip(text, _LENIENT.raw_decode(text, position)[1])
@@ -168,7 +180,7 @@ def _seek(text: str, position: int, path: Sequence[Step]) -> int:
 
 
 def _members(text: str, position: int) -> Iterator[tuple[Step, int, int]]:
-    """(key or index, where it begins, where its value begins) of a container; nothing of a scalar."""
+    """Yield (key or index, start of the key, start of the value) for each member of an object or array."""
     opening = text[position : position + 1]
     if opening not in ("{", "["):
         return
@@ -189,7 +201,10 @@ def _members(text: str, position: int) -> Iterator[tuple[Step, int, int]]:
 
 
 def _place_of_fault(text: str, position: int, decoder: json.JSONDecoder) -> tuple[tuple[Step, ...], int]:
-    """Path and position of a duplicate key or forbidden constant: the innermost value that does not decode."""
+    """The path and position of a duplicate key or forbidden constant.
+
+    It is the innermost value that fails to decode.
+    """
     path: list[Step] = []
     while True:
         seen: dict[Step, None] = {}
@@ -214,7 +229,7 @@ def _decodes(text: str, position: int, decoder: json.JSONDecoder) -> bool:
 
 
 def _refuse_half_characters(name: str, text: str, start: int, document: object) -> None:
-    """Escapes may spell half a surrogate pair, which is no character and cannot be written out again."""
+    """Reject an escaped lone surrogate. It is not a character, and could not be written out again."""
     waiting: list[object] = [document]
     while waiting:
         value = waiting.pop()

@@ -1,4 +1,4 @@
-"""The kinds the reader knows, and what becomes of all others."""
+"""The kinds that the reader supports. Other kinds are skipped or rejected."""
 
 from __future__ import annotations
 
@@ -48,10 +48,10 @@ Expand = Callable[[Workload], list[ClusterObject]]
 
 @frozen
 class Kind:
-    """A supported kind: where it lives in the API, its metadata's rules, its shape, and what becomes of it.
+    """A supported kind: its API group and versions, its metadata rules, its shape, and how to read it.
 
-    ``read`` gives the object itself, ``expand`` the pods and groups of a workload. Pods and Kubernetes' Workloads
-    have neither: they are read apart.
+    ``read`` returns the object itself, and ``expand`` returns the pods and groups of a workload. Pod and Kubernetes'
+    Workload have neither, because the decoder handles them itself.
     """
 
     group: str
@@ -154,12 +154,12 @@ KINDS = (
 )
 
 KIND_NAMES = tuple(dict.fromkeys(kind.scope.kind for kind in KINDS))
-"""What may stand under ``kind`` of an object that is read."""
+"""The names of the supported kinds."""
 
 _BY_API = {(api, kind.scope.kind): kind for kind in KINDS for api in kind.api_versions}
 
 WORKLOAD_KINDS = frozenset(key for key, kind in _BY_API.items() if kind.expand)
-"""(apiVersion, kind) of what is expanded to pods."""
+"""The (apiVersion, kind) pairs that are expanded to pods."""
 
 CLASS_KINDS = frozenset(
     {"LimitRange", "PriorityClass", "RuntimeClass", "TrainingRuntime", "ClusterTrainingRuntime", "Workload"}
@@ -178,11 +178,17 @@ _OTHERS: Mapping[str, tuple[str, ...]] = {
     "policy": (),
     "scheduling.k8s.io": ("Workload",),
 }
-"""The other kinds of the API groups we read from: a kind that is in neither is a mistake."""
+"""The remaining kinds of the API groups that we read.
+
+A kind of these groups that is not here or in ``KINDS`` is a mistake.
+"""
 
 
 def kind_of(context: Context, manifest: Raw) -> Kind | None:
-    """The kind of a manifest; None when it is one to skip, which is counted. Raises InputError for no kind at all."""
+    """The supported kind of a manifest, or None for a kind that is skipped and counted.
+
+    Raises InputError if the kind is missing or cannot exist.
+    """
     try:
         known = _BY_API.get((manifest.get("apiVersion"), manifest.get("kind")))  # type: ignore[arg-type]
     except TypeError:
@@ -200,7 +206,8 @@ def kind_of(context: Context, manifest: Raw) -> Kind | None:
         raise found(f"an API server's error ({printable(manifest.get('message'))})", "objects; repeat the request")
     group, _, _ = api.rpartition("/")
     versions = [version for (version, other), kind in _BY_API.items() if (kind.group, other) == (group, name)]
-    # Workloads and devices of unknown versions are skipped by name, as are kinds that only a newer server has.
+    # A known kind in an unknown version is an error. The exceptions are skipped with a warning: Workloads, operators'
+    # jobs, device kinds, and dumped objects outside the core group.
     if (
         versions
         and name != "Workload"

@@ -26,7 +26,7 @@ def read_limit_range(context: Context, manifest: Raw, meta: Metadata) -> None:
 
 
 def _item(raw: Raw) -> Raw:
-    """In nano-units, with the defaults of SetDefaults_LimitRangeItem."""
+    """Read one item of ``spec.limits`` in nano-units, with the defaults of SetDefaults_LimitRangeItem."""
     item = {name: part(raw, name, lambda value: amounts_of(value, round_up=True)) or {} for name in _AMOUNTS}
     item["default"] = item["max"] | item["default"]
     item["defaultRequest"] = item["min"] | item["default"] | item["defaultRequest"]
@@ -34,7 +34,10 @@ def _item(raw: Raw) -> Raw:
 
 
 def with_default_resources(facts: Facts, namespace: str, spec: PodSpec) -> PodSpec:
-    """Kubernetes does not define which of two LimitRanges wins; here it is the first by name."""
+    """Fill in the default requests and limits of the namespace's LimitRanges.
+
+    Kubernetes does not define which of two LimitRanges wins. Here the first by name does.
+    """
     requests: dict[str, int] = {}
     limits: dict[str, int] = {}
     for limit_range in facts.manifests(KIND, namespace):
@@ -51,7 +54,7 @@ def with_default_resources(facts: Facts, namespace: str, spec: PodSpec) -> PodSp
 
 
 def limit_violations(facts: Facts, namespace: str, spec: PodSpec) -> Iterator[str]:
-    """Why the API server would refuse a pod that has its defaults."""
+    """The reasons why the API server would reject this pod. ``spec`` must already have its defaults."""
     for limit_range in facts.manifests(KIND, namespace):
         for item in limit_range["limits"]:
             for who, requests, limits in _subjects(item["type"], spec):

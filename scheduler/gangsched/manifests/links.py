@@ -1,4 +1,4 @@
-"""What follows from several objects together: a pod's workload, a budget's status, a coscheduling group's priority."""
+"""Derives values that need several objects: a pod's workload, a PDB's status, a coscheduling group's priority."""
 
 from __future__ import annotations
 
@@ -31,9 +31,9 @@ from gangsched_framework.objects import (
 _KEPT_OF_NAME = 40
 """Characters of a workload's name that remain when a controller shortens the name of a pod."""
 _EXPANDED = {"Pod", *(kind for _, kind in WORKLOAD_KINDS)}
-"""Owners that stand for the workloads below them."""
+"""Owner kinds whose expansion already includes the workloads that they own."""
 _MOST_OWNERS = 8
-"""Steps up a chain of owners; it ends a circle."""
+"""The most steps up a chain of owners. The limit ends the walk if the owners form a cycle."""
 
 
 class _Shortfall(Enum):
@@ -86,7 +86,7 @@ class _DumpedWorkload:
 
 @define
 class Links:
-    """Collects the manifests of one read, then completes its objects."""
+    """Collects the manifests of one read, and then fills in the values that depend on other objects."""
 
     _context: Context
     _owners: dict[tuple[str, ...], tuple[str, str]] = field(factory=dict)
@@ -100,7 +100,10 @@ class Links:
     _has_coscheduling: bool = False
 
     def add(self, manifest: Raw, decoded: Sequence[ClusterObject], where: str) -> None:
-        """The next manifest and its objects. That of a skipped kind is unchecked and may have any shape."""
+        """Record a manifest and its decoded objects.
+
+        A manifest of a skipped kind is unchecked and may have any shape.
+        """
         meta = manifest.get("metadata")
         if is_from_server(manifest) and (manifest["apiVersion"], manifest["kind"]) in WORKLOAD_KINDS:
             if wants_pods(manifest):
@@ -123,7 +126,7 @@ class Links:
                 self._budgets[decoded[0].namespace, decoded[0].name] = manifest.get("spec") or {}
 
     def resolved(self, objects: list[ClusterObject]) -> list[ClusterObject]:
-        """Complete ``objects`` in place."""
+        """Fill in the derived values of ``objects``, in place."""
         if not (self._owners or self._budgets or self._expected or self._dumped or self._has_coscheduling):
             return objects
         pods: defaultdict[str, dict[str, Pod]] = defaultdict(dict)
@@ -157,7 +160,11 @@ class Links:
     def _uncreated(
         self, objects: Sequence[ClusterObject], pods: Mapping[str, Mapping[str, Pod]]
     ) -> list[ClusterObject]:
-        """The pods that enqueue, Kueue, admission, a StatefulSet's order or a failing controller has not created."""
+        """The pods that dumped workloads want but the cluster has not created yet.
+
+        The cause may be Volcano's enqueue action, Kueue, an admission check, a StatefulSet's order or a failing
+        controller.
+        """
         facts = Facts(self._context.facts)
         owned: defaultdict[str, list[Pod | PodGroup]] = defaultdict(list)
         for obj in objects:
@@ -172,7 +179,7 @@ class Links:
             kind, namespace, name = key.split("/", 2)
             owner_kind, _ = self._owners.get((namespace, kind, name), ("", ""))
             if owner_kind in _EXPANDED or facts.manifest(key) is None:
-                if is_suspended(manifest):  # it has no pods that the dump could lack
+                if is_suspended(manifest):  # a suspended workload has no pods, so none is missing from the dump
                     self._context.unskip_workload(key)
                 continue
             workload = _DumpedWorkload.of(manifest, owned[key], children.get(key, ()))
@@ -183,7 +190,10 @@ class Links:
         return new
 
     def _shortfall(self, workload: _DumpedWorkload, may_be_refused: bool, pod_names: Iterable[str]) -> _Shortfall:
-        """Whether the cluster itself lacks pods of the workload. ``pod_names`` are all those of its namespace."""
+        """Whether the workload lacks pods in the cluster, not only in the dump.
+
+        ``pod_names`` are the names of all pods in its namespace.
+        """
         manifest = workload.manifest
         if runs_elsewhere(manifest) and not is_suspended(manifest):
             return _Shortfall.NONE
@@ -193,7 +203,7 @@ class Links:
             return _Shortfall.NONE
         if workload.awaits_admission():
             return _Shortfall.EXPLAINED
-        # A status that counts no pod, in a dump that has pods, shows that there really is none.
+        # If the dump has pods and this status counts none, the workload really has none.
         counts_no_pod = "status" in manifest and self._context.has_cluster_pods
         is_just_admitted = any(group.phase == "Inqueue" for group in workload.groups)
         if (may_be_refused or counts_no_pod or is_just_admitted) and not _any_is_named_after(workload.name, pod_names):
@@ -201,10 +211,13 @@ class Links:
         return _Shortfall.NONE
 
     def _missing_objects(self, workload: _DumpedWorkload, shortfall: _Shortfall, facts: Facts) -> list[ClusterObject]:
-        """What the controller has yet to create. With any of it, the workload no longer counts as skipped."""
+        """The objects that the controller has yet to create.
+
+        If there are any, the workload no longer counts as skipped.
+        """
         try:
             made = uncreated(self._context, workload.manifest, workload.groups, workload.pods)
-        except InputError:  # then it is named as skipped
+        except InputError:  # the workload is then reported as skipped
             return []
         if made:
             key = key_of_manifest(workload.manifest)
@@ -226,7 +239,7 @@ class Links:
         return found
 
     def _name_workloads_without_pods(self, pods: Mapping[str, Mapping[str, Pod]]) -> None:
-        """The dump lacks their pods, and shows no reason why they would not exist."""
+        """Report as skipped each workload whose pods are missing from the dump for no visible reason."""
         for (namespace, kind, name), where in self._expected.items():
             if not _any_is_named_after(name, pods.get(namespace, ())):
                 self._context.where = where
@@ -245,21 +258,24 @@ class Links:
 
 
 def _any_is_named_after(workload: str, pod_names: Iterable[str]) -> bool:
-    """The dump may lack the owners in between, but controllers begin the name of a pod with that of its workload."""
+    """Whether a pod's name starts with the workload's name. This works even if the dump lacks the owners in between."""
     return any(name.startswith(f"{workload}-"[:_KEPT_OF_NAME]) for name in pod_names)
 
 
 def _note_refusal(
     facts: Facts, manifest: Raw, below: Sequence[Raw], groups: Sequence[PodGroup], own: Sequence[Pod]
 ) -> None:
-    """Pods that a cluster refuses take no room. ``below`` are the controllers that the workload has created."""
+    """Record whether the cluster refuses to create the workload's pods, so that they take no room.
+
+    ``below`` are the controllers that the workload has created.
+    """
     key = key_of_manifest(manifest)
     # A refusal may end once the group is admitted, or once a pending leader has a node.
     awaits = any(group.phase == "Pending" for group in groups) or any(not (p.node_name or p.terminal) for p in own)
     if not (awaits or is_suspended(manifest)) and any(fails_to_create(facts, each) for each in (manifest, *below)):
         facts.note_refused(key)
     said = [text for each in below for text in facts.reports(key_of_manifest(each))]
-    if said and not facts.reports(key):  # the new pods do not name the controller in between
+    if said and not facts.reports(key):  # copy the message up, as the new pods refer only to the top workload
         facts.note_condition(key, said[0])
 
 
@@ -270,7 +286,10 @@ def _reports_more(workload: Raw, pods: Sequence[Pod]) -> bool:
 
 
 def _disruptions_allowed(spec: Raw, pods: Sequence[Pod]) -> int:
-    """As the disruption controller computes it. The pods with a controller stand for that controller's scale."""
+    """``disruptionsAllowed``, as the disruption controller computes it.
+
+    The number of live pods that have a controller is used in place of the controllers' replica counts.
+    """
     minimum, maximum = spec.get("minAvailable"), spec.get("maxUnavailable")
     if isinstance(minimum, int):
         desired = minimum
@@ -285,7 +304,7 @@ def _disruptions_allowed(spec: Raw, pods: Sequence[Pod]) -> int:
 
 
 def _is_healthy(pod: Pod) -> bool:
-    """Ready. A hand-written pod seldom has conditions, and then counts as ready once it has a node."""
+    """Whether the pod is Ready. A hand-written pod without conditions counts as Ready once it has a node."""
     if not pod.node_name or pod.deleting or pod.terminal:
         return False
     ready = pod.condition("Ready")

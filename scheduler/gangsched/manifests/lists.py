@@ -38,7 +38,7 @@ def list_items(manifest: Raw) -> list[Raw]:
 
 
 def list_item(header: Raw, index: int, item: object) -> Raw:
-    """One item of the list whose apiVersion and kind stand in ``header``."""
+    """Check one item of a list. An item without a kind takes its apiVersion and kind from ``header``."""
     if not isinstance(item, (dict, Mapping)):
         raise found(describe(item), "an object with apiVersion and kind", "items", index)
     if "kind" not in item and (kind := str(header.get("kind")).removesuffix("List")):
@@ -49,7 +49,7 @@ def list_item(header: Raw, index: int, item: object) -> Raw:
 def flattened(
     manifest: Raw, steps: tuple[Step, ...] = (), context: Context | None = None
 ) -> Iterator[tuple[tuple[Step, ...], Raw]]:
-    """The manifest at ``steps``, or the objects in its lists and their inner lists, each with its path.
+    """Yield each object in ``manifest`` with its path, unpacking nested lists. ``steps`` is the path of ``manifest``.
 
     ``context`` gets the warnings about partial pages.
     """

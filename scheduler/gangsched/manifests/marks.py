@@ -22,7 +22,7 @@ _SIMULATED = tuple(
         *("pod-group-name", "pod-group-total-count", "pod-group-serving", "pod-suspending-parent"),
     )
 )
-"""The marks that Kueue's simulation heeds, or that Kueue itself writes."""
+"""The labels and annotations that the simulation of Kueue reads, or that Kueue itself writes."""
 _KUEUE_PREFIXES = ("kueue.x-k8s.io/", "provreq.kueue.x-k8s.io/")
 _LEFT_OUT_OF_KUEUE = "some features of Kueue are not modelled, such as topology, admission checks and elastic jobs"
 NO_KUEUE_QUEUES = "Kueue's queues are not in the input"
@@ -48,12 +48,12 @@ _PROJECTS = {
         *("volcano.sh/revocable-zone", "volcano.sh/cooldown-time", "scheduling.volcano.sh/group-name"),
     ),
 }
-"""What is missing -> the prefixes of the keys and API versions that ask for it."""
+"""For each feature that is not modelled: its warning, and the prefixes of the keys and API versions that use it."""
 _READ_MIN_MEMBER = ("Deployment", "ReplicaSet", "StatefulSet", "Job")
 
 
 def warn_of_marks(context: Context, kind: str, *maps: Iterable[str]) -> None:
-    """Warn about such keys among the labels and annotations of an object of ``kind``."""
+    """Warn about the labels and annotations of an object of ``kind`` that ask for a feature that is not modelled."""
     for keys in maps:
         for key in keys:
             if kind == "Pod" and key in (TOPOLOGY_MODE, TOPOLOGY_TIER):
@@ -69,12 +69,12 @@ def warn_of_marks(context: Context, kind: str, *maps: Iterable[str]) -> None:
 
 
 def is_mark_of_kueue(key: object) -> bool:
-    """For a label, an annotation or an API version."""
+    """Whether a label key, annotation key or API version belongs to Kueue."""
     return isinstance(key, str) and key.startswith(_KUEUE_PREFIXES)
 
 
 def _missing_of_kueue(context: Context) -> str:
-    if context.manifest is None:  # no engine reads, so this is a trace, say
+    if context.manifest is None:  # not read by an engine, as with a trace
         return _KUEUE_OUTSIDE_ENGINE
     return _LEFT_OUT_OF_KUEUE if has_kueue(context) else f"{NO_KUEUE_QUEUES}, so its jobs are read as admitted"
 
@@ -91,8 +91,8 @@ def is_queued_in_kueue(context: Context, namespace: str, labels: Container[str])
 
 
 def warn_of_project(context: Context, api: str, kind: str) -> bool:
-    """Warn about a kind of such a project; False if it belongs to none."""
-    if is_mark_of_kueue(api):  # an engine's reader has kept the kinds that are simulated
+    """Warn if the kind belongs to a scheduler project that is not modelled. Return whether it does."""
+    if is_mark_of_kueue(api):  # an engine's reader handles the simulated kinds before this point
         missing = _KUEUE_OUTSIDE_ENGINE if context.manifest is None else _LEFT_OUT_OF_KUEUE
     else:
         missing = missing_for(api)
@@ -103,8 +103,8 @@ def warn_of_project(context: Context, api: str, kind: str) -> bool:
 
 @lru_cache(maxsize=4096)
 def missing_for(key: str) -> str:
-    """What is not modelled about a label, annotation, gate or API version; '' if nothing.
+    """The warning for a label, annotation, gate or API version that is not modelled, or ''.
 
-    For those of Kueue that depends on the input, so the reader notes it with each object.
+    Kueue's keys are not covered, because their warning depends on the input. The reader records it with each object.
     """
     return next((text for text, prefixes in _PROJECTS.items() if key.startswith(prefixes)), "")

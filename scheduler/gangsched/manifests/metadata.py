@@ -25,7 +25,7 @@ DEFAULT_NAMESPACE = "default"
 _SELECTOR_OWNERS = {"ReplicationController": "v1", "ReplicaSet": "apps/v1", "StatefulSet": "apps/v1"}
 
 
-class Metadata(NamedTuple):  # the cheapest value to make, and every pod makes one
+class Metadata(NamedTuple):  # a NamedTuple is the cheapest to create, and every pod needs one
     """The metadata of an object; times in engine nanoseconds. ``namespace`` is empty for cluster-wide kinds."""
 
     namespace: str
@@ -51,7 +51,7 @@ class Scope:
 def read_metadata(context: Context, scope: Scope, manifest: Raw, now: int, current: object | None) -> Metadata:
     """Decode ``manifest["metadata"]``; ``current`` is the stored object that the manifest replaces, if any.
 
-    Raises InputError with paths from the manifest down.
+    Raises InputError with a path relative to the manifest.
     """
     raw = manifest.get("metadata")
     try:
@@ -93,7 +93,7 @@ def _controller(owners: list[Raw]) -> tuple[str, str] | None:
     for owner in owners:
         if owner.get("controller"):
             kind, version = owner.get("kind") or "", owner.get("apiVersion")
-            # a kind of that name in another API is another kind, whose selector nobody reads
+            # A kind of the same name in another API group is a different kind, and its selector is not read.
             foreign = version != _SELECTOR_OWNERS.get(kind, version)
             return f"{version}/{kind}" if foreign else kind, owner.get("name") or ""
     return None
@@ -101,7 +101,8 @@ def _controller(owners: list[Raw]) -> tuple[str, str] | None:
 
 def _validate(scope: Scope, raw: Raw, namespace: str, name: str) -> None:
     scope.name_syntax.require(name, "name" if raw.get("name") else "generateName")
-    if scope.namespaced and namespace != DEFAULT_NAMESPACE:  # the API server drops that of a cluster-wide object
+    # The API server ignores the namespace of a cluster-wide object.
+    if scope.namespaced and namespace != DEFAULT_NAMESPACE:
         DNS_LABEL.require(namespace, "namespace")
     labels, annotations = raw.get("labels"), raw.get("annotations")
     if labels:

@@ -57,7 +57,7 @@ def require_qualified(text: str, *path: str) -> None:
 
 
 def validate_labels(labels: Mapping[str, str | None], *path: str) -> None:
-    """Keys are qualified names, values label values."""
+    """Raise InputError unless each key is a qualified name and each value is a valid label value."""
     for key, value in labels.items():
         if not _is_label(key, value or ""):
             require_qualified(key, *path, key)
@@ -65,7 +65,7 @@ def validate_labels(labels: Mapping[str, str | None], *path: str) -> None:
 
 
 def validate_annotations(annotations: Mapping[str, str | None], *path: str) -> None:
-    """Keys are qualified names whatever their case; together at most 256 KiB."""
+    """Raise InputError unless each key is a qualified name, in any letter case, and the total is at most 256 KiB."""
     for key in annotations:
         require_qualified(key.lower(), *path, key)
     size = sum(len(key.encode()) + len((value or "").encode()) for key, value in annotations.items())

@@ -15,7 +15,7 @@ from gangsched_framework.resources import Resources
 
 
 def read_node(context: Context, manifest: Raw, meta: Metadata) -> Node:
-    """A node; ``allocatable`` absent reads as ``capacity``."""
+    """Read a Node. If ``allocatable`` is absent, ``capacity`` is used."""
     if context.strict:
         validate_node(manifest)
     spec: Raw = manifest.get("spec") or {}
@@ -48,7 +48,7 @@ def _amounts(quantities: tuple[tuple[str, object], ...], round_up: bool) -> tupl
 
 @lru_cache(maxsize=1024)
 def _resources(amounts: tuple[tuple[str, int], ...]) -> Resources:
-    """One vector for all nodes of a type."""
+    """Cached, so that nodes with equal amounts share one vector."""
     return resources_from_amounts(dict(amounts))
 
 

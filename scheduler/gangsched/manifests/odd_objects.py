@@ -1,7 +1,7 @@
 """Reads an object that an API server has accepted and our reader refuses.
 
-Validation differs between versions, and the user cannot edit a cluster's objects. So one of them must not make a whole
-dump unreadable, and a bound pod must never stop counting on its node.
+Validation differs between versions, and the user cannot edit a cluster's objects. So a single object must not make a
+whole dump unreadable, and a bound pod must never stop counting on its node.
 """
 
 from __future__ import annotations
@@ -27,16 +27,18 @@ _AMOUNTS = frozenset(
 """Fields that map names to quantities."""
 _MOST_REPAIRS = 50
 _MOST_ON_A_NODE = 2**50
-"""A pebibyte. The sum over thousands of such requests still fits in 64 bits."""
+"""2**50 is a pebibyte. The sum of thousands of such requests still fits in 64 bits."""
 
 
 def read_odd(
     context: Context, kind: Kind, manifest: Raw, error: InputError, read: Callable[[Raw], list[ClusterObject]]
 ) -> list[ClusterObject]:
-    """The object without validation, then without the fields at fault, or else nothing. Each case gives a warning.
+    """Read a rejected object as far as possible, with a warning.
+
+    First it is read without validation. If that fails, the bad fields are dropped. If that fails too, it is skipped.
 
     A decoder that is not strict may serve a live scheduler, which must not bind a pod without one of its constraints.
-    It drops fields only from bound pods, and raises InputError for the rest.
+    Such a decoder drops fields only from bound pods, and raises InputError for other objects.
     """
     strict, is_pod = context.strict, kind.shape == "Pod"
     manifest = _capped(trimmed_pod(manifest) if is_pod else manifest)
@@ -112,7 +114,7 @@ def _quantity(value: object) -> int | None:
 
 
 def _capped(value: Any, field: object = "", depth: int = 0, limit: int = MAX_INT64) -> Any:
-    """A copy in which no amount exceeds ``limit``, which counts CPU in millicores."""
+    """A copy in which no amount exceeds ``limit``. For CPU the limit is in millicores."""
     if depth > _MOST_REPAIRS or not isinstance(value, dict | list):
         return value
     if isinstance(value, list):

@@ -1,4 +1,4 @@
-"""Annotations of this product: which there are, on which kind each is read, and a warning for all others."""
+"""gangsched's own annotations and the kinds that they are read on. Unknown or misplaced ones get a warning."""
 
 from __future__ import annotations
 
@@ -29,11 +29,11 @@ _READ_ON = {
     INTERRUPTED: ("Pod",),
     DELETE_WHEN_FINISHED: ("PodGroup", "Job", "JobSet"),
 }
-"""The kinds; jobs hand theirs on to the group they make."""
+"""The kinds on which each annotation is read. A job passes its annotations on to its group."""
 
 
 def warn_of_unread(context: Context, kind: str, annotations: Mapping[str, object], *path: Step) -> None:
-    """Warn about annotations of ours that nobody reads on an object of ``kind``: misspelt, or of another kind.
+    """Warn about our annotations that are misspelt, or are not read on an object of ``kind``.
 
     ``path`` leads to the metadata.
     """
@@ -50,7 +50,7 @@ def warn_of_unread(context: Context, kind: str, annotations: Mapping[str, object
 
 
 def not_handed_on(annotations: Mapping[str, str], made: Iterable[ClusterObject]) -> Mapping[str, str]:
-    """A workload's annotations without its duration, if a group that it has ``made`` carries that."""
+    """The workload's annotations, without the duration if one of the groups in ``made`` already carries it."""
     if any(isinstance(obj, Group) and DURATION in obj.annotations for obj in made):
         return {key: text for key, text in annotations.items() if key != DURATION}
     return annotations

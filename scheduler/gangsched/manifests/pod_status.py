@@ -19,7 +19,7 @@ _SILENT = StatusAmounts()
 def read_status(
     context: Context, raw: Any, node_name: str, now: int, current: object | None, *, pod_level: bool = False
 ) -> PodStatus:
-    """The status of a pod. An assigned one without ``startTime`` started when it was created.
+    """The status of a pod. A bound pod without ``startTime`` counts as started at ``now``.
 
     ``pod_level``: whether the pod's spec requests resources for the pod as a whole.
 
@@ -64,10 +64,11 @@ def read_condition(context: Context, raw: Raw) -> Condition:
 
 
 def _allocated(raw: Raw, pod_level: bool) -> dict[str, StatusAmounts]:
-    """What the status shows of each container, and of the pod ('') if that counts.
+    """The resources that the status reports for each container. The key '' holds the pod-level amounts.
 
-    The pod's own amounts count when it has ``resources`` beside a request of its own, or both amounts without [run].
-    An infeasible resize leaves the spec out: then the status counts although it shows nothing.
+    A pod with pod-level requests has the key '' if its status has ``resources``. Any other pod has it if its status has
+    both ``resources`` and ``allocatedResources``. Such a pod also has it, even if empty, during an infeasible
+    resize, because its spec is then ignored.
     """
     allocated: dict[str, StatusAmounts] = {}
 
@@ -88,7 +89,7 @@ def _allocated(raw: Raw, pod_level: bool) -> dict[str, StatusAmounts]:
 
 
 def _is_infeasible(raw: Raw) -> bool:
-    """Whether a resize of the pod waits that its node can never grant; the status of the condition is not looked at."""
+    """Whether the pod has a pending resize that its node can never grant. The condition's ``status`` is ignored."""
     conditions = raw.get("conditions") or ()
     return any(c.get("type") == "PodResizePending" and c.get("reason") == "Infeasible" for c in conditions)
 

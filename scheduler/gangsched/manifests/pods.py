@@ -1,7 +1,7 @@
-"""Pods: manifest to :class:`~gangsched_framework.objects.Pod`.
+"""Reads a Pod manifest into a :class:``~gangsched_framework.objects.Pod``.
 
-Hot: a file may hold 100,000 of them. What pods of one template share is read once (templates.py); per pod there is the
-metadata and a handful of fields.
+This is a hot path, since a file may hold 100,000 pods. The spec that pods of one template share is read once
+(templates.py). Only the metadata and a few fields are read for each pod.
 """
 
 from __future__ import annotations
@@ -37,14 +37,14 @@ _GROUP_FIELD = f'metadata.annotations["{_GROUP_NAME}"]'
 _GROUP_LABEL, _OLD_GROUP_LABEL = "scheduling.x-k8s.io/pod-group", "pod-group.scheduling.sigs.k8s.io"
 """Labels by which pods name a PodGroup of coscheduling."""
 UNREADABLE_GROUP = "(unreadable)"
-"""The group of a pod that asks for one in a way that we do not know. No group has this name, so the pod waits."""
+"""The group name of a pod that joins a group in a way that we cannot read. No group has this name, so the pod waits."""
 _PER_POD = ("nodeName", "schedulingGroup", "workloadRef", "hostname", "subdomain")
 """Fields of a spec that pods of one template do not share."""
 
 
 @define
 class PodReader:
-    """Reads pods; keeps the templates."""
+    """Reads pods, and caches their templates."""
 
     context: Context
     templates: Templates
@@ -54,7 +54,10 @@ class PodReader:
     def read(
         self, manifest: Raw, meta: Metadata, now: int, current: object | None, workload: tuple[str, str] | None = None
     ) -> Pod:
-        """The pod of ``manifest``, expanded from ``workload``. Raises InputError with paths from the manifest down."""
+        """Read the pod of ``manifest``. ``workload`` is the workload that it was expanded from, if any.
+
+        Raises InputError with a path relative to the manifest.
+        """
         for name in manifest:
             if name not in _FIELDS:
                 self.context.unknown_field(name, shape("Pod"))
@@ -120,7 +123,7 @@ class PodReader:
         return self.defaulted[namespace, spec]
 
     def check_spec(self, raw: Raw) -> None:
-        """Raise InputError, below ``spec``, for a pod spec that is refused."""
+        """Raise InputError if the pod spec is invalid. The error's path starts with ``spec``."""
         try:
             bare, _, _ = self._per_pod(raw)
             self.templates.template(bare)
@@ -128,7 +131,7 @@ class PodReader:
             raise error.under("spec") from None
 
     def _per_pod(self, raw: Raw) -> tuple[dict[str, Any], str, str]:
-        """(the rest of the spec, nodeName, podGroupName)."""
+        """Split a pod spec into (the fields that a template shares, nodeName, podGroupName)."""
         if raw.__class__ is not dict and not isinstance(raw, Mapping):
             raise found(describe(raw), "an object")
         bare = dict(raw)
@@ -153,7 +156,7 @@ class PodReader:
         return bare, node_name, group_name
 
     def _priority(self, template: Template) -> tuple[int, str]:
-        """Priority and preemption policy, with what the pod's class says."""
+        """The pod's priority and preemption policy. Its PriorityClass supplies the values that it does not set."""
         known = self.context.class_of(template.priority_class_name, template.priority)
         priority = template.priority
         if priority is None:

@@ -1,4 +1,4 @@
-"""Tenants: Volcano's Queue, and how its PodGroup names one."""
+"""Reads Volcano's Queue and PodGroup."""
 
 from __future__ import annotations
 
@@ -68,7 +68,10 @@ def _affinity(raw: Raw) -> NodeGroupAffinity:
 
 
 def read_volcano_pod_group(context: Context, manifest: Raw, meta: Metadata) -> PodGroup:
-    """A PodGroup of scheduling.volcano.sh: a gang of ``minMember``; its ``queue`` becomes the annotation."""
+    """Read a PodGroup of scheduling.volcano.sh as a gang of ``minMember``.
+
+    ``spec.queue`` becomes the queue annotation.
+    """
     spec: Raw = manifest.get("spec") or {}
     minimum = spec.get("minMember") or 0
     if context.strict and minimum < 0:
@@ -91,7 +94,7 @@ def _amounts(spec: Raw, name: str) -> Mapping[str, int] | None:
 
 
 def _validate(spec: Raw) -> None:
-    """What Volcano's webhooks refuse: a negative weight; unless guarantee ≤ deserved ≤ capability."""
+    """Reject what Volcano's webhooks reject: a negative weight, or a breach of guarantee ≤ deserved ≤ capability."""
     weight = spec.get("weight") or 0
     if weight < 0:
         raise found(describe(weight), "a whole number of at least 1", "weight")
@@ -107,10 +110,10 @@ def _validate(spec: Raw) -> None:
 
 
 def _with_hierarchy(annotations: Mapping[str, str]) -> Mapping[str, str]:
-    """The annotations with ``root`` and its weight in front of path and weights where they miss."""
+    """The annotations, with ``root`` and a weight of 1 put in front of a hierarchy that does not start at ``root``."""
     path, weights = annotations.get(HIERARCHY), annotations.get(HIERARCHY_WEIGHTS, "")
     if not path:
-        if count := weights.count("/"):  # no path counts as one segment
+        if count := weights.count("/"):  # without a path, only one weight is allowed
             where = ("metadata", "annotations", HIERARCHY_WEIGHTS)
             raise found(f"{count + 1} weights", f"one, as there is no {HIERARCHY}", *where)
         return annotations

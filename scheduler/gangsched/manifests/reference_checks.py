@@ -54,7 +54,10 @@ class ReferenceChecks:
             self._queues[obj.name] = (obj.parent, where)
 
     def warnings(self) -> Iterator[str]:
-        """One for each duplicate, which ``kubectl apply`` accepts silently, and each missing node or parent queue."""
+        """A warning for each duplicate object, missing node and missing parent queue.
+
+        ``kubectl apply`` accepts duplicates silently.
+        """
         for identity, where in self._again.items():
             name = "/".join(filter(None, identity))
             yield f"{where}: {name}: is given {self._given[identity]} times, the last one counts"

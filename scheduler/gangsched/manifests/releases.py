@@ -20,7 +20,10 @@ class GroupVersion:
     version: str
     release: str
     kinds: tuple[str, ...]
-    """Without PodGroup, a Workload holds the gangs itself, and pods join one by ``spec.workloadRef``."""
+    """The kinds of this version.
+
+    If PodGroup is absent, a Workload holds the gangs, and pods join by ``spec.workloadRef``.
+    """
     before_1_37: bool = False
     """Since 1.37, pods must have their group's priority."""
     condition: str = ENGINE_CONDITION
@@ -55,10 +58,10 @@ GROUP_VERSIONS = (
 """If a server has a kind in several versions, the first of these is read."""
 
 DEVICE_TAINT_RULE_VERSIONS = ("v1", "v1beta2", "v1alpha3")
-"""Of ``resource.k8s.io``: since 1.37, 1.36 and 1.33."""
+"""The versions of ``resource.k8s.io`` that have DeviceTaintRule. They came with Kubernetes 1.37, 1.36 and 1.33."""
 
 REMOVED_FIELDS = frozenset({("PodSpec", "workloadRef")})
-"""Types and fields that only an earlier release has. Their readers check them."""
+"""The (type, field) pairs that only an earlier release has. The code that reads such a field also checks it."""
 
 _BY_API_VERSION = {each.api_version: each for each in GROUP_VERSIONS}
 

@@ -17,7 +17,7 @@ from gangsched_framework.resource_quota import covers, quota_usage
 
 
 def read_resource_quota(_context: Context, manifest: Raw, meta: Metadata) -> ResourceQuota:
-    """``spec.hard`` counts, since the quota controller copies it to the status."""
+    """Read a ResourceQuota. ``spec.hard`` wins over ``status.hard``, which is only the quota controller's copy."""
 
     def amounts(section: str, name: str) -> dict[str, int] | None:
         return part(manifest, section, lambda raw: part(raw, name, lambda each: amounts_of(each, round_up=True)))
@@ -33,7 +33,10 @@ def read_resource_quota(_context: Context, manifest: Raw, meta: Metadata) -> Res
 
 
 def relate_quotas(objects: list[ClusterObject]) -> None:
-    """Fill in each quota's ``used_elsewhere``, so that its usage can follow the pods that come and go."""
+    """Set each quota's ``used_elsewhere``: the part of ``status.used`` that the pods in the input do not explain.
+
+    The usage can then be updated as pods come and go.
+    """
     quotas = {at: obj for at, obj in enumerate(objects) if isinstance(obj, ResourceQuota) and obj.used}
     if not quotas:
         return

@@ -21,7 +21,7 @@ PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"
 
 
 def requirement(raw: Raw) -> Requirement:
-    """One ``key operator values`` line."""
+    """One entry of ``matchExpressions`` or ``matchFields``."""
     return Requirement(raw.get("key") or "", raw.get("operator") or "", tuple(raw.get("values") or ()))
 
 
@@ -38,11 +38,11 @@ def match_labels(raw: Mapping[str, str | None] | None) -> tuple[tuple[str, str],
 def with_label_keys(
     selector: LabelSelector | None, keys: tuple[str, ...], labels: Mapping[str, str], operator: str
 ) -> LabelSelector | None:
-    """``selector`` with a line for each of ``keys`` the pod has a label of."""
+    """``selector`` with one more requirement for each of ``keys`` that is among the pod's ``labels``."""
     if selector is None or not keys:
         return selector
     added = tuple(Requirement(key, operator, (labels[key],)) for key in keys if key in labels)
-    new = (line for line in added if line not in selector.match_expressions)  # a server has merged those of its pods
+    new = (line for line in added if line not in selector.match_expressions)  # a dumped pod has them already
     return LabelSelector(selector.match_labels, (*selector.match_expressions, *new))
 
 
@@ -62,7 +62,10 @@ def _preferred_node_term(raw: Raw) -> PreferredNodeTerm:
 
 
 def pod_affinity(raw: Raw, labels: Mapping[str, str]) -> PodAffinity:
-    """``affinity.podAffinity`` or ``podAntiAffinity``; ``labels`` are those to merge by label keys, maybe none."""
+    """Read ``podAffinity`` or ``podAntiAffinity``.
+
+    ``labels`` supplies the values for ``matchLabelKeys``, and may be empty.
+    """
 
     def term(raw_term: Raw) -> PodAffinityTerm:
         selector = part(raw_term, "labelSelector", label_selector)

@@ -20,7 +20,7 @@ _LOCAL_VOLUMES = frozenset({"configMap", "downwardAPI", "emptyDir", "hostPath", 
 
 
 def is_from_server(manifest: Raw) -> bool:
-    """Whether the metadata has what only a server writes."""
+    """Whether the metadata has a field that only an API server writes."""
     meta = manifest.get("metadata")
     return isinstance(meta, dict) and bool(meta.get("resourceVersion") or meta.get("managedFields"))
 
@@ -32,7 +32,7 @@ def wants_pods(manifest: Raw) -> bool:
 
 
 def final_status(manifest: Raw) -> tuple[str, str]:
-    """The word for how the workload has ended, or '', and the message beside it. Each project has its own fields."""
+    """The workload's terminal state and its message, or ('', ''). Each project reports them in different fields."""
     status = manifest.get("status")
     conditions = (each for each in items_at(status, "conditions") if each.get("status") == "True")
     places: list[tuple[object, str]] = [(each, "type") for each in conditions]
@@ -45,7 +45,7 @@ def final_status(manifest: Raw) -> tuple[str, str]:
 
 
 def lacks_replicas(manifest: Raw) -> bool:
-    """Whether a Deployment or ReplicaSet cannot create a pod now. This condition ends with its cause."""
+    """Whether a Deployment or ReplicaSet cannot create a pod now. Its controller clears the condition once it can."""
     return any(
         (each.get("type"), each.get("status")) == ("ReplicaFailure", "True") and each.get("reason") != "FailedDelete"
         for each in items_at(manifest, "status", "conditions")
@@ -80,7 +80,7 @@ def trimmed_pod(manifest: Raw) -> Raw:
                 each for each in status["conditions"] if each.get("type") not in _STARTUP_CONDITIONS
             ]
     except (AttributeError, KeyError, TypeError):
-        return manifest  # the shape check names the fault
+        return manifest  # the shape check will report the error
     return {**manifest, "metadata": _without(manifest["metadata"], ("managedFields",)), "spec": spec, "status": status}
 
 

@@ -1,7 +1,7 @@
 """The shape of the API: which fields an object has and of which type.
 
-``kubernetes_fields.txt`` lists the fields of every type. A shape checks a decoded document: wrong types are errors,
-the caller judges unknown fields, and ``null`` stands for an absent field, as in Kubernetes.
+``kubernetes_fields.txt`` lists the fields of every type. A ``Shape`` checks a decoded document. A wrong type is an
+error, and the caller decides about unknown fields. As in Kubernetes, ``null`` means that a field is absent.
 """
 
 from __future__ import annotations
@@ -18,10 +18,10 @@ from gangsched.manifests.times import epoch_nanoseconds
 from gangsched_framework.errors import InputError
 
 Unknown = Callable[[object, "Shape"], None]
-"""Is given a field that a shape does not have; raises InputError or lets it pass."""
+"""A callback for a field that the shape does not have. It raises InputError, or returns to accept the field."""
 
 Check = Callable[[Any, Unknown], None]
-"""Raises InputError, with a path from the value down, when the value is not of the type."""
+"""Raises InputError, with a path relative to the value, if the value has the wrong type."""
 
 _TABLES = ("kubernetes_fields.txt", "workload_fields.txt", "claim_fields.txt")
 
@@ -35,7 +35,7 @@ class Shape:
 
     def check(self, value: Any, unknown: Unknown) -> None:
         """Raise InputError unless ``value`` is an object with known fields of the right types, all the way down."""
-        if value.__class__ is not dict and not isinstance(value, Mapping):  # the first test spares most the second
+        if value.__class__ is not dict and not isinstance(value, Mapping):  # plain dicts skip the slow check
             raise found(describe(value), "an object")
         fields = self.fields
         for key, item in value.items():
@@ -44,7 +44,8 @@ class Shape:
             except (KeyError, TypeError):
                 unknown(key, self)
                 continue
-            if item is not None and not (check is _text and item.__class__ is str):  # texts are most of what there is
+            # A fast path: most values are strings.
+            if item is not None and not (check is _text and item.__class__ is str):
                 try:
                     check(item, unknown)
                 except InputError as error:
@@ -59,7 +60,7 @@ def shape(name: str) -> Shape:
 
 @cache
 def boolean_fields() -> frozenset[str]:
-    """The names of the fields that hold true or false in every type that has them."""
+    """The field names that are boolean in every type that has them."""
     fields = [(name, check is _boolean) for each in _shapes().values() for name, check in each.fields.items()]
     return frozenset(name for name, _ in fields) - {name for name, boolean in fields if not boolean}
 
@@ -110,7 +111,7 @@ def _map_of(check: Check) -> Check:
             if not isinstance(key, str):
                 raise found(describe(key), "a text key", printable(key))
             if item is None:
-                continue  # in a map of the API null reads as the type's zero value: "" or 0
+                continue  # in an API map, null means the zero value: "" or 0
             if check is _text and item.__class__ is str:
                 continue
             try:

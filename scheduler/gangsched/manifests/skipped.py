@@ -1,4 +1,4 @@
-"""Objects of kinds that are not read: counted, and named if they would have changed the result."""
+"""Counts the objects of unsupported kinds, and warns about those that would have changed the result."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _DECIDING = frozenset(
 )
 """Kinds that would change decisions in a real cluster."""
 _STILL_DECIDING = frozenset({"CompositePodGroup", "ElasticQuota", "HyperNode", "PodGroup", "Queue", "Table", *_DEVICES})
-"""Those of them whose effect the pods of a dump do not show."""
+"""The kinds that still matter in a dump with pods, because the pods do not show their effect."""
 
 _CREATE_PODS = frozenset(
     {
@@ -27,7 +27,7 @@ _CREATE_PODS = frozenset(
         *("Workflow", "CronWorkflow", "PipelineRun", "TaskRun", "InferenceService", "FlinkDeployment"),
     }
 )
-"""Kinds that create pods even if no pod template shows in them."""
+"""Kinds that create pods, even if their manifest has no pod template."""
 
 
 def skip(context: Context, manifest: Raw, why: str = "is not read") -> None:

@@ -1,6 +1,6 @@
-"""Files, directories and standard input as texts with documents in them.
+"""Opens files, directories and standard input as texts that hold YAML or JSON documents.
 
-A document is read by the fast parser; only when something is wrong the text is read again to find the line.
+The fast parser reads the documents. The text is parsed again only to find the line of an error.
 """
 
 from __future__ import annotations
@@ -62,7 +62,8 @@ class Source:
 def open_sources(paths: Sequence[str], stdin: IO[bytes] | IO[str] | None = None) -> Iterator[Source]:
     """The sources of ``paths`` in order: files, directories (their manifests in name order), ``-`` for ``stdin``.
 
-    A name or content of gzip is unpacked. Raises InputError for what cannot be read, and for ``-`` given twice.
+    Gzip data is recognised by its name or content, and unpacked. Raises InputError for what cannot be read, and for
+    ``-`` given twice.
     """
     if paths.count(STDIN) > 1:
         raise invalid(f"standard input can be read only once; remove the second {STDIN}", where=shown(STDIN))
@@ -84,14 +85,14 @@ def standard_input() -> BinaryIO:
 
 
 def shown(path: str) -> str:
-    """How errors call a source."""
+    """The name of a source in error messages."""
     return "<stdin>" if path == STDIN else errors.on_one_line(path) or '""'
 
 
 def source_of(name: str, raw: bytes | str) -> Source:
-    """A source of what was read. As in kubectl, the content decides between JSON and YAML."""
+    """Make a ``Source`` from raw input. As in kubectl, the content decides between JSON and YAML."""
     text = _decoded(name, raw.encode(errors="surrogatepass") if isinstance(raw, str) else _unpacked(name, raw))
-    # Files that were joined with cat each bring their own mark.
+    # Files that were joined with cat each bring their own byte order mark.
     text = text.removeprefix(_BYTE_ORDER_MARK).replace("\n" + _BYTE_ORDER_MARK, "\n")
     return Source(name, text, _is_json(name.removesuffix(".gz"), text))
 
@@ -103,7 +104,7 @@ def _is_json(name: str, text: str) -> bool:
         return True
     if _FLOW_START.match(text) or "\n---" in text:
         return False
-    if name.endswith(_ENDINGS):  # flow style may look like JSON for a long way
+    if name.endswith(_ENDINGS):  # YAML in flow style may look like JSON for many lines
         try:
             for _ in JsonReader(text, name, lambda _key, _line: None).pieces():
                 pass
@@ -201,7 +202,10 @@ def _inflated(name: str, raw: bytes) -> Iterator[bytes]:
 
 
 def _without_logs(raw: bytes) -> bytes:
-    """``kubectl cluster-info dump`` prints container logs between its lists. Empty lines keep the line numbers."""
+    """Blank out the container logs that ``kubectl cluster-info dump`` prints between its lists.
+
+    Line numbers are kept.
+    """
     parts, position = [], 0
     while (start := raw.find(b"\n" + _LOG_START, position)) >= 0:
         # A log need not end with a line break, so the end mark may stand in the middle of a line.

@@ -1,4 +1,4 @@
-"""Pod specs to ``PodSpec`` values, one per distinct content: the pods of a template share one."""
+"""Reads pod specs into ``PodSpec`` values. Pods with equal specs share one value."""
 
 from __future__ import annotations
 
@@ -28,14 +28,17 @@ from gangsched_framework.objects import DEFAULT_SCHEDULER
 from gangsched_framework.pod_spec import PodSpec, Toleration, TopologySpreadConstraint
 
 MAX_TEMPLATES = 65_536
-"""Distinct specs kept; beyond that the store starts anew, so that a stream of unlike pods stays in bounded memory."""
+"""The most distinct specs to cache. A full cache is cleared, so that memory stays bounded if all pods differ."""
 
-_MARSHAL_VERSION = 2  # the last that writes equal values as equal bytes: later ones write references
+_MARSHAL_VERSION = 2  # the last version that writes equal values as equal bytes; later ones write references
 
 
 @frozen
 class Template:
-    """A pod spec without what differs from pod to pod. ``label_keys``: labels that the spec's selectors merge in."""
+    """A pod spec without the fields that differ from pod to pod.
+
+    ``label_keys`` are the pod labels that ``matchLabelKeys`` and ``mismatchLabelKeys`` merge into its selectors.
+    """
 
     spec: PodSpec
     raw: Raw
@@ -51,7 +54,7 @@ class Template:
 
 @define
 class Templates:
-    """The templates met so far, by content."""
+    """A cache of templates, keyed by their content."""
 
     context: Context
     _known: dict[bytes, Template] = field(factory=dict)
@@ -62,7 +65,7 @@ class Templates:
         try:
             # The origin is part of the key: it decides how strictly a spec is read.
             key = marshal.dumps((raw, context.from_server, context.may_be_newer, context.strict), _MARSHAL_VERSION)
-        except ValueError:  # not plain dicts and lists, or nested too deeply: decoding will tell
+        except ValueError:  # not plain dicts and lists, or nested too deeply; `_read` reports any error
             return self._read(raw)
         known = self._known.get(key)
         if known is None:
@@ -72,7 +75,7 @@ class Templates:
         return known
 
     def spec_for(self, template: Template, labels: Mapping[str, str]) -> PodSpec:
-        """The spec of a pod of ``template`` with ``labels``, which some selectors take in."""
+        """The spec of a pod of ``template``, with the pod's ``labels`` merged into the selectors that ask for them."""
         if not template.label_keys:
             return template.spec
         key = tuple(labels.get(name) for name in template.label_keys)
@@ -82,7 +85,7 @@ class Templates:
         return known
 
     def forget(self) -> None:
-        """Drop what was read: a RuntimeClass changed what specs mean."""
+        """Clear the cache, because something that specs depend on, such as a RuntimeClass, has changed."""
         self._known.clear()
 
     def _read(self, raw: Raw) -> Template:
@@ -110,7 +113,7 @@ class Templates:
 
 
 def _spec(raw: Raw, defaulting: bool, from_server: bool) -> PodSpec:
-    """Everything but what selectors may take from labels."""
+    """Read the spec, except for the selectors that may depend on the pod's labels."""
     affinity = raw.get("affinity") or {}
     volumes = raw.get("volumes") or ()
     images = (part(volume, "image", lambda image: image.get("reference")) for volume in volumes)
@@ -180,7 +183,7 @@ def _label_keys(raw: Raw) -> tuple[str, ...]:
 
 
 def _with_runtime_class(context: Context, spec: PodSpec, raw: Raw) -> PodSpec:
-    """What admission adds for a RuntimeClass; one that is not given is named in a warning."""
+    """Apply the pod's RuntimeClass, as admission does. A class that is not in the input gets a warning."""
     name = raw.get("runtimeClassName")
     if not name or context.from_server:
         return spec

@@ -1,4 +1,4 @@
-"""Times of manifests: RFC 3339 text to integer nanoseconds, through decimals only."""
+"""Converts RFC 3339 timestamps to integer nanoseconds, without floating point."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _RFC_3339 = re.compile(
 
 @lru_cache(maxsize=4096)
 def epoch_nanoseconds(text: str) -> int:
-    """Nanoseconds from 1970 to the time ``text``; what lies beyond nanoseconds is cut. Raises InputError."""
+    """The nanoseconds from 1970 to the time ``text``. Finer digits are dropped. Raises InputError."""
     match = _RFC_3339.fullmatch(text)
     if match is None:
         raise found(describe(text), "a time such as 2026-01-01T00:00:00Z")

@@ -1,4 +1,7 @@
-"""Expands a workload outside a read: one of a dump whose pods are not created yet, or one that a remedy has edited."""
+"""Expands a single workload outside a normal read.
+
+This serves dumped workloads whose pods are not created yet, and workloads that a remedy has edited.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +31,7 @@ _RUNNING = ("Running", "RUNNING", "SUBMITTED", "ready")
 def expand_apart(
     context: Context, manifest: Raw, *, strict: bool, classes: Iterable[PriorityClass] = ()
 ) -> list[ClusterObject]:
-    """The workload's objects, with the classes and settings of ``context``, which does not change."""
+    """Expand the workload with the classes and settings of ``context``, without changing ``context``."""
     scratch = context.scratch(strict=strict)
     scratch.priority_classes.update((each.name, each) for each in classes)
     return _expanded(scratch, manifest)
@@ -62,7 +65,7 @@ def reports_pods(manifest: Raw) -> bool:
 
 
 def lacks_pods(manifest: Raw, pods: Sequence[Pod]) -> bool:
-    """Whether none of ``pods`` waits, and the workload's own status counts fewer pods than its spec may want."""
+    """Whether the workload's status counts fewer pods than its spec wants, while none of ``pods`` is pending."""
     spec, status = manifest.get("spec"), manifest.get("status")
     if not isinstance(spec, dict) or not all(pod.node_name or pod.terminal for pod in pods):
         return False
@@ -87,7 +90,10 @@ def _sum(parts: Iterable[object], *names: str) -> int:
 
 
 def uncreated(context: Context, manifest: Raw, groups: Sequence[PodGroup], pods: Sequence[Pod]) -> list[ClusterObject]:
-    """What a dumped workload has yet to create beside its ``groups`` and ``pods``. Raises InputError."""
+    """The objects that a dumped workload has yet to create, given its existing ``groups`` and ``pods``.
+
+    Raises InputError.
+    """
     facts, scratch, suspended = Facts(context.facts), context.scratch(strict=False), is_suspended(manifest)
     if groups:
         scratch.operator_gangs = "always"
@@ -97,7 +103,7 @@ def uncreated(context: Context, manifest: Raw, groups: Sequence[PodGroup], pods:
     new = _lacking(manifest, [obj for obj in objects if isinstance(obj, Pod)], pods)
     for text in Facts(scratch.facts).caveats().get(manifest["kind"], {}).get(key, ()) if new else ():
         facts.note_caveat(key, text)
-    if suspended:  # it has no group yet that could count against a queue
+    if suspended:  # a suspended workload gets no new group, which would count against a queue
         facts.note_hold(key, SUSPENDED)
         if not groups:
             return [evolve(pod, group_name="") if made else pod for pod in new]
@@ -113,7 +119,11 @@ def uncreated(context: Context, manifest: Raw, groups: Sequence[PodGroup], pods:
 
 
 def _lacking(manifest: Raw, wanted: list[Pod], existing: Sequence[Pod]) -> list[Pod]:
-    """By name; where a controller draws random names, by count, if all pods are alike."""
+    """The pods of ``wanted`` that do not exist yet.
+
+    Pods are matched by name. If the controller uses random names, they are counted instead, which works only if all
+    pods have the same spec.
+    """
     names = {pod.name for pod in existing}
     absent = [pod for pod in wanted if pod.name not in names]
     succeeded, completions = dig(manifest, "status", "succeeded"), dig(manifest, "spec", "completions")

@@ -1,4 +1,4 @@
-"""Fields that decide in a real cluster and are not modelled here: each is named in a warning."""
+"""Pod fields that affect scheduling in a real cluster but are not modelled here. Each gets a warning."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ _VOLUMES = ("awsElasticBlockStore", "azureDisk", "cinder", "gcePersistentDisk", 
 
 
 def consequence(path: str) -> str:
-    """What becomes of a pod with the field, for a warning."""
+    """The warning for a pod that has the unsupported field at ``path``."""
     if path.startswith("volumes"):
         return f"spec.{path}: in-tree volumes do not count towards CSI attach limits"
     if path == "runtimeClassName":
@@ -17,7 +17,7 @@ def consequence(path: str) -> str:
 
 
 def unsupported_fields(spec: Raw) -> tuple[str, ...]:
-    """The paths of such fields in a pod spec, lists without index, in a fixed order."""
+    """The paths of the unsupported fields in a pod spec, in a fixed order and without list indexes."""
     sources = {name for volume in spec.get("volumes") or () for name in volume if volume[name] is not None}
     paths = [f"volumes[].{name}" for name in _VOLUMES if name in sources]
     owners = (*(spec.get("containers") or ()), *(spec.get("initContainers") or ()))

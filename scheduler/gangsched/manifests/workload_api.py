@@ -1,4 +1,4 @@
-"""The Workload of ``scheduling.k8s.io``. It is no object of the engine, but PodGroups are made from it.
+"""The Workload of ``scheduling.k8s.io``. The engine does not store it, but PodGroups are made from it.
 
 Since Kubernetes 1.36 it holds templates, from which the Job controller creates a Job's PodGroup. In 1.35 it holds the
 gangs themselves: pods name an entry by ``spec.workloadRef``, and each replica key is a gang of its own.
@@ -42,7 +42,7 @@ class WorkloadRef(NamedTuple):
 
     @property
     def group_name(self) -> str:
-        """``WORKLOAD.PODGROUP[.KEY]``. A Workload loses its own dots, so that no two gangs share a name."""
+        """``WORKLOAD.PODGROUP[.KEY]``. Dots in the Workload's name are replaced, so that no two gangs share a name."""
         workload = self.workload
         if "." in workload:
             workload = f"{workload.replace('.', '-')}-{zlib.crc32(workload.encode()):08x}"
@@ -50,7 +50,7 @@ class WorkloadRef(NamedTuple):
 
 
 def read_workload_ref(context: Context, raw: object) -> WorkloadRef:
-    """Raises InputError, with a path below the field."""
+    """Read a pod's ``spec.workloadRef``. Raises InputError with a path relative to that field."""
     _shape("WorkloadRef", name=_text(), podGroup=_text(), podGroupReplicaKey=_text()).check(raw, context.unknown_field)
     assert isinstance(raw, Mapping)
     if context.strict:
@@ -62,7 +62,7 @@ def read_workload_ref(context: Context, raw: object) -> WorkloadRef:
 
 
 def replica_group(workload: Raw, reference: WorkloadRef) -> dict[str, Any] | None:
-    """The PodGroup of 1.36 that means the same as one gang of a Workload of 1.35. None if it has no such entry."""
+    """The 1.36 PodGroup manifest equivalent to one gang of a 1.35 Workload. None if the Workload has no such entry."""
     for entry in items_at(workload, "spec", "podGroups"):
         if entry.get("name") == reference.pod_group:
             return {
@@ -102,7 +102,7 @@ class KnownWorkloads:
         self._set(_WORKLOADS, f"{namespace}/{meta.name}", kept)
 
     def forget(self, namespace: str, name: str) -> list[str]:
-        """Returns the names of the groups that were made from the Workload. Their pods wait for it again."""
+        """Forget a Workload, and return the names of the groups made from it. Their pods wait for a new Workload."""
         self._get(_WORKLOADS).pop(f"{namespace}/{name}", None)
         made = [(key, WorkloadRef(*json.loads(text))) for key, text in self._get(_MADE).items()]
         own = [(key, each) for key, each in made if key.startswith(f"{namespace}/") and each.workload == name]
@@ -112,7 +112,7 @@ class KnownWorkloads:
         return [reference.group_name for _, reference in own]
 
     def forget_group(self, namespace: str, name: str) -> None:
-        """The next pod that names this gang has it made again."""
+        """Forget that the gang was created, so that the next pod that names it creates it again."""
         self._get(_MADE).pop(f"{namespace}/{name}", None)
 
     def note_member(self, namespace: str, reference: WorkloadRef) -> None:
@@ -121,7 +121,7 @@ class KnownWorkloads:
             self._set(_WAITING, key, reference)
 
     def take_new_groups(self) -> list[dict[str, Any]]:
-        """The manifests of the gangs whose Workload and first pod are both known now. Each is given once."""
+        """The manifests of the gangs whose Workload and first pod are both known now. Each is returned only once."""
         waiting = self._get(_WAITING)
         groups = []
         for key, text in list(waiting.items()) if self._get(_WORKLOADS) else ():
@@ -134,9 +134,10 @@ class KnownWorkloads:
         return groups
 
     def templates_for(self, namespace: str, kind: str, name: str) -> list[Template]:
-        """The templates of the Workloads whose ``controllerRef`` is that object.
+        """The templates of the Workloads whose ``controllerRef`` names this object.
 
-        A Workload that a Job owns is left out. Its controller compiles it from the Job, which a user may have edited.
+        A Workload that the Job itself owns is left out. The Job controller derives it from the Job, so it is stale if a
+        user has edited the Job.
         """
         templates: list[Template] = []
         for key, text in self._get(_WORKLOADS).items():
@@ -160,7 +161,7 @@ def _templates(workload: Raw, holder: Raw) -> Iterator[Template]:
 
 
 def check_workload(context: Context, manifest: Raw) -> None:
-    """Raise InputError unless the manifest has the fields of its version, and every group a name and a policy."""
+    """Validate a Workload. Its fields must belong to its API version, and each group needs a name and a policy."""
     version = group_version(manifest["apiVersion"])
     assert version is not None
     _workload_shape(version).check(manifest, context.unknown_field)

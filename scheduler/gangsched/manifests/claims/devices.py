@@ -56,7 +56,7 @@ def _warn_of_left_out(context: Context, raw: Raw) -> None:
 
 
 def _below(raw: Raw, path: str, decode: Callable[[Raw], T]) -> T:
-    """``decode`` of the object at a dotted path; an absent one reads as empty."""
+    """Apply ``decode`` to the object at a dotted path. A missing object is read as empty."""
     for name in path.split("."):
         raw = raw.get(name) or {}
     try:

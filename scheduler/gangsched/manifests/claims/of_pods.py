@@ -46,7 +46,11 @@ def claim_fields(spec: Raw, from_server: bool) -> dict[str, Any]:
 
 
 def _disks(volume: Raw) -> Iterator[tuple[str, bool]]:
-    """As isVolumeConflict: EBS allows no second reader, and RBD images are the same if they share a monitor."""
+    """Yield a key for each disk of the volume, and whether it is mounted read-only.
+
+    The rules are those of isVolumeConflict. An EBS disk conflicts even when read-only. Two RBD images of the same pool
+    and name conflict if they share a monitor.
+    """
     if disk := volume.get("gcePersistentDisk"):
         yield f"gce {disk.get('pdName')}", bool(disk.get("readOnly"))
     elif disk := volume.get("awsElasticBlockStore"):
@@ -84,7 +88,7 @@ def claim_templates(holder: Raw, *path: Step) -> tuple[VolumeClaimTemplate, ...]
 
 
 def without_replaced_volumes(template: Raw | None, claims: Sequence[VolumeClaimTemplate]) -> Raw | None:
-    """A claim template takes the place of the pod template's volume of its name."""
+    """Replace by an emptyDir each volume of the pod template that has the name of a claim template."""
     if template is None or not claims:
         return template
     spec, names = template.get("spec") or {}, [claim.name for claim in claims]

@@ -1,4 +1,4 @@
-"""Claims among the objects of one read: their order, references that lead nowhere, and the kinds a dump left out."""
+"""Orders the volumes and claims of one read, and warns about missing references and kinds that a dump left out."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ def _warn_of_incomplete_pools(context: Context, slices: Sequence[ResourceSlice])
 
 
 def _warn_of_class_requests(context: Context, pods: Sequence[Pod]) -> None:
-    """Every DeviceClass has an implicit extended resource name."""
+    """Warn about a pod that requests a DeviceClass by its implicit extended resource name, which is not modelled."""
     for spec, pod in {pod.spec: pod for pod in pods}.items():
         for name in (name for each in (*spec.containers, *spec.init_containers) for name in each.requests):
             if name.startswith("deviceclass.resource.kubernetes.io/"):
@@ -64,7 +64,10 @@ def _rank(obj: Stored) -> int:
 
 
 class _References:
-    """Warns once for each kind that pending pods miss. A kind that an earlier read held is not checked."""
+    """Warns, once for each kind, about objects that pending pods refer to and the input lacks.
+
+    A kind that an earlier read held is not checked.
+    """
 
     def __init__(self, context: Context, stored: Sequence[Stored]) -> None:
         self._context = context
@@ -95,7 +98,10 @@ class _References:
             self._context.warn_once("unallocated", "has a node but no allocated ResourceClaim, so it holds no device")
 
     def _check_volume(self, key: str, request: VolumeRequest | None) -> None:
-        """``request`` is that of the template, if a simulated controller would create the claim."""
+        """Check that the claim's volume or class exists.
+
+        ``request`` is set if the claim would be created from a template.
+        """
         if request is None or (PersistentVolumeClaim, key) in self._stored:
             if (claim := self._find(PersistentVolumeClaim, key)) is None:
                 return
@@ -122,7 +128,7 @@ class _References:
         return found if isinstance(found, kind) else None
 
     def _hint(self, kind: type[Stored]) -> str:
-        """What to dump, if the input has no object of the kind."""
+        """A hint with the kubectl command that dumps ``kind``. '' if the input has an object of that kind."""
         if kind.__name__ in self._context.claim_kinds:
             return ""
         resources = _DEVICES if issubclass(kind, DeviceObject) else _VOLUMES

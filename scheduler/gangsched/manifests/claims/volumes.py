@@ -67,7 +67,7 @@ def _access_mode(mode: str) -> str:
 
 
 def volume_request(manifest: Raw) -> VolumeRequest:
-    """Of a claim or a claim template. A volume has the same fields, except for size and selector."""
+    """Read the spec of a claim or a claim template. A volume has the same fields, except for size and selector."""
     request = part(manifest, "spec", _request) or VolumeRequest()
     annotated = ((manifest.get("metadata") or {}).get("annotations") or {}).get(_CLASS_ANNOTATION)
     return request if annotated is None else evolve(request, storage_class=annotated)

@@ -1,1 +1,1 @@
-"""What the API server refuses in an object whose shape is right."""
+"""The API server's validation rules. They run after the field types have been checked."""

@@ -22,7 +22,7 @@ _PERCENTAGE = re.compile(r"(\d{1,2}|100)%", re.ASCII)
 
 
 def validate_node(manifest: Raw) -> None:
-    """Taints, resource names, whole numbers of pods and devices."""
+    """Validate the taints and resource names, and check that pods and devices are whole numbers."""
     spec, status = manifest.get("spec") or {}, manifest.get("status") or {}
     if spec.get("taints"):
         part(manifest, "spec", lambda _: each(spec, "taints", _validate_taint))
@@ -32,7 +32,10 @@ def validate_node(manifest: Raw) -> None:
 
 @lru_cache(maxsize=1024)
 def _validate_amounts(*written: tuple[tuple[str, object], ...]) -> None:
-    """Runs once for all nodes of a type. ``written`` holds the items of each field in ``_AMOUNTS``."""
+    """Cached, so it runs once for nodes with equal amounts.
+
+    ``written`` holds the items of each field in ``_AMOUNTS``.
+    """
     status = dict(zip(_AMOUNTS, map(dict, written), strict=True))
     for field, amounts in status.items():
         for name in amounts:
@@ -41,7 +44,7 @@ def _validate_amounts(*written: tuple[tuple[str, object], ...]) -> None:
 
 
 def validate_priority_class(manifest: Raw) -> None:
-    """The value, which only the built-in classes may have above a thousand million."""
+    """Validate a PriorityClass. Only the built-in classes may have a value above 1,000,000,000."""
     if manifest.get("value") is None:
         raise missing("value", "a whole number")
     name, value = (manifest.get("metadata") or {}).get("name") or "", manifest["value"]
@@ -53,7 +56,7 @@ def validate_priority_class(manifest: Raw) -> None:
 
 
 def validate_runtime_class(manifest: Raw) -> None:
-    """The handler and what it adds to pods."""
+    """Validate the handler, and the tolerations and node selector that the class adds to pods."""
     need(manifest, "handler", "the name of a handler")
     scheduling = manifest.get("scheduling") or {}
     part(manifest, "scheduling", lambda _: each(scheduling, "tolerations", validate_toleration))
@@ -62,7 +65,7 @@ def validate_runtime_class(manifest: Raw) -> None:
 
 
 def validate_disruption_budget(manifest: Raw) -> None:
-    """At most one of the two bounds, each a count or a percentage."""
+    """Validate a PDB. It may set ``minAvailable`` or ``maxUnavailable``, as a count or a percentage, but not both."""
     spec = manifest.get("spec") or {}
     bounds = [name for name in ("minAvailable", "maxUnavailable") if spec.get(name) is not None]
     if len(bounds) > 1:
@@ -78,7 +81,10 @@ def validate_disruption_budget(manifest: Raw) -> None:
 
 
 def validate_selector_owner(manifest: Raw) -> None:
-    """The selector: labels, or a label selector that must be there for controllers."""
+    """Validate the selector.
+
+    A Service or ReplicationController may have a map of labels. Others need a label selector.
+    """
     spec = manifest.get("spec") or {}
     if manifest["kind"] in ("Service", "ReplicationController"):
         if spec.get("selector"):
@@ -88,7 +94,7 @@ def validate_selector_owner(manifest: Raw) -> None:
 
 
 def validate_selector(spec: Raw) -> None:
-    """The label selector a controller must have."""
+    """Raise InputError unless the controller's spec has a valid label selector."""
     if not spec.get("selector"):
         raise missing("selector", "a label selector").under("spec")
     try:

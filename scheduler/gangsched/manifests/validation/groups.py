@@ -9,7 +9,7 @@ from gangsched_framework.errors import InputError
 from gangsched_framework.words import PREEMPTION_POLICIES
 
 MAX_USER_PRIORITY = 1_000_000_000
-"""Highest priority a user may give; above are the built-in classes."""
+"""The highest priority that a user may set. Higher values are reserved for the built-in classes."""
 
 
 def validate_group(manifest: Raw, minimum: str) -> None:
@@ -53,7 +53,7 @@ def _validate_spec(spec: Raw, minimum: str) -> None:
 
 
 def validate_policy(spec: Raw, minimum: str, field: str = "schedulingPolicy") -> bool:
-    """Whether the policy under ``field`` is ``gang``."""
+    """Validate the policy under ``field``, and return whether it is ``gang``."""
     policy = spec.get(field)
     if policy is None:
         raise missing(field, "exactly one of basic and gang")

@@ -56,7 +56,7 @@ def validate_pod_spec(spec: Raw) -> None:
 
 
 def validate_pod_level(raw: Raw, spec: PodSpec) -> None:
-    """Pod-level requests must cover what the containers ask for together, as far as they are written."""
+    """Each pod-level request that is set must cover the containers' total request."""
     for name, amount in amounts_of((raw.get("resources") or {}).get("requests"), round_up=False).items():
         if amount < containers_need(spec).get(name, 0):
             raise invalid(
@@ -68,7 +68,7 @@ def validate_pod_level(raw: Raw, spec: PodSpec) -> None:
 
 
 def validate_toleration(raw: Raw) -> None:
-    """Operator, effect and what they allow of the other fields."""
+    """Validate the operator and the effect, and the key, value and ``tolerationSeconds`` that they allow."""
     key, operator, value = raw.get("key"), raw.get("operator"), raw.get("value")
     one_of(raw, "operator", TOLERATION_OPERATORS)
     one_of(raw, "effect", EFFECTS)

@@ -14,7 +14,10 @@ from gangsched_framework.resources import CPU, HUGE_PAGES, MEMORY, PODS, REQUEST
 
 
 def validate_resources(raw: Raw, *, pod_level: bool = False) -> None:
-    """Names, whole numbers of devices, requests within limits; devices and huge pages are never overcommitted."""
+    """Validate the names and amounts.
+
+    A request may not exceed its limit. For devices and huge pages it must be a whole number and equal the limit.
+    """
     limits = amounts_of(raw.get("limits"), round_up=False)
     requests = amounts_of(raw.get("requests"), round_up=False)
     for field, amounts in (("limits", limits), ("requests", requests)):
@@ -36,7 +39,7 @@ def validate_resources(raw: Raw, *, pod_level: bool = False) -> None:
 
 
 def require_whole(raw: Raw) -> None:
-    """Refuse a fraction of pods or of a device a node has."""
+    """Reject a node's amounts if the number of pods or of a device is fractional."""
     for name, amount in amounts_of(raw, round_up=False).items():
         if amount % UNIT and (name == PODS or _is_whole(name)):
             raise found("a fraction", "a whole number", name)
@@ -61,7 +64,7 @@ def _validate_name(name: str, field: str, pod_level: bool) -> None:
 
 
 def _is_whole(name: str) -> bool:
-    """Devices and huge pages: whole, and requested as limited."""
+    """True for devices and huge pages. Their amounts must be whole, and the request must equal the limit."""
     return name.startswith(HUGE_PAGES) or (is_scalar(name) and "kubernetes.io/" not in name)
 
 

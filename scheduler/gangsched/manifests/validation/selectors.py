@@ -34,19 +34,22 @@ def validate_pod_affinity(raw: Raw) -> None:
 
 
 def validate_node_selector(raw: Raw) -> None:
-    """At least one term, each of valid lines."""
+    """A node selector needs at least one term, and each term must be valid."""
     if not raw.get("nodeSelectorTerms"):
         raise missing("nodeSelectorTerms", "at least one term")
     each(raw, "nodeSelectorTerms", _validate_node_term)
 
 
 def validate_label_keys(raw: Raw, name: str, selector_field: str = "labelSelector") -> None:
-    """``matchLabelKeys`` and its like: only with a selector, each a label key, none of the selector's own."""
+    """Validate ``matchLabelKeys`` or ``mismatchLabelKeys``.
+
+    The field needs a selector. Each key must be a valid label key that the selector's ``matchLabels`` does not use.
+    """
     keys = raw.get(name) or ()
     selector = raw.get(selector_field)
     if keys and selector is None:
         raise found(f"no {selector_field}", f"{name} only with a {selector_field}", name)
-    # Lines of matchExpressions may name the keys: a pod read back from the API server has them merged in.
+    # matchExpressions may use the keys, because the API server merges them into a pod's selector.
     used = (selector or {}).get("matchLabels") or {}
     for index, key in enumerate(keys):
         require_qualified(key, name)

@@ -26,10 +26,13 @@ _ALWAYS_TOLERATED = {
 
 
 def read_daemon_set(context: Context, manifest: Raw, meta: Metadata) -> SelectorOwner:
-    """The template of a dumped DaemonSet keeps the server's uid, which shows that the cluster has created its pods."""
+    """Read a DaemonSet's pod template.
+
+    The template of a dumped DaemonSet keeps the server's uid. That shows that the cluster has created its pods.
+    """
     template = None
     if context.from_server or manifest["metadata"].get("uid"):
-        with suppress(InputError):  # its pods in the dump have been read and judged by themselves
+        with suppress(InputError):  # the dump's pods are read and validated on their own
             template = evolve(_template(context.scratch(strict=False), manifest, meta), uid=meta.uid)
     else:
         template = _template(context, manifest, meta)

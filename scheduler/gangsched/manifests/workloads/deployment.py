@@ -1,6 +1,6 @@
 """Deployment: one ReplicaSet ``NAME-HASH`` and its pods.
 
-The hash of a real cluster depends on how Go prints the template; here it is one of the template's JSON.
+A real cluster hashes Go's printed form of the template. Here the hash is taken from the template's JSON.
 """
 
 from __future__ import annotations
@@ -47,7 +47,10 @@ def expand_deployment(workload: Workload) -> list[ClusterObject]:
 
 
 def _earlier_hash(workload: Workload, template: Raw) -> str:
-    """The pods of a dump keep their cluster's hash, or scaling the Deployment would replace them all."""
+    """The hash on the Deployment's existing pods if the template is unchanged, else ''.
+
+    Dumped pods must keep their cluster's hash, or scaling the Deployment would replace them all.
+    """
     old = workload.earlier.workload
     if old is None or not old.pods:
         return ""

@@ -19,7 +19,9 @@ def exclusive(
     rivals: tuple[Requirement, ...] = (),
     all_namespaces: bool = False,
 ) -> list[Pod]:
-    """``pods``, kept in one domain that holds no pod with another value of ``label`` (and matching ``rivals``).
+    """Add affinities that keep ``pods`` in one topology domain, which they share with no rival pod.
+
+    A rival has another value of ``label`` and matches ``rivals``.
 
     Upstream creates the followers once the leader has a node, with a selector for its domain. Here they exist from the
     start, and an affinity to the pod with the ``leader`` labels has the same effect.

@@ -44,7 +44,7 @@ class Gang:
 
 
 def assume_gang(workload: Workload, pods: Sequence[Pod], gang: Gang) -> list[ClusterObject]:
-    """The pods, in ``gang`` if the operator is taken to create it. A warning states the assumption."""
+    """The pods, preceded by ``gang`` if we assume that the operator creates it. A warning states the assumption."""
     context, kind = workload.context, workload.manifest["kind"]
     if not pods or context.operator_gangs == "never" or any(pod.group_name for pod in pods):
         return [*pods]
@@ -62,7 +62,10 @@ def assume_gang(workload: Workload, pods: Sequence[Pod], gang: Gang) -> list[Clu
 
 
 def as_gang(workload: Workload, pods: Sequence[Pod], gang: Gang) -> list[ClusterObject]:
-    """The PodGroup, then its pods. As the operators do, it hands pods that name no scheduler to the gang scheduler."""
+    """The PodGroup, followed by its pods.
+
+    Pods that name no scheduler get the gang scheduler, as the operators do it.
+    """
     if not workload.context.groups:
         workload.context.warn_off(GROUPS, "its gang")
         return [*pods]

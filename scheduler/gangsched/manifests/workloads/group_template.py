@@ -22,10 +22,10 @@ PARENT_GROUP = "scheduling.k8s.io/parent-compositepodgroup"
 def with_template_group(
     workload: Workload, pods: Sequence[Pod], name: str, annotations: Mapping[str, str], path: tuple[Step, ...]
 ) -> list[ClusterObject] | None:
-    """The group and then the pods of the Job ``name``. None if no Workload decides about this Job.
+    """The Job's PodGroup, followed by its pods. None if no Workload applies to the Job ``name``.
 
-    A Job with an owner names a template of the owner's Workload in an annotation. A Job without one takes the only
-    template of the Workload that refers to it, whatever its own ``spec.scheduling`` says.
+    A Job with an owner names a template of the owner's Workload in an annotation. A Job without an owner takes the only
+    template of the Workload that refers to it, and its own ``spec.scheduling`` is ignored.
     """
     context, namespace = workload.context, workload.meta.namespace
     if not pods or pods[0].group_name:
@@ -62,7 +62,7 @@ def _group(workload: Workload, name: str, template: Template, parent: str | None
     try:
         spec = spec_from_v1alpha2(template.spec) if template.version is V1ALPHA2 else template.spec
         return with_meaning_of(template.version, workload.group(name, {**spec, **links}), spec)
-    except InputError as error:  # the field stands in another manifest than the one that is being read
+    except InputError as error:  # the bad field is in the Workload, not in the manifest being read
         error.message = (
             f"Workload/{template.workload}, template {template.name}: {path_text(error.path)}: {error.message}"
         )

@@ -1,6 +1,7 @@
-"""Job (batch/v1): pods ``NAME-`` or, indexed, ``NAME-INDEX-``, plus five digits; with ``spec.scheduling`` a PodGroup.
+"""Job (batch/v1): its pods, and a PodGroup if it has ``spec.scheduling``.
 
-The PodGroup bears the name of the job; a real controller appends a hash.
+A pod's name is ``NAME-``, or ``NAME-INDEX-`` in an Indexed Job, plus five digits. The PodGroup has the job's name, to
+which a real controller would append a hash.
 """
 
 from __future__ import annotations
@@ -43,7 +44,7 @@ def job_pods(
     annotations: Mapping[str, str] | None = None,
     defaults: Mapping[str, Any] | None = None,
 ) -> list[Pod]:
-    """The pods of the job ``name`` with ``spec``, which stands at ``path`` of the workload.
+    """The pods of the job ``name`` with ``spec``, which is at ``path`` of the workload.
 
     ``labels`` and ``annotations`` are added to its pods; ``defaults`` are those of the pod spec.
     """
@@ -78,7 +79,10 @@ def _pod_count(workload: Workload, spec: Raw, path: tuple[Step, ...]) -> int:
 
 
 def _indexes(workload: Workload, spec: Raw, name: str, pods: int) -> Iterable[int]:
-    """The completions to run now: if they cannot all run at once, the lowest that have not succeeded."""
+    """The completion indexes to run now.
+
+    If they cannot all run at once, these are the lowest that have not succeeded.
+    """
     completions = spec.get("completions") or 0
     if completions <= pods:
         return range(pods)
@@ -88,7 +92,7 @@ def _indexes(workload: Workload, spec: Raw, name: str, pods: int) -> Iterable[in
 
 
 def has_later_completions(manifest: Raw) -> bool:
-    """Whether a Job, or one of a JobSet, has more completions than it runs at once."""
+    """Whether a Job, or any Job of a JobSet, has more completions than it runs at once."""
     specs = (dig(each, "template", "spec") for each in items_at(manifest, "spec", "replicatedJobs"))
     return any((dig(spec, "completions") or 0) > (dig(spec, "parallelism") or 1) for spec in (manifest["spec"], *specs))
 
@@ -105,7 +109,7 @@ def _members(
 
 
 def _labels(workload: Workload, name: str) -> dict[str, str]:
-    """The labels the job controller adds; the uid's signs that no label may have are replaced."""
+    """The labels that the Job controller adds. Characters of the uid that a label value cannot hold are replaced."""
     uid = workload.meta.uid.replace("|", ".").replace("/", ".").replace("#", ".")[-63:].lstrip("-_.")
     return {
         "batch.kubernetes.io/controller-uid": uid,
@@ -123,7 +127,7 @@ def with_job_group(
     annotations: Mapping[str, str],
     path: tuple[Step, ...],
 ) -> list[ClusterObject]:
-    """The pods of a job, after the group that a Workload, ``spec.scheduling`` or Volcano's annotation asks for."""
+    """The job's pods, preceded by a group if a Workload, ``spec.scheduling`` or Volcano's annotation asks for one."""
     if (from_template := with_template_group(workload, pods, name, annotations, path)) is not None:
         return from_template
     scheduling = spec.get("scheduling")
@@ -150,7 +154,10 @@ def with_pod_group(
     pod_spec: Raw,
     path: tuple[Step, ...],
 ) -> list[ClusterObject]:
-    """A Kubernetes PodGroup with the priority of ``pod_spec``, then its pods. A gang without minimum needs ``size``."""
+    """A Kubernetes PodGroup with the priority of ``pod_spec``, followed by its pods.
+
+    ``minCount`` defaults to ``size``.
+    """
     if not workload.context.groups:
         workload.context.warn_off(GROUPS, path_text(path))
         return [*pods]
@@ -166,7 +173,7 @@ def with_pod_group(
 
 
 def _validate_fields(workload: Workload, spec: Raw, path: tuple[Step, ...]) -> None:
-    """What validateJobSpec refuses in the fields that do not decide placement."""
+    """Validate the fields that do not affect placement, as validateJobSpec does."""
     for name in (
         "activeDeadlineSeconds",
         "backoffLimit",

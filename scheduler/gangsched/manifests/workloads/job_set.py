@@ -23,7 +23,7 @@ _ALPHA = f"alpha.{_PREFIX}"
 _EXCLUSIVE = f"{_ALPHA}exclusive-topology"
 _PRIORITY = f"{_PREFIX}priority"
 _RESTART_POLICY = {"restartPolicy": "OnFailure"}
-"""What the webhook of JobSet gives to pod templates without one."""
+"""The default that JobSet's webhook sets in a pod template."""
 
 
 @frozen
@@ -44,7 +44,7 @@ def expand_job_set(workload: Workload) -> list[ClusterObject]:
 
 
 def expand_job_set_spec(workload: Workload, spec: Raw, annotations: Mapping[str, str]) -> list[ClusterObject]:
-    """The same for a JobSet with this spec and these annotations, named like the workload."""
+    """Like ``expand_job_set``, for a JobSet with this spec and these annotations and the workload's name."""
     if workload.context.strict:
         _validate(workload, spec)
     if workload.suspended(spec, "spec"):
@@ -60,7 +60,7 @@ def expand_job_set_spec(workload: Workload, spec: Raw, annotations: Mapping[str,
     for name in filter(unmodelled.get, unmodelled):
         workload.unmodelled(f"spec.{name}")
     total = sum(workload.count(job, "replicas", 1) for job in replicated)
-    if total > workload.context.max_pods:  # jobs without pods, too, take time
+    if total > workload.context.max_pods:  # limit the jobs too, since even one without pods takes time to expand
         raise found(f"{total} jobs", f"at most {workload.context.max_pods}", "spec", "replicatedJobs")
     jobs: list[_Job] = []
     for index, job in enumerate(replicated):
@@ -89,7 +89,10 @@ def expand_job_set_spec(workload: Workload, spec: Raw, annotations: Mapping[str,
 
 
 def _groups_by_role(workload: Workload, jobs: list[_Job], scheduling: Raw, roles: list[str]) -> list[ClusterObject]:
-    """One PodGroup for each entry of ``scheduling.replicatedJobs``, or with ``job`` one for each of its jobs."""
+    """One PodGroup for each entry of ``scheduling.replicatedJobs``.
+
+    An entry that sets ``job`` gets one for each Job.
+    """
     for name in ("schedulingPolicy", "schedulingConstraints", "disruptionMode"):
         if scheduling.get(name) is not None:
             raise found(f"{name} and replicatedJobs", "one of them", "spec", "scheduling")

@@ -20,7 +20,10 @@ _PATH: tuple[Step, ...] = ("spec", "leaderWorkerTemplate")
 
 
 def expand_leader_worker_set(workload: Workload) -> list[ClusterObject]:
-    """The pods group by group, the leader first. Leaders belong to one StatefulSet, the workers to one a group."""
+    """The pods group by group, each leader first.
+
+    One StatefulSet owns all leaders, and one per group owns its workers.
+    """
     spec, name = workload.spec, workload.meta.name
     templates = spec.get("leaderWorkerTemplate")
     if templates is None:
@@ -65,7 +68,7 @@ def _with_topology(workload: Workload, pods: list[Pod], policy: Raw) -> list[Pod
     if size:
         if len(pods) % size > 1:
             raise found(describe(size), "a divisor of size or of size - 1", *_PATH, "subGroupPolicy", "subGroupSize")
-        extra = len(pods) % size  # the leader joins the first subgroup on top of its size
+        extra = len(pods) % size  # if 1, the leader is an extra member of the first subgroup
         for worker in range(policy.get("subGroupPolicyType") == "LeaderExcluded", len(pods)):
             index = max(0, worker - extra) // size
             key = hashlib.sha256(f"{pods[0].name}/{index}".encode()).hexdigest()[:40]
@@ -74,7 +77,8 @@ def _with_topology(workload: Workload, pods: list[Pod], policy: Raw) -> list[Pod
     group_key = workload.meta.annotations.get(f"{_PREFIX}exclusive-topology")
     subgroup_key = workload.meta.annotations.get(f"{_PREFIX}subgroup-exclusive-topology")
     if group_key and subgroup_key and size:
-        # A pod's required affinities must all match the same pod, so the first of a subgroup cannot follow the leader.
+        # A pod's required affinities must all match the same pod. So a subgroup's first pod cannot have an affinity to
+        # both its subgroup and the group's leader.
         workload.unmodelled("subgroup-exclusive-topology beside exclusive-topology")
     if group_key:
         return exclusive(pods, group_key, f"{_PREFIX}group-key", leader={f"{_PREFIX}worker-index": "0"})

@@ -21,7 +21,10 @@ _SUBMITTER = {"requests": {"cpu": "500m", "memory": "200Mi"}}  # GetDefaultSubmi
 
 
 def expand_ray(workload: Workload) -> list[ClusterObject]:
-    """The gang needs the head and all workers; with autoscaling, ``minReplicas`` (calculatePodGroupParams)."""
+    """Expand a Ray object. Its gang needs the head and all workers (calculatePodGroupParams).
+
+    With autoscaling, only ``minReplicas`` of each worker group are needed.
+    """
     spec, (kind, name) = workload.spec, workload.identity
     field = CLUSTER_FIELDS[kind]
     path = ("spec", field) if field else ("spec",)

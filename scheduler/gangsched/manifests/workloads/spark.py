@@ -24,7 +24,10 @@ _READ_BY_SPARK = ("podTemplateFile", "node.selector", "scheduler.", ".resource."
 
 
 def expand_spark(workload: Workload) -> list[ClusterObject]:
-    """Under Volcano the group needs one pod, and its minResources are those of all (syncPodGroupInClusterMode)."""
+    """Expand a SparkApplication.
+
+    Under Volcano its group has ``minMember: 1``, and ``minResources`` covers all pods (syncPodGroupInClusterMode).
+    """
     spec = workload.spec
     if workload.suspended(spec, "spec"):
         return []
@@ -46,14 +49,14 @@ def expand_spark(workload: Workload) -> list[ClusterObject]:
         priority_class=options.get("priorityClassName") or "",
         priority_path=(*path, "priorityClassName"),
         min_resources=written or _min_resources(spec, counts),
-        # The driver creates the executors, so none of them may count in its place.
+        # The driver creates the executors, so an executor must not satisfy the minimum in place of the driver.
         min_task_member={"driver": 1} if counts["driver"] else {},
     )
     return as_gang(workload, pods, gang)
 
 
 def _setting(spec: Raw, part: str, field: str, key: str = "") -> tuple[str, tuple[Step, ...]]:
-    """The text of ``spec.PART.FIELD``, or else of its key in ``sparkConf``, and where it stands."""
+    """The text of ``spec.PART.FIELD``, or else of its key in ``sparkConf``, and the path where it was found."""
     if (value := ((spec.get(part) or {}) if part else spec).get(field)) is not None:
         return str(value), ("spec", part, field) if part else ("spec", field)
     key = key or f"spark.{part}.{field}"
@@ -123,7 +126,7 @@ def _pods(workload: Workload, role: str, count: int) -> list[Pod]:
     own = spec.get(role) or {}
     template = own.get("template") or {}
     pod = {**(template.get("spec") or {}), **{field: own[field] for field in _COPIED if own.get(field)}}
-    pod.pop("securityContext", None)  # the CRD does not check a template, and the operator's own example errs here
+    pod.pop("securityContext", None)  # the CRD does not validate it, and the operator's own example gets it wrong
     try:
         workload.context.check("PodSpec", pod)
     except InputError as error:

@@ -29,7 +29,7 @@ def read_training_runtime(context: Context, manifest: Raw, meta: Metadata) -> No
 
 
 def expand_train_job(workload: Workload) -> list[ClusterObject]:
-    """The pods of the runtime's JobSet; one gang of all if the runtime has a ``podGroupPolicy``."""
+    """The pods of the runtime's JobSet. They form one gang if the runtime has a ``podGroupPolicy``."""
     spec, meta = workload.spec, workload.meta
     reference = spec.get("runtimeRef") or {}
     kind, name = reference.get("kind") or "ClusterTrainingRuntime", reference.get("name")
@@ -77,7 +77,7 @@ def expand_train_job(workload: Workload) -> list[ClusterObject]:
 
 
 class _Role(NamedTuple):
-    """What a replicated job is to the runtime's ``mlPolicy``."""
+    """The role of a replicated job under the runtime's ``mlPolicy``."""
 
     is_trainer: bool
     takes_num_nodes: bool
@@ -115,7 +115,7 @@ def _job(job: Raw, spec: Raw, ml_policy: Raw) -> Raw:
 
 
 def _pod_count(role: _Role, trainer: Raw, ml_policy: Raw, job_spec: Raw) -> Any:
-    """The TrainJob decides, or else its runtime. The runtime's value is checked when the JobSet is expanded."""
+    """The TrainJob's ``numNodes`` if it applies, else the runtime's count, which is validated with the JobSet."""
     nodes = trainer.get("numNodes")
     if nodes is not None and role.takes_num_nodes:
         return max(nodes - 1, 1) if role.launcher_is_node else nodes

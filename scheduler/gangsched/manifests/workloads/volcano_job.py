@@ -1,6 +1,7 @@
 """Volcano's Job (batch.volcano.sh/v1alpha1): a gang of ``minAvailable`` and the pods ``JOB-TASK-INDEX`` of its tasks.
 
-The group bears the name of the job; Volcano appends its uid. Its queue stands in the annotations of group and pods.
+The group has the job's name, to which Volcano would append the job's uid. The queue becomes an annotation on the group
+and the pods.
 """
 
 from __future__ import annotations
@@ -131,8 +132,9 @@ def _task_minimum(task: Raw) -> int:
 def _min_resources(workload: Workload, tasks: list[Raw], minimum: int) -> dict[str, int]:
     """The requests of the first ``minimum`` pods, tasks of higher priority first (calcPGMinResources).
 
-    If the job's minimum covers the minimums of all tasks, those pods come first. The controller reads the templates as
-    written, so a limit without a request counts only as ``limits.NAME``, which only quotas read.
+    If the job's minimum covers the minimums of all tasks, the ``minAvailable`` pods of each task are counted first. The
+    controller reads the templates as written, so a limit without a request counts only as ``limits.NAME``, which only
+    quotas read.
     """
 
     def pod_spec(task: Raw) -> Raw:

@@ -1,4 +1,4 @@
-"""What the kinds share: an owner with a pod template, and the pods made of it."""
+"""Code that all workload kinds share: it makes pods from an owner's pod template."""
 
 from __future__ import annotations
 
@@ -25,9 +25,9 @@ _POD = Scope("Pod", namespaced=True)
 
 @frozen
 class Member:
-    """One pod to make: its name, or the prefix of a numbered one, and what it has beyond the template.
+    """One pod to create: its ``name`` or ``generate_name``, and the metadata that it adds to the template.
 
-    With both, the real controller draws a random name, so a dump's pod with that prefix can be this one.
+    If both are set, the real controller generates a random name. A dumped pod with that prefix can then be this pod.
     """
 
     name: str = ""
@@ -49,8 +49,8 @@ class Owner:
 class Workload:
     """A manifest, such as a Job's, that is being expanded to pods. It is not the API kind Workload.
 
-    Its fields already have the types that the lists of fields give them. Read a number with ``count``, check it against
-    the limit with ``reserve``, and then make the pods with ``pods``.
+    The types of its fields have already been checked. Read a number with ``count``, check it against the limit with
+    ``reserve``, and then make the pods with ``pods``.
     """
 
     context: Context
@@ -93,7 +93,7 @@ class Workload:
         group: str = "",
         defaults: Mapping[str, Any] | None = None,
     ) -> list[Pod]:
-        """The pods of ``members``, of the template that stands at ``path``; ``group`` is their PodGroup, if any.
+        """Create a pod for each of ``members`` from the template at ``path``. ``group`` is their PodGroup, if any.
 
         ``defaults`` are fields of the pod spec for a template that does not set them. A template is checked even when
         it makes no pod. Raises InputError.
@@ -147,7 +147,10 @@ class Workload:
         return count
 
     def _names_of(self, prefix: str) -> list[list[str]]:
-        """A cluster cuts a long prefix, and an Indexed Job keeps the index at its end (podGenerateNameWithIndex)."""
+        """The lists of existing pod names that may have been generated from ``prefix``.
+
+        A cluster truncates a long prefix, and an Indexed Job keeps the index at its end (podGenerateNameWithIndex).
+        """
         prefixes = [prefix]
         if len(prefix) > MAX_PREFIX:
             index = prefix[prefix.rfind("-", 0, -1) :]
@@ -187,7 +190,10 @@ class Workload:
         return int(value)
 
     def reserve(self, pods: int, *path: Step) -> None:
-        """Refuse more than ``Context.max_pods`` pods altogether, before any is made."""
+        """Count ``pods`` towards the workload's total before creating them.
+
+        Raises InputError above ``Context.max_pods``.
+        """
         self.check_limit(pods, *path)
         self._pods += pods
 
@@ -197,7 +203,7 @@ class Workload:
             raise found(f"{self._pods + more} pods", f"at most {self.context.max_pods} of one object", *path)
 
     def unmodelled(self, field_path: str) -> None:
-        """Name a field that decides in a real cluster and nothing here."""
+        """Warn about a field that affects scheduling in a real cluster but is not modelled here."""
         self.context.warn_once(
             f"{self.manifest['kind']} {field_path}", f"{field_path}: is not modelled and decides nothing here"
         )
