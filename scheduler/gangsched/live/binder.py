@@ -1,8 +1,10 @@
-"""Binds the pods of a cycle. Kubernetes binds one pod at a time, so this is where a gang could end up bound in part.
+"""Binds the pods of a cycle. Kubernetes binds one pod at a time, so this is where a gang could end up partly bound.
 
-Failed bindings are retried in rounds, and their pods stay assumed meanwhile. The rest of a partly bound gang gives up
-a node only if that node can no longer take it, or to look for one that does not refuse it. Any other batch returns to
-the queue as a whole.
+Failed bindings are retried in rounds, and their pods stay assumed meanwhile. If the retries fail, the whole batch
+returns to the queue, unless its gang is already partly bound.
+
+In a partly bound gang, each unbound pod keeps its node. It moves only if that node can no longer take it, or if the
+server refuses that node and accepts another.
 """
 
 from __future__ import annotations
@@ -33,11 +35,11 @@ _PAUSE_AFTER_REFUSAL = 2
 
 
 class _Outcome(Enum):
-    """What is known of the requests for a binding that has not succeeded."""
+    """What is known about the effect of a binding that has not succeeded."""
 
     NOT_BOUND = auto()
     UNKNOWN = auto()
-    """One may have taken effect. The node must not be given away until the server has said."""
+    """A request may have taken effect. The node must not be given away until the server confirms that it did not."""
 
 
 class _Stake(Enum):
@@ -45,9 +47,9 @@ class _Stake(Enum):
 
     NOTHING = auto()
     VICTIMS = auto()
-    """If it gave its room away, it would have to evict again. It outlasts any number of transient errors."""
+    """It has evicted pods, and would have to evict again if it lost its room. Transient errors are retried for ever."""
     BOUND_MEMBERS = auto()
-    """Its gang holds nodes below its minimum, so it never returns as a whole."""
+    """Its gang is partly bound and below its minimum, so the batch never returns to the queue as a whole."""
 
 
 @define(eq=False)
@@ -58,9 +60,9 @@ class _Binding:
     outcome: _Outcome = _Outcome.NOT_BOUND
     error: ApiError | None = None
     withdrawn: str | None = None
-    """Why this one is sent no more."""
+    """Why this binding must not be sent again, or None."""
     other_node: str = ""
-    """Where a refused binding is also tried as a dry run. If the server refuses the pod itself, no move would help."""
+    """A node on which a refused binding is also tried, as a dry run. If that is refused too, moving would not help."""
     accepted_elsewhere: bool = False
 
     @property
@@ -69,7 +71,10 @@ class _Binding:
 
     @property
     def is_refused(self) -> bool:
-        """Whether the node may be the cause. A broken admission webhook is answered with 500, every time."""
+        """Whether the server refused the binding, so that another node might work.
+
+        A 500 that persists counts too, because a broken admission webhook causes one every time.
+        """
         if self.error is None:
             return False
         return writes.is_refusal(self.error) or (self.error.code == 500 and self.batch.rounds >= _ROUNDS)
@@ -77,7 +82,7 @@ class _Binding:
 
 @define(eq=False)
 class _Batch:
-    """The open bindings of one cycle. ``failure`` is why all of them return to the queue."""
+    """The open bindings of one cycle. If ``failure`` is set, all their pods return to the queue for that reason."""
 
     entity: EntityKey
     has_evicted: bool
@@ -89,7 +94,7 @@ class _Batch:
 
 @define(eq=False)
 class Binder:
-    """``answer`` gets each binding once, with None or the reason of its failure."""
+    """Sends and retries bindings. ``answer`` is called once for each, with None or the reason of its failure."""
 
     _cache: Cache
     _writer: Writer
@@ -121,14 +126,17 @@ class Binder:
         return self._open[uid].error if uid in self._open else None
 
     def withdraw(self, uid: str, reason: str) -> None:
-        """Send the pod's binding no more. A gang of which nothing is bound yet is withdrawn as a whole."""
+        """Stop sending the pod's binding. If no member of its gang is bound yet, the whole batch is withdrawn."""
         if (binding := self._open.get(uid)) is not None:
             binding.withdrawn = reason
             if not self._cache.gangs.is_incomplete(binding.batch.entity):
                 binding.batch.failure = reason
 
     def withdraw_if_too_few(self, group: EntityKey) -> None:
-        """The group has lost a member or its object, or needs more. Its tree must not start below its minimum."""
+        """Withdraw the tree's open bindings if none of its pods runs and they would no longer reach its minimum.
+
+        Call this when the group loses a member, is deleted, or raises its minimum.
+        """
         gangs = self._cache.gangs
         root = gangs.root(group)
         bindings = [self._open[pod.uid] for pod in gangs.waiting(root) if pod.uid in self._open] if self._open else []
@@ -164,7 +172,7 @@ class Binder:
             self._timers.after(asked + backoff(batch.rounds), partial(self._retry, batch))
 
     def _retry(self, batch: _Batch) -> None:
-        """Between two rounds: end the bindings that are decided or given up, and send the others again."""
+        """Start the next round. End the bindings that are decided or given up, and send the others again."""
         for binding in list(batch.bindings.values()):
             self._end_if_decided(binding)
         left = list(batch.bindings.values())
@@ -189,17 +197,20 @@ class Binder:
         self._send(batch)
 
     def _end_if_decided(self, binding: _Binding) -> None:
-        """The watches may have shown what became of the pod or its node."""
+        """End the binding if the watches show that its pod was deleted or bound."""
         cache = self._cache
         if not cache.is_current(binding.pod):
             self._end(binding, binding.withdrawn or "the pod was deleted")
         elif node := cache.objects[binding.pod.key].node_name:
             self._end(binding, None if node == binding.bind.node else f"the pod is already assigned to {node}")
         elif Key("Node", binding.bind.node) not in cache.objects:
-            binding.outcome = _Outcome.NOT_BOUND  # there is no room left to keep
+            binding.outcome = _Outcome.NOT_BOUND  # the node is gone, so there is no room to keep
 
     def _choose_other_nodes(self, batch: _Batch, refused: Sequence[_Binding]) -> None:
-        """Each round asks about the next node, beginning with those that have accepted members of the gang."""
+        """Choose the node for this round's dry run of the refused bindings.
+
+        Each round takes the next node, starting with those on which members of the gang already run.
+        """
         if not refused:
             return
         accepted = [pod.node_name for pod in self._cache.gangs.running(batch.entity) if pod.node_name]

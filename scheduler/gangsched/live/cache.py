@@ -50,7 +50,10 @@ def key_of(entity: EntityKey) -> Key:
 
 
 def _held_if_gang_is_unreadable(pod: Pod, scheduler_name: str) -> Pod:
-    """A pod that names a gang of a project that we do not model must not be bound alone."""
+    """Put a pending pod in ``UNREADABLE_GROUP`` if it names a gang of an unsupported project.
+
+    It must not bind alone.
+    """
     if pod.group_name or pod.node_name or pod.scheduler_name != scheduler_name:
         return pod
     asks_for_gang = any(key in pod.labels or key in pod.annotations for key in FOREIGN_GANG_KEYS)
@@ -58,7 +61,7 @@ def _held_if_gang_is_unreadable(pod: Pod, scheduler_name: str) -> Pod:
 
 
 class Cache:
-    """``refs`` and ``objects`` are what the watches have shown.
+    """Passes the watched objects to the engine. ``refs`` and ``objects`` hold their latest state on the server.
 
     The engine never sees a pending pod of another scheduler, nor a pending pod or a group whose uid is in ``skipped``.
     """
@@ -68,12 +71,15 @@ class Cache:
         self.refs: dict[Key, Ref] = {}
         self.objects: dict[Key, Any] = {}
         self.assumed: dict[str, str] = {}
-        """By uid, the node of each pod that the engine has placed and the watch has not yet shown on a node."""
+        """The node of each assumed pod, by uid.
+
+        The engine has placed the pod, but the watch has not shown it bound yet.
+        """
         self._deletions = 0
         self.gangs = Gangs(name)
         self._nominations: dict[str, str] = {}
         self._avoided: dict[str, frozenset[str]] = {}
-        """By the uid of a loose pod or a root group, the nodes that its waiting pods must not get."""
+        """The nodes that waiting pods must avoid, by the uid of a loose pod or a root group."""
         self._victims: dict[str, Condition] = {}
         self._budgets: dict[str, dict[Key, set[str]]] = {}
         """By namespace: for each disruption budget, the names of the victims that its status may not count yet."""
@@ -84,7 +90,8 @@ class Cache:
         ref = change.ref
         if change.manifest is not None:
             obj = self._decoded(change)
-            if not (isinstance(obj, Pod) and obj.terminal and obj.group_key is None):  # that one counts nowhere
+            # A finished loose pod affects nothing.
+            if not (isinstance(obj, Pod) and obj.terminal and obj.group_key is None):
                 if obj is not None:
                     self._deliver(obj)
                 if isinstance(obj, PriorityClass):
@@ -106,9 +113,10 @@ class Cache:
             self._replaced(obj, None)
 
     def compact(self) -> None:
-        """Keep memory in proportion to the cluster. The engine's caches suit a replay, and outlive the pods.
+        """Free the engine's caches, which keep entries for deleted pods, so that memory follows the cluster's size.
 
-        A fork has the same state and empty caches. One is made when as many objects have gone as there are.
+        The engine is replaced by a fork, which has the same state and empty caches. This happens once the number of
+        deletions reaches the number of existing objects.
         """
         if self._deletions < max(_COMPACT_AFTER, len(self.objects)):
             return
@@ -122,7 +130,7 @@ class Cache:
         gc.collect()
 
     def _reprioritize(self, named: PriorityClass) -> None:
-        """Each resource has its own watch, so a group may be seen before the class that it names."""
+        """Give the class's value to the groups that name it. A group may arrive before its class, on another watch."""
         for group in list(self.gangs.groups.values()):
             if follows_its_pods(group) and group.priority_class_name == named.name:
                 self.objects[key_of(group.key)] = new = evolve(group, priority=named.value)
@@ -130,7 +138,11 @@ class Cache:
                 self._deliver(new)
 
     def _show_as_bound(self, key: str, uid: str) -> None:
-        """A new list may skip a pod's time on its node. Only a bound pod's end wakes the pods that wait for room."""
+        """Show an assumed pod to the engine as bound, before its end is delivered.
+
+        A relist can miss the whole time that a pod spent on its node. Only the end of a bound pod wakes the pods that
+        wait for room.
+        """
         if (node := self.assumed.pop(uid, None)) and (pod := self.engine.core.pod(key)) is not None:
             self.engine.core.update(pod.bound_to(node))
 
@@ -141,17 +153,20 @@ class Cache:
             self.gangs.bound(self.objects[ref.key])
 
     def nominate(self, ref: Ref, node: str) -> None:
-        """Show a nomination at once. A preemptor that did not see its own would choose victims again."""
+        """Give the engine a nomination without waiting for the watch.
+
+        Otherwise the preemptor would choose victims again.
+        """
         self._nominations[ref.uid] = node
         self._deliver(self.objects[ref.key])
 
     def nominated_node(self, pod: Pod) -> str:
-        """As the engine has it, which may be ahead of the server."""
+        """The pod's nominated node in the engine, which may be newer than the server's."""
         known = self.engine.core.pod(pod.key)
         return "" if known is None else known.status.nominated_node_name
 
     def entity_of(self, pod: Pod) -> EntityKey:
-        """What gets a cycle for the pod: itself, or the root above its group."""
+        """The entity that is scheduled for this pod: the pod itself, or the root of its group's tree."""
         return pod.entity_key if pod.group_key is None else self.gangs.root(pod.group_key)
 
     def waiting(self, entity: EntityKey) -> list[Pod]:
@@ -164,7 +179,7 @@ class Cache:
         return self._avoided.get(entity_uid, frozenset())
 
     def avoid_nodes(self, entity: EntityKey, uid: str, nodes: frozenset[str]) -> None:
-        """Replace the nodes that the entity avoids. The engine sees them as node affinity, which its caches heed."""
+        """Set the nodes that the entity avoids. The engine gets them as node affinity, so its caches stay correct."""
         if nodes:
             self._avoided[uid] = nodes
         elif self._avoided.pop(uid, None) is None:
@@ -182,7 +197,7 @@ class Cache:
         self.engine.core.activate([known for pod in pods if (known := self.engine.core.pod(pod.key)) is not None])
 
     def skip(self, entity: EntityKey) -> None:
-        """Keep a pod or group from later engines, which it would break too."""
+        """Hide a pod or group that made a plugin fail from later engines, because it would break them too."""
         self._skipped.add(self.refs[key_of(entity)].uid)
         self._tell(as_warning(f"{entity} made a plugin fail; it is skipped until it is created again"))
 
@@ -195,7 +210,10 @@ class Cache:
         return not self.is_current(ref) or int(self.refs[ref.key].version) >= int(ref.version)
 
     def assume_evicted(self, ref: Ref, condition: Condition | None) -> None:
-        """Show a victim as terminating at once, so that its preemptor picks no others. None reverts that."""
+        """Show a victim to the engine as terminating at once, so that its preemptor picks no others.
+
+        A ``condition`` of None reverts that.
+        """
         if self.is_current(ref):
             if condition is None:
                 self._victims.pop(ref.uid, None)
@@ -205,7 +223,7 @@ class Cache:
             self._charge_budgets(self.objects[ref.key], condition is not None)
 
     def _charge_budgets(self, pod: Pod, evicted: bool) -> None:
-        """A budget's controller counts a victim only later, so the next preemptor would use the same allowance."""
+        """Count a victim against its PDBs now. Their status lags, so the next preemptor would reuse the allowance."""
         for key, names in self._budgets.get(pod.namespace, {}).items():
             budget = self.objects[key]
             if budget.selector is not None and budget.selector.matches(pod.labels):
@@ -213,7 +231,10 @@ class Cache:
                 self._deliver(budget)
 
     def _still_running(self, namespace: str, names: set[str]) -> set[str]:
-        """The victims that the watch has not shown as deleted. No status of a budget can have counted them."""
+        """The victims in ``names`` that the watch has not shown as terminating.
+
+        No PDB status can have counted them yet.
+        """
         pods = filter(None, (self.objects.get(Key("Pod", f"{namespace}/{name}")) for name in names))
         return {pod.name for pod in pods if pod.uid in self._victims and not pod.deleting}
 
@@ -259,7 +280,8 @@ class Cache:
                 obj = evolve(obj, preemption_policy=named.preemption_policy)
             known = self.engine.core.known(obj)
             if isinstance(known, PodGroup) and _FIXED(known) != _FIXED(obj):
-                self.engine.core.delete(known)  # only native groups keep these fixed, as the engine expects
+                # The engine treats these fields as immutable, but only native groups enforce that.
+                self.engine.core.delete(known)
             self.engine.core.update(obj)
 
     def _deliver_pod(self, pod: Pod) -> None:
@@ -267,7 +289,8 @@ class Cache:
             self._show_as_bound(pod.key, pod.uid)
         if pod.node_name:
             self.assumed.pop(pod.uid, None)
-            if pod.scheduler_name != self._name:  # a pod of Volcano would start its sessions
+            # `schedulerName: volcano` would start Volcano's sessions in the engine.
+            if pod.scheduler_name != self._name:
                 pod = evolve(pod, scheduler_name="default-scheduler")
         elif pod.scheduler_name != self._name or pod.uid in self._skipped:
             return

@@ -1,4 +1,4 @@
-"""Binds and allocates the claims of all pods of a cycle. None of the pods is bound before the server shows that."""
+"""Binds and allocates the claims of a cycle's pods. No pod is bound until the server shows all claims as ready."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from gangsched_framework.objects import Node
 
 
 class _Failed(Exception):
-    """Why a pod's claims will not become ready."""
+    """A pod's claims will not become ready. The message says why."""
 
 
 @define(eq=False)
@@ -39,7 +39,10 @@ class _Batch:
 
 @define(eq=False)
 class ClaimBinder:
-    """``timeout`` is in nanoseconds. ``stale`` gives the resources whose watch is broken."""
+    """Writes claims and waits for them.
+
+    ``timeout`` is in nanoseconds. ``stale`` returns the resources with a broken watch.
+    """
 
     _cache: Cache
     _writer: Writer
@@ -65,7 +68,8 @@ class ClaimBinder:
                 kind, name = write.target
                 by_target.setdefault(cache.refs[Key(kind.__name__, name)], []).append((write, pod))
 
-        def send(target: Ref, request: Request) -> None:  # in turn, or the sharers of a claim would conflict
+        # One write at a time, or pods that share a claim would conflict.
+        def send(target: Ref, request: Request) -> None:
             for write, pod in by_target[target]:
                 batch.written.append(writes.write_claim(target, write, pod, request))
 
@@ -78,7 +82,10 @@ class ClaimBinder:
             self._writer.submit(Lane.CLAIM, partial(send, target), done)
 
     def defers(self, key: Key, deleted: bool, deliver: Callable[[], None]) -> bool:
-        """Hold back the deletion of a waiting pod, and what follows it, until ``poll`` ends its batch."""
+        """Delay the deletion of a pod that waits for claims, and its later events, until ``poll`` ends its batch.
+
+        Returns True if ``deliver`` was delayed.
+        """
         batch = self._waiting.get(key)
         if batch is None or not (deleted or batch.deferred):
             return False
@@ -113,7 +120,10 @@ class ClaimBinder:
             deliver()
 
     def _unbound(self, ref: Ref, bind: Bind) -> list[str]:
-        """The volume claims to wait for. This reads the server's objects, so it holds whichever plugins are enabled."""
+        """The pod's volume claims that are not bound yet. Raises ``_Failed`` if one of its claims cannot become ready.
+
+        This reads the server's objects, so it does not depend on which plugins are enabled.
+        """
         objects = self._cache.objects
         pod, node = objects[ref.key], objects.get(Key("Node", bind.node))
         if node is None:
@@ -140,7 +150,10 @@ class ClaimBinder:
 
 
 def _in_topology(volume: PersistentVolume, node: Node) -> bool:
-    """Catches a provisioner that ignored the selected node. It writes topology with the operator In."""
+    """Whether the volume is usable on the node. This catches a provisioner that ignored the selected node.
+
+    Only the operator In is checked, since provisioners write topology with it.
+    """
     return volume.node_affinity is None or any(
         all(node.labels.get(line.key) in line.values for line in term.match_expressions if line.operator == "In")
         for term in volume.node_affinity

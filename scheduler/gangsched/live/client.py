@@ -20,10 +20,13 @@ from gangsched.notes import Tell, as_warning
 from gangsched_framework.errors import GangschedError
 
 Manifest = dict[str, Any]
-"""Takes a line for stderr."""
+"""An API object, as parsed JSON."""
 
 WATCH_SECONDS, WATCH_GRACE = 20, 8
-"""The server is asked to end each watch by then. One that stays silent for the grace time longer is dead."""
+"""The server is asked to end each watch after ``WATCH_SECONDS``.
+
+If it is silent for ``WATCH_GRACE`` more, it is dead.
+"""
 _PAGE = 500
 _ATTEMPTS_WHEN_BUSY, _ATTEMPTS_ON_ERROR = 10, 3
 _LONGEST_RETRY_AFTER = 30
@@ -42,7 +45,10 @@ class ApiError(GangschedError):
 
 
 class Client:
-    """``name`` and ``namespace`` are the context's. ``tell`` hears of retries and slow logins. Safe for threads."""
+    """A thread-safe client.
+
+    ``name`` and ``namespace`` come from the context. ``tell`` reports retries and slow logins.
+    """
 
     def __init__(self, name: str, transport: Transport, namespace: str | None = None) -> None:
         self.name, self.namespace, self._transport = name, namespace, transport
@@ -50,7 +56,7 @@ class Client:
         self._failing_since: float | None = None
 
     def seconds_out_of_reach(self) -> float:
-        """For how long every request has ended without an answer, a login, or a working server behind the gateway."""
+        """For how long every request has failed to reach the server, because of the network, the login or a gateway."""
         since = self._failing_since
         return 0 if since is None else time.monotonic() - since
 
@@ -82,7 +88,10 @@ class Client:
                 time.sleep(error.retry_after + backoff(failures, 1))
 
     def items(self, path: str, keep: Callable[[Manifest], Manifest], **params: Any) -> tuple[list[Manifest], str]:
-        """What ``keep`` makes of each object of a collection, and the resourceVersion to watch it from."""
+        """List a collection page by page.
+
+        Returns ``keep(item)`` for each item, and the resourceVersion to watch from.
+        """
         items: list[Manifest] = []
         paging: dict[str, Any] = {"limit": _PAGE}
         while True:
@@ -91,7 +100,8 @@ class Client:
             except ApiError as error:
                 if error.code != 410 or "continue" not in paging:
                     raise
-                items, paging = [], {}  # the token expired, and only a new list is consistent; unpaged it cannot expire
+                # The continue token expired. List again without paging, so that it cannot expire a second time.
+                items, paging = [], {}
                 continue
             if "items" not in page or "metadata" not in page:
                 raise self._no_api()
@@ -131,7 +141,7 @@ class Client:
         headers = {"User-Agent": "gangsched", "Content-Type": content}
         if "limit" in params:
             headers["Accept-Encoding"] = "gzip"
-        if method != "GET":  # the server must not carry out a write long after we have given it up
+        if method != "GET":  # the server must not apply a write long after we have given up on it
             params = {**params, "timeout": f"{timeout:g}s"}
         target = f"{path}?{urlencode(params)}" if params else path
         try:
@@ -152,7 +162,7 @@ class Client:
             self._note_contact(reached=False)
             cause = problem.__cause__ or problem.__context__ or problem
             raise ApiError(f"{self.name}: no answer from {self._transport.server}: {cause}") from None
-        except (KeyError, TypeError, ValueError) as problem:  # the text may quote a header
+        except (KeyError, TypeError, ValueError) as problem:  # their message may quote a header, so it is left out
             raise ApiError(
                 f"{self.name}: the kubeconfig or the answer is malformed ({type(problem).__name__})"
             ) from None
@@ -176,7 +186,7 @@ class Client:
         return ApiError(f"{self.name}: {self._transport.server} does not answer as a Kubernetes API server does")
 
     def _refusal(self, status: Manifest, code: int, header: str = "") -> ApiError:
-        """A gateway's JSON need not be a Status."""
+        """The ApiError for an error response. ``status`` may be a gateway's JSON rather than a Kubernetes Status."""
         if not header and isinstance(details := status.get("details"), dict):
             header = str(details.get("retryAfterSeconds"))
         wait = min(int(header) if header.isdecimal() else 0, _LONGEST_RETRY_AFTER)

@@ -15,7 +15,7 @@ def timestamp(moment: datetime | None = None) -> str:
 
 
 class Clock:
-    """Nanoseconds since it was created. They never decrease, whatever happens to the wall clock."""
+    """Counts the nanoseconds since its creation. The count never decreases, whatever happens to the wall clock."""
 
     def __init__(self) -> None:
         self._start, self._zero = datetime.now(UTC), time.monotonic_ns()

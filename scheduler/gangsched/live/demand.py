@@ -1,4 +1,4 @@
-"""Turns a cluster's changes into trace events that hold its demand, and say what became of each pod."""
+"""Turns a cluster's changes into trace events, which record the demand and each pod's outcome."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ _STATUS = {
     **dict.fromkeys(("PodGroup", "CompositePodGroup", "ResourceClaim"), ()),
     **dict.fromkeys(("Service", "ReplicationController", "ReplicaSet", "StatefulSet"), ()),
 }
-"""The status fields that are recorded. Other kinds keep all of theirs."""
+"""The status fields that are recorded for these kinds. Other kinds keep their whole status."""
 
 
 @define
@@ -47,7 +47,10 @@ class _Recorded:
     observed: dict[str, str] = field(factory=dict)
     """The annotations that say how long the pod waited and whether it was interrupted."""
     needed: bool = False
-    """A pod that ran refers to it. A replay may start that pod later, so the deletion is left out."""
+    """True if a pod that ran refers to this object.
+
+    Its deletion is not recorded, as a replay may start that pod later.
+    """
 
 
 def _annotated(pod: Manifest, annotations: dict[str, str]) -> Manifest:
@@ -56,7 +59,7 @@ def _annotated(pod: Manifest, annotations: dict[str, str]) -> Manifest:
 
 
 class Demand:
-    """Times are milliseconds, and 0 is the first list."""
+    """Converts changes to trace events. Times are in milliseconds since the first list."""
 
     def __init__(self, tell: Tell) -> None:
         self._tell = tell
@@ -64,7 +67,7 @@ class Demand:
         self._decoder.context.has_cluster_pods = True
         self._recorded: dict[Key, _Recorded] = {}
         self._undeleted: set[Key] = set()
-        """Gone from the cluster and still in the trace, until their name is used again."""
+        """Objects that were deleted in the cluster but stay in the trace until their name is used again."""
         self._left_to_replay: set[str] = set()
         """Uids of the claims that the replayed scheduler binds or allocates."""
         self.pods_ended = 0
@@ -86,10 +89,13 @@ class Demand:
             yield from self._observed(known, known.pod, interruption_of(manifest), time)
 
     def _observed(self, known: _Recorded, pod: Manifest, interruption: str, time: int) -> Iterator[Event]:
-        """Note what the scheduler has done to a pod that has a node. A replay shows the wait and undoes the rest."""
+        """Record a bound pod's wait and any interruption as annotations.
+
+        A replay schedules the pod anew, and uses the annotations to compare with the real run.
+        """
         if known.started is None:
             known.started = time
-            if pod["spec"].get("nodeName"):  # it came with its node, which needs no line of its own
+            if pod["spec"].get("nodeName"):  # the pod was created with a node, so it did not wait and needs no update
                 known.observed = {RECORDED_WAIT: "0"}
             else:
                 self._need(known.obj)

@@ -1,4 +1,4 @@
-"""Carries out a preemption so that every eviction serves a start: all of it is tried as a dry run first."""
+"""Carries out a preemption. Its evictions and bindings are first tried as dry runs, so no pod is evicted in vain."""
 
 from __future__ import annotations
 
@@ -23,14 +23,14 @@ from gangsched.notes import Tell, as_warning
 from gangsched_framework.objects import Condition, EntityKey, Pod
 
 _ATTEMPTS_ONCE_BEGUN = 15
-"""They take about 40 seconds. To give up on a later victim would waste the earlier ones."""
+"""Attempts for each victim after the first, about 40 seconds in all. Giving up would waste the earlier evictions."""
 
 
 class Stage(Enum):
     """How far a preemption has come."""
 
     NOTHING_DELETED = auto()
-    """To give it up costs nothing, and it does not count towards the limit."""
+    """Abandoning the preemption now costs nothing, and it does not count towards ``MAX_PREEMPTIONS``."""
     DELETING = auto()
     """A pod may have been deleted, even if no answer said so. The preemptor keeps its nominations."""
     DONE = auto()
@@ -57,12 +57,12 @@ class Preemption:
     refused_victims: dict[Ref, ApiError] = field(factory=dict)
     refused_nodes: dict[str, ApiError] = field(factory=dict)
     accepting_node: str = ""
-    """A node that the preemptor avoids, although it no longer refuses its bindings."""
+    """A node that the preemptor avoids, but that has now accepted its dry-run bindings."""
 
 
 @define(eq=False)
 class Evictor:
-    """``clear_nomination`` gives up the room that is held for a pod."""
+    """Runs preemptions. ``clear_nomination`` releases the room that is held for a pod."""
 
     _cache: Cache
     _writer: Writer
@@ -74,7 +74,7 @@ class Evictor:
     _clear_nomination: Callable[[Ref], None]
     _open: list[Preemption] = field(init=False, factory=list)
     _emptied: dict[str, tuple[EntityKey, set[object]]] = field(init=False, factory=dict)
-    """By uid, each preemptor that has not started, with the ``_place`` of each of its victims."""
+    """For each preemptor that has not started, by uid: its key, and the ``_place`` of each of its victims."""
 
     def start(self, plan: Preemption) -> None:
         guard = self._guard
@@ -83,7 +83,7 @@ class Evictor:
                 as_warning(f"a plugin's preemption is skipped: {plan.by} is at its limit or names a spared victim")
             )
             return
-        # The engine shows the victims of open preemptions as terminating, so this one may count on them.
+        # The engine sees the victims of other open preemptions as terminating, so this plan may rely on their room.
         nodes = set(plan.nominations.values())
         others = [each for other in self._open if nodes & set(other.nominations.values()) for each in other.victims]
         self._open.append(plan)
@@ -104,12 +104,15 @@ class Evictor:
                 plan.withdrawn = reason
 
     def forget(self, uid: str) -> None:
-        """The pod or group is gone, or has started."""
+        """Drop the records of a preemptor that was deleted or has started."""
         self._guard.preemptions.pop(uid, None)
         self._emptied.pop(uid, None)
 
     def note_arrival(self, pod: Pod) -> None:
-        """Someone else has put the pod on a node. If it replaces a victim there, that eviction was in vain."""
+        """Handle a pod that another scheduler has bound.
+
+        If it replaces a victim on its node, spare its controller's pods.
+        """
         if pod.owner is None or pod.uid in self._guard.returning:
             return
         for preemptor, places in self._emptied.values():
@@ -133,7 +136,7 @@ class Evictor:
                 plan.refused_nodes[node] = error
         if plan.refused_nodes:
             return
-        for node in avoided:  # last, so that an outage cannot end between this check and the others
+        for node in avoided:  # checked last, so that an outage cannot end between this check and the others
             if all(_would_bind(pod, node, request) for pod in plan.nominations):
                 plan.accepting_node = node
                 return
@@ -141,7 +144,8 @@ class Evictor:
             send = partial(request, attempts=_ATTEMPTS_ONCE_BEGUN) if plan.evicted else request
             plan.stage = Stage.DELETING
             if failure := self._send_eviction(plan, victim, send, dry_run=False):
-                if not plan.evicted and 400 <= failure.code < 500:  # only such an answer proves that it had no effect
+                # Only a 4xx answer proves that the request had no effect.
+                if not plan.evicted and 400 <= failure.code < 500:
                     plan.stage = Stage.NOTHING_DELETED
                 return
             plan.evicted.append(victim)
@@ -176,7 +180,10 @@ class Evictor:
             self._metrics.preemption_victims.observe(len(plan.evicted))
 
     def _count_towards_limit(self, plan: Preemption) -> None:
-        """``start`` has counted the preemption already, so that the limit also holds while it is open."""
+        """Take back the count of a preemption that deleted nothing, and report a preemptor that has reached the limit.
+
+        ``start`` counts each preemption in advance, so that the limit also holds while it is open.
+        """
         preemptions = self._guard.preemptions
         if plan.stage is Stage.NOTHING_DELETED and plan.by_uid in preemptions:
             preemptions[plan.by_uid] -= 1
@@ -195,7 +202,7 @@ class Evictor:
             setbacks.avoid_nodes(plan.by, plan.refused_nodes, Reason.PREEMPTION, cause)
         elif plan.accepting_node:
             setbacks.return_instead_of_evicting(plan.by, plan.by_uid, plan.accepting_node)
-        elif isinstance(error, Withdrawn):  # the engine has seen the cause, and plans without it
+        elif isinstance(error, Withdrawn):  # the engine has seen the change, so its next plan will differ
             setbacks.report(plan.by, Reason.PREEMPTION, f"a preemption is cancelled: {plan.by}: {error}")
         else:
             setbacks.hold_back(plan.by, plan.by_uid, f"its binding would fail: {error}")
@@ -206,7 +213,7 @@ class Evictor:
         if plan.stage is Stage.NOTHING_DELETED:
             for pod in plan.nominations:
                 self._clear_nomination(pod)
-        self._cache.retry_waiting()  # no deletion will wake those who counted on these victims
+        self._cache.retry_waiting()  # pods that relied on these victims will get no deletion event
 
 
 def _would_bind(pod: Ref, node: str, request: Request) -> bool:
@@ -220,5 +227,5 @@ def _would_bind(pod: Ref, node: str, request: Request) -> bool:
 
 
 def _place(pod: Pod) -> object:
-    """It is equal for a pod and its replacement on the same node."""
+    """A key that is equal for a pod and for its replacement on the same node."""
     return pod.namespace, pod.owner, pod.node_name

@@ -1,4 +1,4 @@
-"""The groups and their members as the server has them, to find the gangs that are bound in part."""
+"""Tracks the server's groups and their members, to find the gangs that are partly bound."""
 
 from __future__ import annotations
 
@@ -10,7 +10,11 @@ from gangsched_framework.objects import CompositePodGroup, EntityKey, Group, Pod
 
 
 class Gangs:
-    """A tree is incomplete if one of its groups holds nodes below its minimum, while a pod waits for this scheduler."""
+    """Finds the incomplete trees.
+
+    A tree is incomplete if one of its groups has bound pods but is below its minimum, and a pod of the tree waits for
+    this scheduler.
+    """
 
     def __init__(self, scheduler_name: str) -> None:
         self._name = scheduler_name
@@ -52,7 +56,10 @@ class Gangs:
             self._touch(pod.group_key)
 
     def incomplete(self) -> list[EntityKey]:
-        """The roots, highest priority first. One stays listed if its waiting pods are deleted."""
+        """The roots of the incomplete trees, highest priority first.
+
+        A root stays listed if its waiting pods are deleted.
+        """
         for key in self._changed:
             if self.is_incomplete(key) or (key in self._incomplete and self._holds_too_few(key)):
                 self._incomplete[key] = None
@@ -101,7 +108,7 @@ class Gangs:
         return max(self.groups[root].effective_priority, *(pod.priority for pod in self._pods(root)))
 
     def _tree(self, root: EntityKey) -> list[EntityKey]:
-        """A group has one parent, so parents that form a cycle lead back to ``root`` itself."""
+        """The keys of all groups in the tree. A group has one parent, so a cycle can only lead back to ``root``."""
         keys = [root]
         for key in keys:
             keys += [child for child in self._children.get(key, ()) if child != root]

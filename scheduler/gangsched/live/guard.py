@@ -1,4 +1,4 @@
-"""Whom DefaultPreemption must not evict in a real cluster, and who may evict nobody."""
+"""The pods that DefaultPreemption must not evict in a real cluster, and the preemptors that must not evict."""
 
 from __future__ import annotations
 
@@ -22,11 +22,11 @@ class EvictionGuard:
     refused: set[str] = field(factory=set)
     """Pods that the server would not delete."""
     returning: set[str] = field(factory=set)
-    """Pods that another scheduler would put straight back. It does not wait for our nominations."""
+    """Pods whose replacement would be put straight back by another scheduler, which ignores our nominations."""
     stuck: set[str] = field(factory=set)
     """Pods that may never end: their node is unreachable, or they are long past their grace period."""
     held_back: dict[str, str] = field(factory=dict)
-    """Preemptors that evict nobody for a while, each with the cause."""
+    """The preemptors that may not evict for a while, each with the reason."""
 
     def protected(self) -> set[str]:
         return self.returning | self.refused | self.stuck if self.refused or self.stuck else self.returning

@@ -17,7 +17,7 @@ from gangsched_framework.errors import GangschedError
 
 _STUCK_SECONDS = 300
 _OUT_OF_REACH_SECONDS = 120
-"""A new process reads its kubeconfig and resolves the server's name anew, which may be all that is needed."""
+"""After this long without the server, ``/healthz`` fails. A restart rereads the kubeconfig and DNS, which may help."""
 
 
 class Health:
@@ -40,7 +40,7 @@ class Health:
 
 @contextmanager
 def serving(address: str, health: Health, metrics: Metrics) -> Iterator[int]:
-    """Serve at ``HOST:PORT`` while the block runs. Gives the port, which the system chooses if it is 0."""
+    """Serve at ``HOST:PORT`` while the block runs. Yields the actual port, as port 0 means any."""
     host, colon, port = address.rpartition(":")
     if not (colon and port.isdecimal() and int(port) < 65536):
         raise GangschedError(f'--metrics-address needs HOST:PORT, such as 127.0.0.1:10251, not "{address}"')
@@ -67,7 +67,7 @@ def serving(address: str, health: Health, metrics: Metrics) -> Iterator[int]:
             self.wfile.write(body)
 
         def log_message(self, format: str, *args: object) -> None:  # noqa: A002
-            """Probes would fill the log."""
+            """Log nothing, because probes would fill the log."""
 
     class Server(ThreadingTCPServer):
         address_family = socket.AF_INET6 if ":" in host else socket.AF_INET

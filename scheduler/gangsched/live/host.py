@@ -81,7 +81,7 @@ class LiveHost:
         self._unheeded = Unheeded(setup, cache)
         self._tried: set[EntityKey] = set()
         self._tried_first: set[EntityKey] = set()
-        """The incomplete gangs that have had a cycle since the last change that could help them."""
+        """The incomplete gangs that have had their out-of-turn cycle since the last change that could help them."""
         self._contested: set[str] = set()
         """Nodes with an open binding, on which someone else has put a pod."""
         self._attempts: dict[str, tuple[str, int]] = {}
@@ -143,7 +143,7 @@ class LiveHost:
             self._binder.withdraw_if_too_few(old.group_key)
 
     def finish_writes(self) -> bool:
-        """Retry open bindings, and run no cycle. True while writes are open."""
+        """Retry open bindings without running a cycle. Returns True while writes are still open."""
         if not self._writer.paused():
             self._timers.run()
         return self._binder.busy or self._writer.unanswered.total() > 0
@@ -163,18 +163,20 @@ class LiveHost:
         core.advance(now - core.now)
         self._timers.run()
         self._claims.poll(now)
-        for root in self._cache.gangs.incomplete():  # before any other pod can take the room that they need
+        # Complete partly bound gangs first, before other pods take their room.
+        for root in self._cache.gangs.incomplete():
             if root not in self._tried_first:
                 self._tried_first.add(root)
                 self._complete(root)
-        # An idle queue pops from its backoff, so without this limit of one attempt a second a gang could spin.
+        # `_tried` allows each entity one attempt a second. An idle queue pops from backoffQ, so a gang could spin
+        # otherwise.
         while (head := core.peek()) is not None and head not in self._tried and self._cycle(head):
             if self._clock.now() > now + _SLICE:
                 return True
         return False
 
     def _complete(self, gang: EntityKey) -> None:
-        """Place the rest of a partly bound gang. A node that has refused it is still better than none."""
+        """Place the rest of a partly bound gang. If no other node fits, retry the nodes that refused it."""
         cache = self._cache
         self._cycle(gang, out_of_turn=True)
         unplaced = any(pod.uid not in cache.assumed and not cache.nominated_node(pod) for pod in cache.waiting(gang))
@@ -216,7 +218,10 @@ class LiveHost:
         return True
 
     def _preempt(self, report: CycleReport) -> Sequence[Decision]:
-        """Start the evictions, and return the other decisions. A victim has a condition, an Evict and an event."""
+        """Start the evictions, and return the other decisions.
+
+        A victim's SetCondition and RecordEvent go to the evictor, which sends them with the eviction.
+        """
         evictions = {each.pod: each for each in report.decisions if isinstance(each, Evict)}
         if not evictions:
             return report.decisions
@@ -239,7 +244,10 @@ class LiveHost:
         return rest
 
     def _carry_out(self, decisions: Sequence[Decision]) -> None:
-        """All but bindings and evictions. Names become uids here, before any watch event can replace an object."""
+        """Carry out all decisions except bindings and evictions.
+
+        Names are resolved to uids here, before a watch event can replace an object.
+        """
         refs, status = self._cache.refs, self._status
         for decision in decisions:
             match decision:

@@ -24,7 +24,10 @@ class Inbox:
                 self._calls.get(timeout=timeout)()
 
     def spawn(self, work: Callable[[], None]) -> threading.Thread:
-        """Start a thread. ``run`` raises what it raises, so that a dead watch cannot go unnoticed."""
+        """Start a thread.
+
+        ``run`` re-raises its exception in the main thread, so that a dead watch cannot go unnoticed.
+        """
 
         def guarded() -> None:
             try:

@@ -30,17 +30,20 @@ class Informer:
         self._lock = threading.Lock()
 
     def stale(self) -> list[Resource]:
-        """The resources whose watch is new or broke, until ``handle`` has had what it missed. Any thread may ask."""
+        """The resources whose watch is new or broken. Any thread may call this.
+
+        A resource stays listed until the handler has received the events that it missed.
+        """
         with self._lock:
             return [reflector.resource for reflector in self._broken]
 
     def unknown_versions(self) -> dict[Resource, str]:
-        """What to say of each resource that the server has only in a version that we do not read."""
+        """A message for each resource that the server has only in a version that we do not read."""
         unread = (each.resource for each in self._reflectors if not each.path)
         return {each: self._unknown_versions[each] for each in unread if each in self._unknown_versions}
 
     def listed(self, unless_absent: Sequence[str] = ()) -> Iterator[Change]:
-        """Every object. Raises ApiError, unless an optional resource is absent or forbidden.
+        """List every object. Raises ApiError, unless the failure is an optional resource that is absent or forbidden.
 
         The kinds in ``unless_absent`` are required if the server has them.
         """
@@ -62,7 +65,7 @@ class Informer:
             self._tell(as_warning(f"forbidden to list {names}; they count as absent (deploy/rbac.yaml has the role)"))
 
     def start(self, inbox: Inbox, handle: Callable[[Change], None]) -> None:
-        """Watch from where ``listed`` ended. ``handle`` runs in the inbox's thread; a new list reaches it whole.
+        """Watch from where ``listed`` ended. ``handle`` runs in the inbox's thread, and gets a relist as one batch.
 
         Listing a large cluster takes minutes, so every resource begins stale.
         """
@@ -76,7 +79,7 @@ class Informer:
             inbox.spawn(partial(self._follow, reflector, inbox, deliver))
 
     def _follow(self, reflector: Reflector, inbox: Inbox, deliver: Callable[[list[Change]], None]) -> None:
-        """A resource that is absent or forbidden is picked up once it can be read."""
+        """Watch one resource until ``close``. If it is absent or forbidden, keep trying until it can be read."""
         broken = self._broken.get(reflector)
         failures = 0
         while not self._stop.is_set():
@@ -104,11 +107,11 @@ class Informer:
 
     def _caught_up(self, reflector: Reflector, broken: ApiError) -> None:
         with self._lock:
-            if self._broken.get(reflector) is broken:  # else it has broken again
+            if self._broken.get(reflector) is broken:  # otherwise the watch has broken again since
                 del self._broken[reflector]
 
     def close(self) -> None:
-        """Each thread ends with its next event or the end of its watch."""
+        """Ask the threads to stop. Each ends at its next event, or when its watch ends."""
         self._stop.set()
 
     def _warn_of_version(self, resource: Resource, error: ApiError) -> None:
@@ -120,7 +123,10 @@ class Informer:
         return self._one_group_a_name(self._replica_groups.translate(changes))
 
     def _one_group_a_name(self, changes: Iterable[Change]) -> Iterator[Change]:
-        """The engine knows a PodGroup by its name alone, so only that of the preferred API is passed on."""
+        """If several APIs have a PodGroup of one name, pass on only the preferred one.
+
+        The engine keys groups by name.
+        """
         for change in changes:
             ref = change.ref
             if ref.kind != "PodGroup":

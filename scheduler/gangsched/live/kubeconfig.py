@@ -1,4 +1,4 @@
-"""From ``--kubeconfig``, ``--context`` or ``--in-cluster`` to a client. No address is ever guessed."""
+"""Builds a client from ``--kubeconfig``, ``--context`` or ``--in-cluster``. No address is ever guessed."""
 
 from __future__ import annotations
 
@@ -78,7 +78,7 @@ def _merged(paths: list[str]) -> tuple[str, dict[str, _Entries]]:
                     entries.setdefault(str(item["name"]), _resolved(item.get(section) or {}, file.parent))
         except OSError as problem:
             raise GangschedError(f"{path}: {unreadable(problem)}") from None
-        except yaml.YAMLError as problem:  # its text quotes the line, which may hold a token
+        except yaml.YAMLError as problem:  # the error's text quotes the line, which may hold a token
             mark = getattr(problem, "problem_mark", None)
             raise GangschedError(f"{path}{f':{mark.line + 1}' if mark else ''}: is not valid YAML") from None
         except (AttributeError, KeyError, TypeError, ValueError):

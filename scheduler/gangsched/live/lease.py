@@ -16,7 +16,7 @@ from gangsched.notes import as_warning
 
 
 class Lease:
-    """A holder stops after two thirds of ``seconds`` without a renewal. A rival waits for all of them.
+    """A leader stops after two thirds of ``seconds`` without a renewal. A rival waits the full ``seconds``.
 
     Both measure on their own monotonic clocks, so the machines need not agree on the time.
     """
@@ -43,7 +43,7 @@ class Lease:
             if error.code != 404:
                 raise
             lease = {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": self._name}}
-        # Whoever held a deleted Lease may still be working, so its last record counts until it expires.
+        # The holder of a deleted Lease may still be working, so its last record counts until it expires.
         spec = lease.get("spec", self._observed[0])
         if spec != self._observed[0]:
             self._observed = (spec, time.monotonic())
@@ -65,7 +65,10 @@ class Lease:
         return True
 
     def keep(self, stop: threading.Event) -> None:
-        """Renew until ``stop``. A Lease that has lapsed is not taken again here: the cluster must be listed anew."""
+        """Renew the Lease until ``stop``.
+
+        A lapsed Lease is not taken again here, as the cluster must be listed anew.
+        """
         while not stop.wait(self.retry_period * random.uniform(0.8, 1)) and self.held():
             try:
                 self.acquire()

@@ -31,7 +31,10 @@ _REREAD_SECONDS = 60
 """The kubelet rotates a ServiceAccount's token file, and other agents rotate certificate files."""
 _REREAD_AUTHORITY_SECONDS = 2
 _PATIENCE = 10
-"""Seconds until a running plugin is first reported. As in kubectl it is never ended, since it may wait for a person."""
+"""Seconds before the user is told that a plugin is still running.
+
+As in kubectl, the plugin is never killed, since it may be waiting for a person.
+"""
 _EXEC_API = "client.authentication.k8s.io"
 _EXEC_VERSIONS = (f"{_EXEC_API}/v1", f"{_EXEC_API}/v1beta1")
 _CLUSTER_INFO = ("server", "tls-server-name", "insecure-skip-tls-verify", "proxy-url", "disable-compression")
@@ -68,7 +71,10 @@ class Login:
         self.tls(self._current.certificate)
 
     def credentials(self, tell: Tell, refused: Credentials | None = None) -> Credentials:
-        """They are renewed when they expire, or when the server has ``refused`` them with 401."""
+        """The current credentials.
+
+        They are renewed if they have expired, or if the server ``refused`` them with 401.
+        """
         with self._lock:
             if self._current is refused or time.time() >= self._current.expires:
                 plugin = self._plugin
@@ -76,7 +82,10 @@ class Login:
             return self._current
 
     def current_authority(self) -> bytes:
-        """The authority's file is read again, since the kubelet replaces ``ca.crt`` when a cluster gets a new one."""
+        """The current CA bundle.
+
+        Its file is reread, since the kubelet replaces ``ca.crt`` when the cluster's CA changes.
+        """
         if time.monotonic() > self._authority_read + _REREAD_AUTHORITY_SECONDS:
             self._authority_read = time.monotonic()
             with suppress(LoginError, ssl.SSLError, ValueError):  # it is missing or half written, so keep the last one
@@ -223,7 +232,7 @@ def _read(entry: Entry, name: str) -> bytes:
     try:
         return path.read_bytes()
     except OSError as problem:
-        # A long one may be the secret itself, in the wrong field.
+        # A long path may be the secret itself, put in the wrong field, so it is not shown.
         longest = 100 if name == "client-key" else 200  # an Ed25519 key has 119 characters
         shown = "the file" if len(str(path)) > longest or (name == "tokenFile" and len(path.name) > 15) else path
         cause = "does not exist" if isinstance(problem, FileNotFoundError) else f"cannot be read: {problem.strerror}"

@@ -1,4 +1,4 @@
-"""Prometheus metrics. What kube-scheduler also measures has its name and labels, so that its dashboards work."""
+"""Prometheus metrics. Those that kube-scheduler also has use its names and labels, so that its dashboards work."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ class Metrics:
         self.attempt_seconds.labels(result, profile).observe(seconds)
 
     def end_term(self) -> None:
-        """A standby must not go on reporting what it saw as leader."""
+        """Reset the gauges when leadership ends. A standby must not go on reporting what it saw as leader."""
         self.pending.clear()
         self.incomplete_gangs.set(0)
         self.stale_watches.set(0)

@@ -44,7 +44,10 @@ def is_selected(node: Node, selector: Sequence[Requirement]) -> bool:
 
 
 def sharing_warnings(objects: Collection[object], selector: Sequence[Requirement], scheduler: str) -> Iterator[str]:
-    """Only a lasting taint keeps kube-scheduler's pods off a node, and only if they do not tolerate it."""
+    """Warn if other schedulers can also use our nodes.
+
+    Only a permanent taint keeps kube-scheduler's pods off a node, and only if they do not tolerate it.
+    """
     own = [node for node in objects if isinstance(node, Node) and is_selected(node, selector)]
     if selector and not own:
         yield "no node matches --node-selector, so no pod can be bound"
@@ -61,7 +64,8 @@ def sharing_warnings(objects: Collection[object], selector: Sequence[Requirement
     tainted = {node.name for node in own}.difference(shared)
     for pod in objects:
         if isinstance(pod, Pod) and pod.node_name in tainted and pod.scheduler_name != scheduler and not pod.terminal:
-            if pod.owner is None or pod.owner[0] not in ("DaemonSet", "Node"):  # every node has those
+            # Every node has DaemonSet and static pods.
+            if pod.owner is None or pod.owner[0] not in ("DaemonSet", "Node"):
                 yield (
                     f"node {pod.node_name} is shared in spite of its taint, as pod {pod.key} of {pod.scheduler_name} "
                     "runs there; two schedulers can book the same room twice, so use a taint of your own"
@@ -70,7 +74,7 @@ def sharing_warnings(objects: Collection[object], selector: Sequence[Requirement
 
 
 def loss(old: Node, new: Node | None) -> str | None:
-    """Why a placement on ``old`` must be decided again, or None."""
+    """Why placements made on the node ``old`` are no longer valid now that it is ``new``, or None."""
     if new is None:
         return f"node {old.name} was deleted"
     if new.unschedulable and not old.unschedulable:
@@ -83,7 +87,7 @@ def loss(old: Node, new: Node | None) -> str | None:
 
 
 def is_unreachable(node: Node) -> bool:
-    """Whether the node controller has found that its kubelet does not work, so that no pod there can end."""
+    """Whether the node has a taint that says its kubelet is down. No pod on such a node can finish terminating."""
     return any(taint.key in _KUBELET_DOWN for taint in node.taints)
 
 
@@ -93,7 +97,7 @@ def kept_off(spec: PodSpec, nodes: Collection[str]) -> PodSpec:
     affinity = spec.node_affinity or NodeAffinity()
     if affinity.required is None:
         terms = [NodeSelectorTerm(match_fields=elsewhere)]
-    else:  # an empty term matches no node, and must not come to match one
+    else:  # drop empty terms: they match no node, but would once they had a requirement
         usable = (term for term in affinity.required if term.match_expressions or term.match_fields)
         terms = [evolve(term, match_fields=(*term.match_fields, *elsewhere)) for term in usable]
     return evolve(spec, node_affinity=evolve(affinity, required=tuple(terms)))

@@ -21,14 +21,14 @@ _OVERDUE = 60 * SECOND
 
 @define(eq=False)
 class Nominations:
-    """``clear`` gives up the room that is held for a pod."""
+    """Clears nominations to nodes that will not become free. ``clear`` releases the room that is held for a pod."""
 
     _cache: Cache
     _guard: EvictionGuard
     _setbacks: Setbacks
     _clear: Callable[[Ref], None]
     _stuck_before: dict[tuple[str, str], set[str]] = field(init=False, factory=dict)
-    """By a pod's uid and its nominated node: the pods that were stuck there before its plan was made."""
+    """By pod uid and nominated node: the pods that were already stuck on that node when the pod was nominated."""
 
     def check(self) -> None:
         """Call this every few seconds."""
@@ -68,7 +68,10 @@ class Nominations:
         return stuck
 
     def _why_lost(self, name: str, stuck: Sequence[Pod]) -> str:
-        """A cordon or another taint needs no help: the victims end, and the next cycle then looks elsewhere."""
+        """Why the nominated node will not become free, or ''.
+
+        A cordon or a taint is no such reason: the victims still end, and the next cycle then looks elsewhere.
+        """
         node = self._cache.objects.get(Key("Node", name))
         if node is None:
             return f"the nominated node {name} was deleted"

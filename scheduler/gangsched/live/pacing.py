@@ -13,7 +13,7 @@ def backoff(failures: int, longest: float = 5.0) -> float:
 
 
 class RateLimit:
-    """A token bucket. An urgent request reserves the next token, so the others get only those that are left over."""
+    """A token bucket. An urgent request reserves the next token, and other requests get only the tokens left over."""
 
     def __init__(self, qps: float, burst: int) -> None:
         self._qps, self._burst = qps, burst

@@ -17,7 +17,7 @@ DEFAULT_NAME = "gangsched"
 def live_config(config: SchedulerConfig, name: str | None, allow_preemption: bool) -> SchedulerConfig:
     """``config`` with the profile of that name, or with its only profile renamed.
 
-    ``default-scheduler`` is served only if ``name`` says so, since a profile without a name has that one.
+    ``default-scheduler`` is served only if ``name`` asks for it, because an unnamed profile gets that name by default.
     """
     if config.volcano is not None:
         raise ConfigurationError("schedule does not run Volcano sessions; choose a kube profile or another --policy")
@@ -36,7 +36,8 @@ def live_config(config: SchedulerConfig, name: str | None, allow_preemption: boo
         for point in ("postFilter", "podGroupPostFilter"):  # DynamicResources frees claims there, and evicts nobody
             points[point] = tuple(ref for ref in points.get(point, ()) if ref.name == "DynamicResources")
     profile = evolve(profile, scheduler_name=name, points={point: refs for point, refs in points.items() if refs})
-    # The host evicts in the background anyway, and the plugin's own gate would stay closed after a failed eviction.
+    # Turn async preemption off. The host evicts in the background anyway, and the plugin's PreEnqueue gate would stay
+    # closed after a failed eviction.
     gates = FeatureGates({"SchedulerAsyncPreemption": False}, start=config.gates)
     return evolve(config, profiles=(profile,), gates=gates)
 
@@ -48,7 +49,10 @@ def with_args(config: SchedulerConfig, plugin: str, **args: object) -> Scheduler
 
 
 def on_nodes(config: SchedulerConfig, selector: Sequence[Requirement]) -> SchedulerConfig:
-    """Keep the profile to those nodes. The others stay known, since their pods count for affinity and spreading."""
+    """Restrict the profile to the nodes that match ``selector``.
+
+    The other nodes stay in the engine, since their pods count for affinity and spreading.
+    """
     if not selector:
         return config
     (profile,) = config.profiles

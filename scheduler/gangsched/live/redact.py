@@ -8,10 +8,10 @@ from gangsched.live.client import Manifest
 from gangsched.manifests.server import trimmed_pod
 
 _CONTAINER = ("name", "image", "ports", "resources", "restartPolicy")
-"""What is kept. Commands and values also hide in probes, hooks and fields that future versions add."""
+"""The container fields that are kept. It is an allowlist, as secrets can also be in probes, hooks and future fields."""
 
 _DROPPED_ANNOTATION = re.compile(r"last-?applied|/applied$|/original$|/change-cause$", re.IGNORECASE)
-"""Copies of the manifest, and the command line that changed it, such as ``kubectl set env``."""
+"""Annotations that hold a copy of the manifest, or the command that changed it, such as ``kubectl set env``."""
 _EMBEDDED_CONTAINER = re.compile(r"""\b(env|command|args)\\?["']?\s*:""")
 _COMMANDS = {
     *("env", "envFrom", "envVars", "command", "args", "arguments", "javaOptions", "hadoopConf", "redisPassword"),
@@ -21,11 +21,11 @@ _SPARK_SIZE = re.compile(
     r"\.(cores|memory\w*|instances|\w+Executors|enabled|amount|vendor|size)$|\.(selector|scheduler)\."
 )
 _USER_KEYS = re.compile("(labels|selector|annotations|metadata|parameters)$", re.IGNORECASE)
-"""Maps whose keys the user chooses: ``env`` is a common label."""
+"""Maps whose keys the user chooses. They are left as they are, since ``env`` is a common label."""
 
 
 def redacted(manifest: Manifest) -> Manifest:
-    """May change ``manifest`` itself."""
+    """The manifest without the fields that may hold credentials. It may be changed in place."""
     _metadata(manifest)
     kind, spec = manifest["kind"], manifest.get("spec") or {}
     if kind == "Pod":
@@ -45,7 +45,7 @@ def redacted(manifest: Manifest) -> Manifest:
 
 
 def _workload(value: object) -> None:
-    """Each operator keeps its pod templates and its commands somewhere else in the spec."""
+    """Redact a workload by searching its whole spec, since each operator keeps templates and commands elsewhere."""
     if isinstance(value, list):
         for each in value:
             _workload(each)

@@ -15,7 +15,7 @@ _SHORTEST_WATCH = 0.5
 
 
 class Change(NamedTuple):
-    """``manifest`` is None for a deletion. An object is always deleted before another one takes its name."""
+    """A change to one object. ``manifest`` is None for a deletion, which always comes before the name is reused."""
 
     ref: Ref
     manifest: Manifest | None
@@ -35,7 +35,10 @@ class Reflector:
         self._known: dict[Key, Ref] = {}
 
     def relist(self) -> list[Change]:
-        """What changed since the last event, deletions first, then by age. Raises ApiError."""
+        """List again, and return the changes since the last event: deletions first, then oldest first.
+
+        Raises ApiError.
+        """
         items = sorted(self._items(), key=lambda item: item["metadata"].get("creationTimestamp") or "")
         listed = [Change(Ref.of(item), item) for item in items]
         old, self._known = self._known, {ref.key: ref for ref, _ in listed}
@@ -68,7 +71,7 @@ class Reflector:
         raise ApiError(f"{self._client.name}: the server has no {self.resource}", 404)
 
     def _other_versions(self) -> list[str]:
-        """The API versions that we do not read and in which the server has the resource, by its discovery."""
+        """The versions of the resource that the server's discovery offers and that we do not read."""
         if not self.resource.group:
             return []
         try:
@@ -88,7 +91,10 @@ class Reflector:
         return any(each["name"] == self.resource.plural for each in served.get("resources", ()))
 
     def catch_up(self) -> Iterator[list[Change]]:
-        """What was missed: by a watch of one second, or by a new list if the version has expired. Raises ApiError."""
+        """Yield the missed changes, from a one-second watch, or from a relist if our version has expired.
+
+        Raises ApiError.
+        """
         if self._version:
             yield from self.watch(seconds=1)
         else:
@@ -109,7 +115,8 @@ class Reflector:
                     self._known[ref.key] = ref
                 yield [Change(ref, None if event == "DELETED" else redacted(manifest))]
         except ApiError as error:
-            if error.code not in (0, 429):  # 410 above all; also a version that a restored server has not reached
+            # Relist next: usually 410 Gone, or a version that a restored server has not reached.
+            if error.code not in (0, 429):
                 self._version = ""
             raise
         if self._version == first and time.monotonic() - began < _SHORTEST_WATCH:

@@ -12,17 +12,17 @@ from gangsched.live.resources import NATIVE, Ref
 from gangsched.manifests.workload_api import WorkloadRef, replica_group
 
 _DERIVED = "+"
-"""Joins the parts of such a group's uid. No uid of a server has it."""
+"""Joins the parts of a derived group's uid. No uid from a server contains it."""
 
 
 def is_on_server(group: Ref) -> bool:
-    """False for a group that stands for an entry of a Workload. It has no status to write."""
+    """False for a group that is derived from an entry of a Workload. Such a group has no status to write."""
     return _DERIVED not in group.uid
 
 
 @define
 class _Replica:
-    """One gang. ``shown`` is its PodGroup, while the Workload has its entry."""
+    """One gang. ``shown`` is its derived PodGroup, which exists while the Workload has the gang's entry."""
 
     reference: WorkloadRef
     members: set[str] = field(factory=set)
@@ -30,12 +30,15 @@ class _Replica:
 
 
 class ReplicaGroups:
-    """A gang's PodGroup comes before its first pod, and goes after its last one or with its Workload."""
+    """Derives a PodGroup for each gang.
+
+    It is added before the gang's first pod, and deleted after the last pod or with the Workload.
+    """
 
     def __init__(self) -> None:
         self._workloads: dict[str, Manifest] = {}
         self._replicas: dict[str, dict[WorkloadRef, _Replica]] = {}
-        """Both by the ``namespace/name`` of the Workload."""
+        """This and ``_workloads`` are keyed by the ``namespace/name`` of the Workload."""
         self._replica_of: dict[str, _Replica] = {}
         """By the uid of a pod."""
 
@@ -83,7 +86,7 @@ class ReplicaGroups:
             yield from self._refresh(workload, replica)
 
     def _refresh(self, workload_key: str, replica: _Replica) -> Iterator[Change]:
-        """The entries of a Workload cannot change, so a group only comes and goes."""
+        """Add or delete the gang's PodGroup. It is never updated, as the entries of a Workload cannot change."""
         workload = self._workloads.get(workload_key) if replica.members else None
         if workload is None:
             if replica.shown is not None:

@@ -18,7 +18,10 @@ _CLUSTER_WIDE = {
 
 @frozen
 class Resource:
-    """``versions`` are tried in order. Without a ``required`` resource no answer would be of any use."""
+    """A resource to list and watch.
+
+    ``versions`` are tried in order. No useful answer is possible without a ``required`` one.
+    """
 
     kind: str
     plural: str
@@ -74,10 +77,10 @@ WATCHED = (
     # As in kube-scheduler, a pod that finishes looks deleted.
     Resource("Pod", "pods", required=True, field_selector="status.phase!=Succeeded,status.phase!=Failed"),
 )
-"""An object comes after those that it refers to. Of PodGroups with one name, the first API counts."""
+"""Each resource is listed after those that it refers to. If PodGroups share a name, the API listed first wins."""
 
 SCHEDULED = (*WATCHED[:-1], Resource("Pod", "pods", required=True, field_selector="status.phase!=Failed"))
-"""A succeeded pod still counts towards the minimum of a Volcano PodGroup."""
+"""What ``schedule`` watches. It includes succeeded pods, which still count towards a Volcano PodGroup's minimum."""
 
 CLAIM_KINDS = {each.kind for each in WATCHED if each.group in (_STORAGE, _DEVICES[0]) or "Volume" in each.kind}
 
@@ -110,7 +113,7 @@ SNAPSHOT = (
     Resource("Event", "events"),
     Resource("Pod", "pods", required=True),
 )
-"""Also what added manifests may refer to, workloads and what admits them, events, and finished pods."""
+"""What a snapshot reads. It adds classes, workloads, admission objects, events and finished pods to ``WATCHED``."""
 
 _PLURALS = {resource.kind: resource.plural for resource in SNAPSHOT}
 

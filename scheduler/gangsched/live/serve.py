@@ -35,7 +35,7 @@ _GATHER_SECONDS = 0.01
 _LONGEST_PAUSE = 60
 """Seconds after which a leader with a stale view gives up the Lease, since another copy may see the cluster."""
 _DECIDING = ("Namespace", "PriorityClass", "Queue", "PodGroup", "CompositePodGroup")
-"""Besides the required resources, these can change any decision. The others affect only scores, or pods with claims."""
+"""A stale watch of these or of a required resource pauses scheduling. Others affect only scores or pods with claims."""
 _PRIORITIES = ("PriorityClass", "PodGroup", "CompositePodGroup")
 """Without these, the members of an important gang can look like loose pods of priority 0."""
 
@@ -69,7 +69,7 @@ def serve(client: Client, setup: Setup, lease: Lease | None, limit: RateLimit, s
 
 def _stand_by(lease: Lease, stop: threading.Event, setup: Setup) -> None:
     setup.tell(f"standing by: {lease.holder or 'another copy'} holds the Lease")
-    setup.health.report()  # a rolling update waits for the new copy before it ends the leader
+    setup.health.report()  # a standby is ready, or a rolling update would never replace the leader
     while not stop.wait(min(lease.retry_period, 60)) and not lease.acquire():
         setup.health.report()
 

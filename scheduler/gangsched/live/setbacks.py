@@ -1,8 +1,8 @@
-"""Changes the plan of a pod or gang that the cluster has defeated.
+"""Makes the engine choose another plan after the cluster has rejected one.
 
-The engine is deterministic, so it would make the same plan again. A setback takes one part of that plan away for a
-while: a node, a victim, or preemption itself. The time doubles with each repeat, and each setback gives one line in
-the log and one event.
+The engine is deterministic, so it would make the same plan again. A setback forbids one part of that plan for a while:
+a node, a victim, or preemption itself. The time doubles with each repeat. Each setback writes one log line and one
+event.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ class Reason(Enum):
 
 @define(eq=False)
 class Setbacks:
-    """``entity`` is always a loose pod or a root group. One that no longer exists has no setback."""
+    """Applies and expires setbacks. ``entity`` is always a loose pod or a root group. A deleted one gets no setback."""
 
     _cache: Cache
     _guard: EvictionGuard
@@ -47,13 +47,13 @@ class Setbacks:
     _timers: Timers
     _tell: Tell
     _pauses: dict[str, int] = field(init=False, factory=dict)
-    """The next pause by the uid of an entity or a victim."""
+    """The length of the next setback, by the uid of an entity or a victim."""
     _refused_bindings: dict[EntityKey, set[str]] = field(init=False, factory=dict)
-    """The avoided nodes that an entity takes again if it finds no others."""
+    """The nodes that refused each entity's bindings. The entity returns to them if it finds no others."""
     _without_choice: set[EntityKey] = field(init=False, factory=set)
-    """The gangs that have just done so."""
+    """The gangs that have just returned to such nodes."""
     _trusted_dry_run: set[str] = field(init=False, factory=set)
-    """The uids of the preemptors that have gone back to such nodes, because a dry run was accepted."""
+    """The uids of the preemptors that returned to such nodes because a dry-run binding was accepted."""
 
     def avoid_nodes(self, entity: EntityKey, nodes: Collection[str], reason: Reason, cause: str) -> None:
         """Place the entity's waiting pods elsewhere. Others may use the nodes: a policy can refuse just one tenant."""
@@ -76,7 +76,7 @@ class Setbacks:
         return gang not in self._without_choice
 
     def return_to_refusing_nodes(self, gang: EntityKey) -> bool:
-        """A partly bound gang has found no other nodes. True if it may take its earlier ones again."""
+        """Let a partly bound gang use the nodes that refused it again. Returns False if there are none."""
         if gang not in self._refused_bindings:
             return False
         uid = self._cache.refs[key_of(gang)].uid
@@ -87,9 +87,11 @@ class Setbacks:
         return True
 
     def nodes_to_ask_again(self, preemptor: EntityKey, uid: str) -> list[str]:
-        """The nodes that had room for the preemptor, but refused it. If that is over, it needs no victims.
+        """The nodes that had room for the preemptor but refused its binding.
 
-        A webhook can treat dry runs differently, so one that has misled the preemptor is not trusted again.
+        If they accept it now, it needs no victims.
+
+        A webhook can treat dry runs differently. So a preemptor that has already relied on a dry run gets no nodes.
         """
         return [] if uid in self._trusted_dry_run else sorted(self._refused_bindings.get(preemptor, ()))
 
@@ -100,7 +102,7 @@ class Setbacks:
         self.report(preemptor, Reason.PREEMPTION, f"{preemptor} changes its plan: {note}")
 
     def spare_victims(self, entity: EntityKey, victims: Collection[Ref], cause: str) -> None:
-        """No preemptor evicts these pods."""
+        """Protect these pods from all preemptors for a while."""
         uids = {victim.uid for victim in victims}
         self._guard.refused |= uids
         text = f"{cause}; it spares {_listed('pod', [victim.key.name for victim in victims])}"
@@ -108,7 +110,7 @@ class Setbacks:
         self._begin(entity, Reason.PREEMPTION, text, pause, lambda: self._guard.refused.difference_update(uids))
 
     def spare_controller(self, entity: EntityKey, returned: Pod) -> None:
-        """A victim's replacement has taken its room. The controller's other pods would do the same, at any time."""
+        """Protect all pods of a controller for good, because its replacement pod took back a victim's room."""
         assert returned.owner is not None
         pods = (obj for obj in self._cache.objects.values() if isinstance(obj, Pod) and obj.node_name)
         siblings = (pod for pod in pods if (pod.namespace, pod.owner) == (returned.namespace, returned.owner))
@@ -118,18 +120,18 @@ class Setbacks:
         self.report(entity, Reason.PREEMPTION, f"{entity} changes its plan: {note}")
 
     def hold_back(self, entity: EntityKey, uid: str, cause: str) -> None:
-        """The entity evicts nobody."""
+        """Keep the entity from evicting any pod for a while."""
         self._guard.held_back[uid] = cause
         text = f"{cause}; it evicts nobody"
         self._begin(entity, Reason.PREEMPTION, text, self._next_pause(uid), lambda: self._guard.held_back.pop(uid, ""))
 
     def forget(self, uid: str) -> None:
-        """The object is gone, or one of its pods is bound. Its next setback is a short one again."""
+        """Reset the setback time of an object that was deleted, or one of whose pods was bound."""
         self._pauses.pop(uid, None)
         self._trusted_dry_run.discard(uid)
 
     def report(self, entity: EntityKey, reason: Reason, note: str) -> None:
-        """The operator reads the log, and the job's owner the events of its first waiting pod."""
+        """Write ``note`` to the log for the operator, and as an event on the first waiting pod for the job's owner."""
         self._tell(as_warning(note))
         if pod := min(self._cache.waiting(entity), key=lambda pod: pod.key, default=None):
             event = RecordEvent("Warning", reason.value, pod.key, event_note(note))

@@ -1,4 +1,4 @@
-"""The options of ``gangsched schedule``, and the little that outlives a term as leader."""
+"""The options of ``gangsched schedule``, and the state that is kept from one term as leader to the next."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ class Setup:
     metrics: Metrics = field(factory=Metrics)
     health: Health = field(factory=Health)
     unknown_versions: Callable[[], Mapping[Resource, str]] = dict
-    """That of the current term's informer."""
+    """The ``unknown_versions`` method of the current term's informer."""
     skipped: set[str] = field(factory=set)
     """Uids of the pods and groups for which a plugin raised."""
     preemptions: Counter[str] = field(factory=Counter)

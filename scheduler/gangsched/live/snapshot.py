@@ -38,7 +38,10 @@ class Unread:
 
 @frozen
 class Snapshot:
-    """One source a resource. ``namespace`` is the one that the user or the context names."""
+    """A cluster's objects, with one source for each resource.
+
+    ``namespace`` is the one that the user or the context names.
+    """
 
     sources: tuple[Source, ...]
     namespace: str | None
@@ -110,7 +113,10 @@ def _list(client: Client, resource: Resource, namespace: str, unread: list[Unrea
 
 
 def _is_about_scheduling(event: Manifest) -> bool:
-    """The kubelet's events about a pod can quote the output of its probes and hooks, so they stay out."""
+    """Whether to keep an event.
+
+    The kubelet's pod events are dropped, as they can quote the output of probes and hooks.
+    """
     kind = (event.get("involvedObject") or {}).get("kind")
     if kind == "Pod":
         return event.get("reason") in ("FailedScheduling", "Unschedulable", "NotTriggerScaleUp", "TriggeredScaleUp")
@@ -118,7 +124,10 @@ def _is_about_scheduling(event: Manifest) -> bool:
 
 
 def _route(spec: object, profile: str) -> int:
-    """Give the pods and templates of ``gangsched schedule`` to that profile. Returns how many there were."""
+    """Change the default ``schedulerName`` of ``gangsched schedule`` to ``profile`` in all pod specs.
+
+    Returns their count.
+    """
     if isinstance(spec, list):
         return sum(_route(each, profile) for each in spec)
     if not isinstance(spec, dict):

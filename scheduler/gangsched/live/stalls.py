@@ -1,4 +1,4 @@
-"""Reports what no cycle would: gangs that stay bound in part, and pods that never get a cycle.
+"""Reports problems that no cycle reports: gangs that stay partly bound, and pods that never get a cycle.
 
 A pod that gets no cycle would keep its nomination for ever, so that is cleared here too.
 """
@@ -21,7 +21,10 @@ from gangsched_framework.objects import EntityKey, Pod
 
 _GROUP_KINDS = ("Workload", "PodGroup")
 _KEEP_NOMINATION = 15 * SECOND
-"""A Job replaces a failed pod after 10 seconds, and its gang should not have to evict again then."""
+"""How long a pod without a cycle keeps its nomination.
+
+A Job replaces a failed pod after 10 seconds, and its gang should not have to evict again then.
+"""
 
 
 class Stalls:
@@ -34,7 +37,7 @@ class Stalls:
         self._reported = 0
         self._clear_nomination = clear_nomination
         self._held_since: dict[str, int] = {}
-        """By uid, for nominated pods that get no cycle."""
+        """When each nominated pod was first seen to get no cycle, by uid."""
 
     def report(self) -> None:
         """Call this every few seconds."""
@@ -57,7 +60,10 @@ class Stalls:
         return "; ".join([f'podgroup "{pod.group_name}" not found', *unread])
 
     def _report_incomplete_gangs(self) -> None:
-        """Every gang is incomplete between its first and last binding, so one must be found stalled twice in a row."""
+        """Report the gangs that were stalled at two checks in a row.
+
+        Every gang is briefly incomplete while it binds.
+        """
         gangs, suspects, stuck = self._cache.gangs, set(), set()
         for root in gangs.incomplete():
             waiting = gangs.waiting(root)
@@ -78,7 +84,7 @@ class Stalls:
         self._setup.metrics.incomplete_gangs.set(len(stuck))
 
     def _report_waiting(self) -> list[Pod]:
-        """A job that is held back, by its quorum or its queue, gets no cycle and so no event. Returns its pods."""
+        """Write events for the jobs that get no cycle, such as those below their quorum. Returns the gated pods."""
         state, held = self._cache.engine.core.queue_state(), []
         counts = Counter(active=0, backoff=0, unschedulable=0, gated=sum(map(len, state.incomplete.values())))
         for queue, entities in (("active", state.active), ("backoff", state.backoff), ("unschedulable", state.parked)):
@@ -87,7 +93,7 @@ class Stalls:
                 if entity.reason and entity.ts < self._reported:
                     loose = [self._cache.objects[key_of(entity.key)]] if not entity.members else []
                     for pod in loose or self._cache.gangs.waiting(entity.key):
-                        if not pod.scheduling_gates:  # the server has given that one a condition
+                        if not pod.scheduling_gates:  # the API server has already given a gated pod a condition
                             self._event(pod, "FailedScheduling", entity.reason)
                         if entity.gated_by:
                             held.append(pod)

@@ -37,9 +37,9 @@ class StatusWriter:
         self._instance = f"{setup.name}-{socket.gethostname()}"[:128]
         self._event_numbers = count(uuid.uuid4().int >> 8)
         self._next: dict[str, Manifest] = {}
-        """By uid, while a patch is under way: the one to send after it."""
+        """By uid, for each object with a patch in flight: the patch to send next."""
         self._last_event: dict[str, dict[str, tuple[RecordEvent, int]]] = {}
-        """By uid and reason."""
+        """The last event and its time, by uid and reason."""
 
     def set(self, ref: Ref, condition: Condition | None, nominated: str | None = None) -> None:
         status: Manifest = {} if condition is None else {"conditions": [self.manifest(condition)]}
@@ -47,7 +47,8 @@ class StatusWriter:
             status["nominatedNodeName"] = nominated or None
         if ref.uid in self._next:
             self._next[ref.uid] |= status
-        elif nominated or self._writer.unanswered[Lane.STATUS] < _BACKLOG:  # else the next failed cycle writes it
+        # With a full backlog, a patch without a nomination is dropped. The next failed cycle writes it again.
+        elif nominated or self._writer.unanswered[Lane.STATUS] < _BACKLOG:
             self._send(ref, status)
 
     def manifest(self, condition: Condition) -> Manifest:

@@ -36,7 +36,7 @@ class Transport:
         forwarded = self._proxy and self._proxy.scheme not in _SOCKS and url.scheme == "http"
         self._prefix = self.server if forwarded else (url.path or "").rstrip("/")
         self._server_name = cluster.get("tls-server-name")
-        # As in kubectl, no credentials cross a network in clear text, and impersonation holds all the same.
+        # As in kubectl, no credentials are sent over a network in clear text. Impersonation headers are still sent.
         if url.scheme != "https" and not all(_is_loopback(hop.host or "") for hop in (url, self._proxy) if hop):
             user = {key: value for key, value in user.items() if key == "as" or str(key).startswith("as-")}
         self._login = Login(cluster, user)
@@ -122,7 +122,7 @@ class Transport:
 
 
 def _url(text: str, default_scheme: str, complaint: str) -> urllib3.util.Url:
-    with suppress(ValueError):  # its text would quote a password
+    with suppress(ValueError):  # the error's text would quote a password
         url = urllib3.util.parse_url(text if "://" in text else f"{default_scheme}://{text}")
         # A password with /, ? or # ends the host early, and the rest of it would be printed as the address.
         if url.host and url.scheme in ("http", "https", *_SOCKS) and "@" not in f"{url.path}{url.query}{url.fragment}":

@@ -13,14 +13,14 @@ from gangsched_framework.objects import DEFAULT_QUEUE, QUEUE_NAME, Pod, Queue
 
 
 class Unheeded:
-    """Each queue is named once for each set of rules, since a cluster's jobs are mostly alike."""
+    """Warns once for each queue and set of rules, since most jobs of a cluster would give the same warning."""
 
     def __init__(self, setup: Setup, cache: Cache) -> None:
         self._setup, self._cache = setup, cache
         self._checked: dict[tuple[object, ...], object] = {}
 
     def check(self, pod: Pod) -> None:
-        """The pod is being bound, or is evicting others."""
+        """Warn about the ignored rules of a pod that is being bound or is evicting others."""
         cache = self._cache
         group = cache.gangs.groups.get(pod.group_key) if pod.group_key else None
         if not (name := (group or pod).annotations.get(QUEUE_NAME)):

@@ -1,4 +1,4 @@
-"""Runs writes in background threads. Each kind of write has its own, so a failing kind delays no other."""
+"""Runs writes in background threads. Each kind of write has its own threads, so a failing kind delays no other."""
 
 from __future__ import annotations
 
@@ -19,8 +19,8 @@ _ATTEMPTS = 4
 _EVENT_PAUSE = 1.0
 """Seconds that a thread rests after an event while bindings are queued.
 
-An event costs both sides as much as a binding, and the rate limit holds events back only if it is the bottleneck.
-Some still get through, since they may say why the bindings are slow.
+An event costs us and the server as much as a binding. The rate limit would hold events back only if it were the
+bottleneck. Some events must still get through, since they may say why the bindings are slow.
 """
 
 
@@ -69,7 +69,7 @@ Done = Callable[[ApiError | None], None]
 
 
 class Writer:
-    """Every write but the Lease's goes through ``submit``. In a dry run it succeeds without being sent.
+    """Sends all writes except those of the Lease. In a dry run, each write succeeds without being sent.
 
     While ``paused`` is true, only conditions and events are sent.
     """
@@ -155,7 +155,7 @@ class Writer:
 
         while True:
             self._limit.wait(urgent, self._stop)
-            check()  # also before the login, which a request that is not sent should not wait for
+            check()  # check before the login too, so that a withdrawn request does not wait for one
             try:
                 return self._client.request(method, path, body, check=check, **params)
             except Withdrawn:

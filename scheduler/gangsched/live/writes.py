@@ -24,12 +24,12 @@ def bind(pod: Ref, node: str, request: Request, **options: Any) -> None:
 
 
 def is_refusal(error: ApiError) -> bool:
-    """Whether the server has judged this binding, so that one to another node may succeed."""
+    """Whether the server rejected this particular binding, so that a binding to another node may succeed."""
     return not error.transient and error.code != 401
 
 
 def node_of(pod: Ref, request: Request) -> str:
-    """Where the server has the pod; '' if it waits or is gone."""
+    """The pod's node on the server. '' if the pod is pending or gone."""
     current = _read(pod, partial(request, attempts=1))
     return "" if current is None else str(current["spec"].get("nodeName", ""))
 
@@ -46,7 +46,8 @@ def _read(ref: Ref, request: Request) -> Manifest | None:
 def evict(pod: Ref, condition: Manifest, request: Request, dry_run: bool) -> None:
     """As kube-scheduler does: set DisruptionTarget, then delete with the pod's own grace period."""
     if dry_run:
-        _delete(pod, request, dryRun=["All"])  # in the body: the server ignores the query of a DELETE that has one
+        # dryRun goes in the body: the server ignores the query of a DELETE with a body.
+        _delete(pod, request, dryRun=["All"])
         set_status(pod, {"conditions": [condition]}, partial(request, dryRun="All"), also_bound=True)
     else:
         set_status(pod, {"conditions": [condition]}, request, also_bound=True)
@@ -63,7 +64,7 @@ def _delete(pod: Ref, request: Request, **options: object) -> None:
 
 
 def set_status(ref: Ref, status: Manifest, request: Request, *, also_bound: bool = False) -> None:
-    """Patch the status. The version guards it, so that a late PodScheduled=False cannot follow the binding."""
+    """Patch the status at a known resourceVersion, so that a late PodScheduled=False cannot follow the binding."""
 
     def patch(current: Manifest) -> Manifest | None:
         return {"status": status} if also_bound or not current.get("spec", {}).get("nodeName") else None
@@ -84,7 +85,10 @@ def create_event(event: Manifest, request: Request) -> None:
 
 
 def write_claim(target: Ref, write: ClaimWrite, pod: Ref, request: Request) -> Ref:
-    """Returns a version of ``target`` that shows the write. Raises ApiError if it shows a rival's instead."""
+    """Apply ``write``, and return a version of ``target`` that has it.
+
+    Raises ApiError if a conflicting write came first.
+    """
     if isinstance(write, BindVolume):
         return Ref.of(_update(target, "", lambda volume: _claim_ref(volume, write), request))
     if isinstance(write, ProvisionVolume):
@@ -152,7 +156,10 @@ def _update(
     request: Request,
     current: Manifest | None = None,
 ) -> Manifest:
-    """Read, decide and patch that version; on a conflict, start again. ``current`` saves the first read."""
+    """Read the object, and patch that version with ``patch_for(object)``. Start again after a conflict.
+
+    Pass ``current`` to skip the first read.
+    """
     for _ in range(_CONFLICTS):
         current = current or _current(ref, request)
         patch = patch_for(current)

@@ -206,7 +206,7 @@ def kind_of(context: Context, manifest: Raw) -> Kind | None:
         raise found(f"an API server's error ({printable(manifest.get('message'))})", "objects; repeat the request")
     group, _, _ = api.rpartition("/")
     versions = [version for (version, other), kind in _BY_API.items() if (kind.group, other) == (group, name)]
-    # A known kind in an unknown version is an error. The exceptions are skipped with a warning: Workloads, operators'
+    # A known kind in an unknown version is an error. The exceptions are skipped: Workloads, operators'
     # jobs, device kinds, and dumped objects outside the core group.
     if (
         versions
