@@ -54,7 +54,7 @@ _PARTS = (
     *("api_server", "cluster", "config", "core", "decoder", "host", "lifecycle", "on_report", "on_skipped"),
     *("registry", "_plugins", "_settings", "_watch"),
 )
-"""The attributes that a copy builds for itself."""
+"""The attributes that a copied engine builds anew instead of copying."""
 
 
 class Engine:
@@ -118,7 +118,7 @@ class Engine:
         self.api_server.update_kueue()
 
     def _build(self, config: SchedulerConfig, settings: Settings, registry: Registry) -> None:
-        """Make the parts of an empty engine. A copy is built here too, so every option must be in the arguments."""
+        """Create the parts of an empty engine. Copies are built here too, so every option must be in the arguments."""
         self.config, self._settings, self.registry = config, settings, registry
         self.core = Scheduler.from_config(config, registry, settings=settings, default_volcano=True)
         self.host = Host(self.core)
@@ -208,8 +208,8 @@ class Engine:
         """Move the clock to ``time`` (nanoseconds or a ``timedelta`` since the start), running every cycle up to it.
 
         ``events`` is called at ``time``, before timers fire and cycles run, to add and delete objects. With ``idle``,
-        retries that are known to fail are skipped. A job's skipped retries are returned at the latest by the call in
-        which it is next tried or changed; ``on_skipped`` hears of them before the job's next report.
+        retries that are known to fail are skipped. A job's skipped retries may be returned by a later call, at the
+        latest by the one that next tries or changes the job. ``on_skipped`` receives them before the job's next report.
 
         ``jump`` runs nothing before ``time``. It is for a caller that stops at each ``next_due()`` itself.
         """
@@ -224,7 +224,8 @@ class Engine:
             while not jump and (due := self.next_due()) is not None and due < time:
                 self._instant(due, None)
             self._instant(time, events)
-            while not jump and self.lifecycle.clock.next_due() == time:  # work of no duration has just started
+            # Work with a duration of zero has just started, and ends now.
+            while not jump and self.lifecycle.clock.next_due() == time:
                 self._instant(time, None)
         finally:
             self.on_skipped.remove(skipped.append)
@@ -292,7 +293,7 @@ class Engine:
         while max_cycles is None or len(reports) < max_cycles:
             head = self.core.peek()
             if head is None or (head in tried and head not in in_front and head != SESSION):
-                if head is not None:  # it is tried again when any timer fires, so no timer may be skipped
+                if head is not None:  # this entity is retried whenever a timer fires, so no timer may be skipped
                     self.core.queue.resume_all()
                 if not wait or not self.has_untried(tried):
                     break
@@ -301,7 +302,8 @@ class Engine:
                     if self._wait():
                         continue
                     break
-                if retried_at == len(tried):  # they came straight back, as with no backoff: the rest starves
+                # The same entities are in front again, as happens with no backoff. The untried ones would starve.
+                if retried_at == len(tried):
                     break
                 retried_at = len(tried)
             in_front.discard(head)
@@ -327,7 +329,10 @@ class Engine:
         return set(takewhile(tried.__contains__, active))
 
     def _changed(self, report: CycleReport) -> bool:
-        """Whether the cycle changed the state; a binding that failed at once, or a victim left as it was, did not."""
+        """Whether the cycle changed the cluster.
+
+        A binding that failed at once, or an eviction without effect, did not.
+        """
         return any(changes(decision) and self._took_effect(decision) for decision in report.decisions)
 
     def _took_effect(self, decision: Decision) -> bool:
@@ -339,14 +344,15 @@ class Engine:
         elif not isinstance(decision, Evict):
             return True
         pod = self.core.pod(decision.pod)
-        return pod is None or pod.uid != decision.uid or pod.deleting  # gone, another of its name, or leaving
+        return pod is None or pod.uid != decision.uid or pod.deleting  # deleted, replaced or terminating
 
     def has_untried(self, tried: Container[EntityKey]) -> bool:
-        """Whether waiting could still get an entity popped that is not in ``tried``; if not, a run is over."""
+        """Whether an entity that is not in ``tried`` could still be popped as time passes. If not, a run is over."""
         if self.core.volcano is not None and self.core.volcano.has_work and SESSION not in tried:
             return True
         state = self.queue_state()
-        ready = (entity for entity in state.active if not entity.reason)  # the others wait for a change, not for time
+        # An entity with a reason waits for an event, not for time.
+        ready = (entity for entity in state.active if not entity.reason)
         flushed = state.parked if self.config.retry == "backoff" else ()
         waiting = (*ready, *state.backoff, *(entity for entity in flushed if not entity.gated_by))
         return any(entity.key not in tried for entity in waiting)
@@ -393,7 +399,10 @@ class Engine:
         vars(self).update(pickled[2])
 
     def _added_attributes(self) -> State:
-        """Those that a subclass or a user has set. A replaced method is a callback, so it is not copied."""
+        """The attributes that a subclass or a user has added.
+
+        A replaced method counts as a callback, and is left out.
+        """
         return {name: value for name, value in vars(self).items() if name not in _PARTS and not hasattr(Engine, name)}
 
     def save(self, path: str | os.PathLike[str]) -> None:
@@ -402,7 +411,7 @@ class Engine:
 
     @classmethod
     def load(cls, path: str | os.PathLike[str], *, plugins: Iterable[PluginSource] = ()) -> Self:
-        """The engine in a checkpoint. A file never names code, so pass the ``plugins`` that the saved engine had.
+        """Load an engine from a checkpoint. The file holds no code, so pass the ``plugins`` that the saved engine had.
 
         Raises GangschedError for a file that is damaged, or newer than this release.
         """
@@ -415,7 +424,7 @@ class Engine:
             return engine
 
     def reconfigure(self, config: SchedulerConfig, *, idle: bool | None = None) -> None:
-        """Go on under an edited ``engine.config``, as a remedy of ``why`` does. Every waiting job is tried again.
+        """Continue with an edited ``engine.config``, as a remedy of ``why`` does. Every waiting job is tried again.
 
         The profiles must keep their names and their queue order. ``core`` and ``host`` are new objects afterwards.
         """
@@ -431,7 +440,7 @@ class Engine:
             pending = [pod for pod in self.core.world.pods.values() if not pod.node_name]
             held_groups = dict.fromkeys(pod.group_key for pod in self.lifecycle.admission.held.values())
             groups = [group for key in held_groups if key and (group := self.core.world.forest.group(key))]
-            self.apply(groups, pending)  # an event calls for a session
+            self.apply(groups, pending)  # the update makes Volcano run a session
             self.core.activate(pending)
 
     def _export(self, call: str) -> State:
@@ -474,7 +483,10 @@ class Engine:
 
     @property
     def volcano_note(self) -> str:
-        """A line for the user if Volcano's pods or a session plugin started it and nobody configured it; else ''."""
+        """A note for the user if Volcano runs with its default configuration because none was given, else ''.
+
+        A pod with ``schedulerName: volcano``, or a session plugin, can start Volcano in this way.
+        """
         config, has_plugin = self.config.volcano, any(map(self.registry.opens_sessions, self.registry.supplied))
         unconfigured = config is None or (has_plugin and config.source == "default")
         note = "using Volcano's default configuration (no preempt, no reclaim); give yours with -c"
@@ -513,10 +525,10 @@ class Engine:
         return self.host.evicted
 
     def explain(self, pod: str | Pod) -> Explanation:
-        """Every node's verdict and scores for a pod now, and why it waits; changes nothing.
+        """Show every node's verdict and scores for a pod now, and why it waits. Changes nothing.
 
-        ``pod``: object, ``[pod/][namespace/]name``. Raises GangschedError when it is not known, and
-        while a cycle of the core is open. It calls your plugins, so ask a fork if they count calls or draw numbers.
+        ``pod`` is a ``Pod`` or ``[pod/][namespace/]name``. Raises GangschedError for an unknown pod, or in the middle
+        of a cycle. This calls your plugins, so use a fork if they count calls or draw random numbers.
         """
         if not isinstance(pod, str | Pod):
             raise GangschedError(f"explain: found a {type(pod).__name__}, but expected a pod or its name")
@@ -532,7 +544,7 @@ class Engine:
         return explain(self.core, known)
 
     def _with_pods_created(self, held: Pod) -> Self:
-        """A fork in which the pod's controller has not waited for admission or for an earlier pod."""
+        """A fork in which the held pods of this pod's job are created, although they would still have to wait."""
         obstacle = self.lifecycle.admission.rules().obstacle(held)
         if obstacle is not None and not obstacle.waits_for:
             raise GangschedError(f"pod {held.key} is not created yet; why() gives the reason")
@@ -560,7 +572,7 @@ class Engine:
         Without a fair-share plugin, the deserved amounts follow the queues' weights and do not affect scheduling.
         The first call starts the accounting, which slows later cycles a little.
         """
-        # A kube profile that shares fairly keeps the view unless the user has configured Volcano too.
+        # Use Volcano's shares, unless a kube profile has a fair-share order and Volcano was not configured.
         if (volcano := self.core.volcano) is not None and (self.config.volcano is not None or not self.shares_fairly):
             self.core.require_closed("shares")
             with volcano.dry_run() as session:

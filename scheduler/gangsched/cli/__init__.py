@@ -1,1 +1,1 @@
-"""The command line: one file a verb. Verbs read options and print; what they print is computed below."""
+"""The command line, with one file for each command. A command parses options and prints; other packages compute."""

@@ -127,7 +127,7 @@ def _print_figures(measured: list[Figures], limit: float, output: str) -> None:
 
 
 def _measured(case: AnyCase | FileCase, rounds: int, limit: float, oracle_work: int) -> Figures | None:
-    """None when a case of a file cannot run."""
+    """Measure a case. None if it comes from a file and cannot run."""
     print_note(f"running {case.name}")
     if not isinstance(case, FileCase):
         return measure(case, rounds=rounds, limit=limit, oracle_work=oracle_work)

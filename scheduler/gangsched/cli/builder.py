@@ -15,7 +15,7 @@ from gangsched.manifests.sources import open_sources
 from gangsched_framework.errors import GangschedError
 
 DEFAULT_PORT = 8737
-"""Fixed, so that a shared address opens in the builder of whoever receives it."""
+"""The port is fixed, so that a shared link opens in the recipient's own builder."""
 
 
 @click.command()

@@ -50,7 +50,7 @@ class ClusterOptions:
     kube_context: str | None = None
     policy: str | None = None
     namespace: str | None = None
-    """That of ``-n``. Without it, ``load`` fills in the namespace of the kubeconfig context."""
+    """The value of ``-n``. Without it, ``load`` fills in the namespace of the kubeconfig context."""
 
     def empty_engine(self, *, tracing: bool = False, logging: bool = False) -> Engine:
         gates, choices = FeatureGates.parse(self.gates), parse_choices(self.groups)
@@ -65,7 +65,10 @@ class ClusterOptions:
         )
 
     def load(self, engine: Engine, *, partial: bool = False, more_pods: bool = False) -> list[ClusterObject]:
-        """``partial``: go on if the user may not list the nodes, or the pods of all namespaces."""
+        """Apply the files or the live cluster to ``engine``.
+
+        With ``partial``, continue if nodes or pods cannot all be listed.
+        """
         if not (self.files or self.more or self.kubeconfig or self.kube_context):
             raise click.UsageError("no cluster given: name manifests with -f FILE, or use --kubeconfig FILE")
         cluster = None

@@ -39,7 +39,10 @@ _HOW_TO_VARY = {
 
 
 class _Experiment(Grouped):
-    """A user who repeats an option here expects a run for each value, but click would keep only the last."""
+    """A command that rejects repeated single-value options.
+
+    The user expects a run for each, but click keeps the last.
+    """
 
     refuses_repeats = True
 
@@ -69,7 +72,7 @@ def _shared_options(*of_replay: str) -> list[click.Parameter]:
 
 
 def _arguments(policies: Sequence[str], configs: Sequence[str], gates: str, groups: str, **rest: Any) -> Options:
-    """The shared options as arguments of ``compare`` and ``sweep``: each policy runs on each configuration."""
+    """Convert the shared options to arguments of ``compare`` and ``sweep``. Each policy runs on each configuration."""
     named = {}
     for config in configs or [""]:
         for text in policies or [""]:

@@ -102,7 +102,7 @@ def _kueue(effective: SchedulerConfig, nodes: str | None, queues: str | None) ->
     """Kueue's settings, and the objects that ``--policy kueue`` makes. Empty if neither applies."""
     if not effective.queues_in_kueue:
         return {} if effective.kueue is None else {"settings": settings_document(effective.kueue)}
-    from gangsched.host.kueue.by_weight import objects_by_weight  # other policies need none of these
+    from gangsched.host.kueue.by_weight import objects_by_weight  # imported on use: only this policy needs it
     from gangsched.traces.nodes import named_nodes, read_queues
 
     decoder = Decoder()
@@ -112,7 +112,7 @@ def _kueue(effective: SchedulerConfig, nodes: str | None, queues: str | None) ->
 
 
 def _slow_paths(effective: SchedulerConfig, registry: Registry) -> list[SlowPath]:
-    """Builds the plugins to read their declarations. The configuration is still shown if that fails."""
+    """The fast paths that the plugins or settings turn off. If the plugins cannot be built, this only warns."""
     try:
         core = Scheduler(effective.profiles, registry, settings=effective.settings(), feature_gates=effective.gates)
         return [each for framework in core.frameworks.values() for each in slow_paths(framework, registry)]

@@ -58,7 +58,7 @@ def conform(
       gangsched conform tests/conformance -k walkthrough
     """
     if config is not None or plugins:
-        warn(Engine(config, plugins=plugins).warnings)  # a fault in these is their own, not that of a scenario
+        warn(Engine(config, plugins=plugins).warnings)  # report their errors once, not as a failure of each scenario
     options = Options(Fields.parse(fields), config, state_only, plugins)
     scenarios = selected(read_scenarios(paths), pattern)
     if list_only:

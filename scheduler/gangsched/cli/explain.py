@@ -1,4 +1,4 @@
-"""``gangsched explain pod/NAME|podgroup/NAME -f FILE…``: why a pod is where it is, or why it or its group waits."""
+"""``gangsched explain pod/NAME|podgroup/NAME -f FILE…``: why a pod got its node, or why a pod or group waits."""
 
 from __future__ import annotations
 
@@ -81,7 +81,7 @@ def explain(what: str, no_run: bool, output: str, **given: Any) -> None:
 
 
 def _subject(what: str, namespace: str) -> EntityKey:
-    """The key of ``NAME``, ``KIND/NAME`` or, as the other verbs show it, ``KIND/NAMESPACE/NAME``."""
+    """Parse ``NAME``, ``KIND/NAME`` or ``KIND/NAMESPACE/NAME``, which is the form that other commands print."""
     given, *names = what.split("/") if "/" in what else (POD, what)
     kind = next((kind for kind, words in _KINDS.items() if given.lower() in words), None)
     if kind is None or len(names) > 2:

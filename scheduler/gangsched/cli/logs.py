@@ -1,4 +1,4 @@
-"""Logging of the command line: the engine's events on stderr with ``-v``, nothing without."""
+"""Logging for the command line. With ``-v`` the engine's events go to stderr, and otherwise nothing is logged."""
 
 from __future__ import annotations
 
@@ -14,7 +14,10 @@ _WINDOW_SECONDS, _LINES_A_WINDOW = 10, 5
 
 
 def configure_logging(verbose: bool) -> None:
-    """``verbose``: one line an event, ``event key=value …``; no times, so equal runs log equal lines."""
+    """With ``verbose``, log each event as one line of ``key=value`` pairs.
+
+    Lines have no time, so equal runs log the same.
+    """
     if not verbose:
         return  # the engine logs nothing then, and structlog is slow to import
     import logging
@@ -36,7 +39,8 @@ def configure_logging(verbose: bool) -> None:
 class ServiceLog:
     """The log of ``schedule`` on stderr, as logfmt or JSON Lines. Safe for threads.
 
-    Warnings that agree up to their first colon are limited, since an outage fails thousands of requests alike.
+    Warnings with the same text before their first colon are rate-limited, because an outage fails thousands of requests
+    in the same way.
     """
 
     def __init__(self, as_json: bool) -> None:

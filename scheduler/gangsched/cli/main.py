@@ -1,4 +1,4 @@
-"""The command ``gangsched``: a lazy table of verbs, and what becomes of errors."""
+"""The ``gangsched`` command. It imports each subcommand on use, and turns errors into messages and exit codes."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ VERBS = {
     "bench": "gangsched.cli.bench:bench",
     "config": "gangsched.cli.config:config",
 }
-"""Verb -> ``module:command``. A module is imported when its verb is asked for, so each verb pays for itself alone."""
+"""Verb -> ``module:command``. A module is imported only when its verb is used, which keeps the start short."""
 
 SUMMARIES = {
     "Ask about a cluster": {
@@ -63,11 +63,12 @@ SUMMARIES = {
 """The sections of ``gangsched --help``. They are kept here so that printing them imports no command."""
 
 _LONGEST = 1000
-"""Characters of an error line."""
+"""The most characters in an error line."""
 
 _READER_LEFT = 141
-"""Exit code when whoever reads our output has had enough: what a shell reports of a command that SIGPIPE ended. None of
-a verb's own codes would be true, as its work was cut off.
+"""The exit code when the reader of our output closes the pipe. It is the code that a shell reports for SIGPIPE.
+
+The command's own exit codes would be wrong, because its work was cut short.
 """
 
 
@@ -106,8 +107,8 @@ class Gangsched(click.Group):
     ) -> None:
         """Run a command line and leave the process with its exit code."""
         extra["standalone_mode"] = False
-        if args is None:  # the process is ours
-            atexit.register(gc.freeze)  # the system frees a large cluster faster than a last collection would
+        if args is None:  # run as a program, not called from other code
+            atexit.register(gc.freeze)  # skip the final collection: the system frees a large cluster faster
             os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")  # numpy starts threads that spin, and we use no BLAS
         with warnings.catch_warnings(action="ignore", category=GangschedWarning):  # each verb prints them itself
             sys.exit(self._run(args, prog_name, extra))
@@ -115,7 +116,7 @@ class Gangsched(click.Group):
     def _run(self, args: Sequence[str] | None, prog_name: str | None, extra: dict[str, Any]) -> int:
         for stream in (sys.stdout, sys.stderr):
             if isinstance(stream, io.TextIOWrapper):
-                stream.reconfigure(errors="backslashreplace")  # where an encoding lacks a sign, its escape
+                stream.reconfigure(errors="backslashreplace")  # escape the characters that the encoding lacks
         try:
             code = super().main(args, prog_name, **extra)
             if sys.stdout is not None:  # None: it was closed before we began (``>&-``)
@@ -134,7 +135,7 @@ class Gangsched(click.Group):
         except (click.Abort, KeyboardInterrupt):
             click.echo("interrupted", err=True)
             return 130
-        except (BrokenPipeError, SystemExit):  # click leaves by SystemExit then, and only then
+        except (BrokenPipeError, SystemExit):  # click raises SystemExit here only for a broken pipe
             _give_up_stdout()
             return _READER_LEFT
         except OSError as problem:
@@ -155,13 +156,13 @@ def _warn_of_repeats(command: click.Command, args: list[str], parent: click.Cont
 
 
 def _complain(text: str) -> None:
-    """One line on stderr; of a very long one (a field name may have any length) the beginning and the end."""
+    """Print an error as one line on stderr. A very long line is shortened in the middle."""
     line = on_one_line(text)
     click.echo(line if len(line) <= _LONGEST else f"{line[: _LONGEST - 200]} … {line[-197:]}", err=True)
 
 
 def _give_up_stdout() -> None:
-    """What is still buffered must not fail at exit."""
+    """Point stdout at the null device, so that flushing its buffer at exit cannot fail."""
     os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
 
 

@@ -12,7 +12,7 @@ from gangsched.documents.errors import closest
 
 
 class Words(click.Choice[str]):
-    """One of some words; for another one the nearest is suggested."""
+    """A choice among fixed words. An invalid value gets the closest word as a suggestion."""
 
     def get_invalid_choice_message(self, value: Any, ctx: click.Context | None) -> str:
         hint = f'; did you mean "{near}"?' if (near := closest(str(value), self.choices)) else ""

@@ -17,11 +17,11 @@ from gangsched.engine.model.report import CycleReport
 from gangsched_framework.errors import on_one_line
 
 _CONTROLS = re.compile("[\x7f-\x9f\u202a-\u202e\u2066-\u2069]")
-"""Characters that a terminal obeys and that JSON does not escape by itself."""
+"""Terminal control characters that JSON does not escape by itself."""
 
 
 def show_cycles(engine: Engine, *, on_stderr: bool) -> None:
-    """Print every cycle the engine will make, step by step; the engine must trace."""
+    """Print each future cycle of the engine, step by step. The engine must have tracing on."""
 
     def show(report: CycleReport) -> None:
         print_text(cycle_text(report, engine.queue_state()) + "\n", err=on_stderr)
@@ -35,12 +35,12 @@ def screen_width() -> int:
 
 
 def print_text(text: str, *, err: bool = False) -> None:
-    """Print a report. Names and messages in it come from users, so whatever a terminal would obey is escaped."""
+    """Print a report. Names and messages in it come from users, so terminal control characters are escaped."""
     click.echo("\n".join(map(on_one_line, text.split("\n"))), err=err)
 
 
 def print_document(document: Any, output: str) -> None:
-    """As ``json`` (indented, keys in the order they were made) or ``yaml``."""
+    """Print a document as ``json`` or ``yaml``. Keys keep their order."""
     if output == "json":
         chunks = json.JSONEncoder(indent=2, ensure_ascii=False).iterencode(document)
         while text := "".join(islice(chunks, 10_000)):  # in parts, as a replay may list millions of bindings
@@ -52,7 +52,7 @@ def print_document(document: Any, output: str) -> None:
 
 
 class _Plain(yaml.SafeDumper):
-    """Writes every value out, also one that stands in several places."""
+    """A YAML dumper that repeats a shared value instead of writing an alias."""
 
     def ignore_aliases(self, data: Any) -> bool:
         return True

@@ -10,11 +10,14 @@ from gangsched_framework.errors import on_one_line
 
 _PERIOD = 1.0
 _LOOKS = 64
-"""Instants between two looks at the wall clock."""
+"""The wall clock is read only once in this many progress calls."""
 
 
 class Progress:
-    """One line a second: overwritten on a terminal, one below the other in a file at ten times the distance."""
+    """Shows progress.
+
+    A terminal gets one line that is rewritten every second, and a file a new line every ten seconds.
+    """
 
     def __init__(self) -> None:
         self._terminal = sys.stderr.isatty()

@@ -59,7 +59,7 @@ class Moment(click.ParamType[str]):
 
 
 class PodKey(click.ParamType[str]):
-    """``NAME``, ``NAMESPACE/NAME``, each also after ``pod/``; ``NAMESPACE/NAME`` to the command."""
+    """Accepts ``[pod/][NAMESPACE/]NAME``, and gives the command ``NAMESPACE/NAME``."""
 
     name = "POD"
 

@@ -40,7 +40,7 @@ report_option = click.option(
 
 
 def replay_and_report(asked: dict[str, Any], path: str, progress: Progress) -> Replay:
-    """``replay_trace``, and the report of that one run. A plain replay does not pay for these imports."""
+    """Run ``replay_trace``, and write the HTML report of that run. A plain replay does not import the report code."""
     from gangsched.experiments.causes import causes_of_longest_waits
     from gangsched.experiments.comparison import Comparison
     from gangsched.experiments.inputs import rereadable

@@ -1,4 +1,4 @@
-"""``gangsched run -f FILE…``: schedule what manifests describe and show what became of it."""
+"""``gangsched run -f FILE…``: schedule the objects in manifests and show the result."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ def run(context: click.Context, /, once: bool, output: str, trace: bool, verbose
         show_cycles(engine, on_stderr=machine)
     had_pods = {pod.group_key for pod in Inspector(engine.core).pods.values()}
     rules, width = Caveats(engine).of_pending(), screen_width()
-    # Each obstacle comes with a caveat or a dump, and any other run starts faster without the diagnosis.
+    # An obstacle can exist only with a caveat or a dump. Other runs skip the diagnosis, which is slow to import.
     if rules or Facts(engine.decoder.context.facts).is_dump:
         from gangsched.why.evidence.observed import without_unread_volumes
         from gangsched.why.evidence.obstacles import obstacles_of_pending

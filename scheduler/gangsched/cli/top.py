@@ -1,4 +1,4 @@
-"""``gangsched top queues|jobs -f FILE…``: who deserves, holds and asks for what, and how that came about."""
+"""``gangsched top queues|jobs -f FILE…``: what each queue or job deserves, holds and requests."""
 
 from __future__ import annotations
 

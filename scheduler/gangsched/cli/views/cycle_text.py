@@ -1,4 +1,4 @@
-"""One cycle step by step, as ``--trace`` prints it: what was asked, tried, taken back, and what came of it.
+"""Formats a cycle for ``--trace``: its feasibility checks, placements, reverts and result.
 
 ``remaining 2, scheduled 1, minimum 3 → Wait`` is one call of PlacementFeasible. It counts pods or child groups.
 """
@@ -22,7 +22,7 @@ _MOST_NAMES = 12
 
 
 def cycle_text(report: CycleReport, queue: QueueState) -> str:
-    """The cycle as indented lines, one level for each level of the tree; ``queue`` as the cycle has left it."""
+    """The cycle as lines that are indented by tree level. ``queue`` is the queue's state after the cycle."""
     return "\n".join(_lines(report, queue))
 
 
@@ -51,15 +51,16 @@ def step_document(step: TraceStep) -> dict[str, Any]:
 
 
 def step_lines(steps: Sequence[TraceStep]) -> Iterator[str]:
-    """The steps as indented lines, without those that only the end of a cycle shows."""
+    """The steps as indented lines. Steps that the closing sections of a cycle show are left out."""
     placed: list[str] = []
-    starts: dict[str, tuple[int, int]] = {}  # group -> how many pods were placed when it was first asked, its depth
+    starts: dict[str, tuple[int, int]] = {}  # group -> (pods placed before its first check, its depth)
     for step in steps:
         if step.kind == "feasible":
             starts.setdefault(step.subject, (len(placed), step.depth))
         elif step.kind == "pod" and step.text.startswith("-> "):
             placed.append(step.subject)
-        elif step.kind == "placement" and step.subject in starts:  # what the one before held is taken back
+        # A new placement reverts the pods of the previous one.
+        elif step.kind == "placement" and step.subject in starts:
             del placed[starts.pop(step.subject)[0] :]
             starts = {group: (start, depth) for group, (start, depth) in starts.items() if depth <= step.depth}
         text = _step(step)
@@ -72,7 +73,7 @@ def step_lines(steps: Sequence[TraceStep]) -> Iterator[str]:
 
 
 def _requeue(key: EntityKey, queue: QueueState) -> str:
-    """Where the entity stands after its cycle, and with which pods."""
+    """Which queue holds the entity after its cycle, and with which pods."""
     for entity in queue.active:
         if entity.key == key:
             return f"active queue, without backoff{_members(entity)}"
@@ -93,13 +94,13 @@ def _members(entity: EntityState) -> str:
 
 
 def _names(pods: Sequence[str]) -> str:
-    """Names without namespace, the first ones of many."""
+    """The pods' names without namespaces. A long list is cut short."""
     names = [pod.rpartition("/")[2] for pod in pods[:_MOST_NAMES]]
     return ", ".join(names) + (f" and {len(pods) - _MOST_NAMES} more" if len(pods) > _MOST_NAMES else "")
 
 
 def _step(step: TraceStep) -> str:
-    """The text of a step; nothing for steps whose result stands in the closing sections."""
+    """The text of a step. '' for a step whose result is shown in the closing sections."""
     if step.kind == "feasible":
         remaining, scheduled, minimum = step.progress or (0, 0, 0)
         return f"{step.subject}: remaining {remaining}, scheduled {scheduled}, minimum {minimum} → {step.text}"

@@ -1,4 +1,4 @@
-"""An explanation as ``gangsched explain`` prints it: a few lines about the pod, then the nodes; and as a document."""
+"""Formats an ``Explanation`` for ``gangsched explain``, as text or as a JSON or YAML document."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _NONE = "-"
 
 
 def explain_text(explanation: Explanation, notes: Iterable[str] = ()) -> str:
-    """The pod in a few lines, a table of the feasible nodes with their scores, one of the refused nodes."""
+    """A few lines about the pod, a table of the feasible nodes with their scores, and a table of the rejected nodes."""
     parts = ["\n".join((*_head(explanation), *(f"  {note}" for note in notes)))]
     feasible = [node for node in explanation.nodes if node.feasible]
     refused = [node for node in explanation.nodes if not node.feasible]
@@ -64,7 +64,7 @@ def _waits(waiting: Waiting) -> Iterator[str]:
 
 
 def _scores(nodes: list[NodeExplanation]) -> str:
-    """One column a plugin: the raw score, and after the arrow what it adds to the total."""
+    """A table with a column for each plugin. A cell shows the raw score, then the normalized score times the weight."""
     plugins = list(dict.fromkeys(score.plugin for node in nodes for score in node.scores))
     rows: list[tuple[str, ...]] = [("NODE", "TOTAL", *plugins)]
     for node in nodes:

@@ -27,7 +27,10 @@ def shares_document(view: SharesView, what: str, places: Mapping[str, int] = {})
 
 
 def queues_text(view: SharesView, *, wide: bool) -> str:
-    """One row a queue and resource; ``wide`` adds limits, the rounds of water-filling and the tree of shares."""
+    """A table with a row for each queue and resource.
+
+    ``wide`` adds limits, the water-filling rounds and the share tree.
+    """
     header = ["QUEUE", "WEIGHT", "SHARE", "STATE", "PODS", "RESOURCE", "ALLOCATED", "DESERVED", "REQUEST"]
     rows = [[*header, *(["GUARANTEE", "CAPABILITY", "PRIORITY"] if wide else [])]]
     for queue in view.queues:
@@ -56,7 +59,7 @@ def _queue_rows(queue: QueueShare, wide: bool) -> Iterator[list[str]]:
 
 
 def jobs_text(view: SharesView, *, wide: bool, places: Mapping[str, int] = {}) -> str:
-    """One row a job, the next in line first (``places``); ``wide`` adds what each holds and asks for."""
+    """A table with a row for each job, ordered by ``places``, its position in the queue. ``wide`` adds the amounts."""
     rows = [["QUEUE", "JOB", "SHARE", "DOMINANT", "PODS", *(["ALLOCATED", "REQUEST"] if wide else []), "NEXT"]]
     jobs = sorted(view.jobs, key=lambda job: (places.get(job.key, len(places) + 1), job.queue, job.share, job.key))
     rows += [[*_job_row(job, wide), str(places.get(job.key, _NONE))] for job in jobs]

@@ -1,4 +1,4 @@
-"""One tree as ``gangsched explain podgroup/NAME`` shows it: what ``run`` shows of it, and its next attempt."""
+"""Formats a group's tree for ``gangsched explain podgroup/NAME``: its state after the run, and its next attempt."""
 
 from __future__ import annotations
 
@@ -22,9 +22,9 @@ from gangsched_framework.objects import Group
 
 @frozen
 class TreeView:
-    """The tree of a group: ``view`` is a run's, of this tree alone; ``attempt`` the steps its attempt would take now.
+    """The tree of one group. ``view`` is the run's result for this tree, and ``attempt`` the steps of a cycle run now.
 
-    There are no steps when all its pods have nodes, and while it is gated, incomplete or passed over.
+    ``attempt`` is empty if all pods have nodes, or if the tree is gated, incomplete or skipped by the queue.
     """
 
     root: EntityKey
@@ -56,7 +56,10 @@ def minimum_text(group: Group) -> str:
 
 
 def view_tree(engine: Engine, reports: Sequence[CycleReport], group: EntityKey) -> TreeView:
-    """The tree ``group`` stands in, after ``reports``, the cycles made. Raises GangschedError for an unknown one."""
+    """The view of the tree that contains ``group``, after the cycles in ``reports``.
+
+    Raises GangschedError for an unknown group.
+    """
     view = view_run(engine, reports)
     for entity in view.entities:
         groups = {below.key: None for below in entity.groups}
