@@ -1,4 +1,4 @@
-"""The default host: what an API server, controllers and kubelets would do around the scheduler."""
+"""The default host. It simulates the API server, the controllers and the kubelets around the scheduler."""
 
 from gangsched.host.default import Host
 

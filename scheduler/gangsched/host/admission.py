@@ -33,11 +33,14 @@ class Obstacle:
     quota: ResourceQuota | None = None
     resource: str = ""
     waits_for: str = ""
-    """The key of the one pod, group or Workload of Kueue whose change can end it. Without it, any change may."""
+    """The key of the pod, group or Kueue Workload that must change to end this obstacle.
+
+    If '', any change may end it.
+    """
 
 
 class Kueue(Protocol):
-    """What admission asks of ``host.kueue.controller``."""
+    """The part of ``host.kueue.controller`` that admission uses."""
 
     def manages(self, pod: Pod) -> bool: ...
     def has_resumed(self, pod: Pod) -> bool: ...
@@ -46,21 +49,21 @@ class Kueue(Protocol):
 
 
 class Admission:
-    """``held`` are the pods that wait to be created, oldest first. Their controllers retry without delay.
+    """Holds the pods that cannot be created yet in ``held``, oldest first, and creates each as soon as it may be.
 
-    A held pod is judged again only after a change that can end its obstacle, so a long backlog costs nothing.
+    A held pod is checked again only after a change that can end its obstacle, so a long backlog costs nothing.
     """
 
     def __init__(self, host: Host, context: Context) -> None:
         self._host, self._core, self._context = host, host.core, context
         self.held: dict[str, Pod] = {}
         self.first_pods: dict[str, None] = {}
-        """The pods that were judged before the first cycle, in the order of the input."""
+        """The pods that were checked before the first cycle, in the order of the input."""
         self.judges_quotas = True
-        """False in a replay, whose trace says when each pod exists."""
+        """Whether ResourceQuotas hold pods. False in a replay, whose trace says when each pod exists."""
         self.kueue: Kueue | None = None
         self.on_change: list[Callable[[str], object]] = [self._core.world.note_change]
-        """Each is called with the key of a pod that has come to ``held``, has changed there, or has left."""
+        """Callbacks that get a pod's key when it is added to ``held``, changed there, or removed."""
         self._age: dict[str, int] = {}
         self._ages = count()
         self._to_judge: dict[str, None] = {}
@@ -83,7 +86,10 @@ class Admission:
         return self._core.pod(key) or self.held.get(key)
 
     def takes(self, pod: Pod) -> bool:
-        """Hold a new pod that a rule applies to, until ``release`` has judged it beside the rest of its input."""
+        """Hold a new pod if any rule may apply to it, and return whether it is held.
+
+        ``release`` checks the pod later, when the rest of the input is known.
+        """
         if self._ready_below:
             self._ready_below.pop(pod.key.rpartition("-")[0], None)
         quotas = self._core.world.resource_quotas
@@ -121,7 +127,7 @@ class Admission:
                 listener(key)
 
     def create(self, pods: Iterable[Pod]) -> None:
-        """Pass held pods to the core, whatever holds them."""
+        """Pass held pods to the core, ignoring their obstacles."""
         for pod in pods:
             self.drop(pod.key)
             self._core.add(pod if self.kueue is None else self.kueue.as_admitted(pod))
@@ -132,7 +138,7 @@ class Admission:
         self.first_pods.update(first_pods)
 
     def start_over(self) -> None:
-        """Before the first cycle, judge the input's pods again, as if an edit had been part of the input.
+        """Before the first cycle, check the input's pods again, as if an edit had been part of the input.
 
         Otherwise a later job would keep the quota that it got only because an earlier one was refused.
         """
@@ -147,12 +153,12 @@ class Admission:
     # --- what ends an obstacle ----------------------------------------------------------------------------------------
 
     def wake(self, key: str) -> None:
-        """The pod or group has changed."""
+        """Mark the pods that wait for this pod or group, so that ``release`` checks them again."""
         if key in self._waiting_for:
             self._to_judge.update(self._waiting_for.pop(key))
 
     def retry_refused(self) -> None:
-        """Something has changed that may free a quota or end a suspension."""
+        """Mark the pods that wait for any change, such as a freed quota, so that ``release`` checks them again."""
         self.wake("")
 
     def retry_all(self) -> None:
@@ -160,17 +166,17 @@ class Admission:
         self._to_judge = dict.fromkeys(self.held)
 
     def note_change(self, obj: ClusterObject) -> None:
-        """The object is about to be created, updated or deleted."""
+        """Wake the held pods that may depend on an object that is about to be created, updated or deleted."""
         if not self._waiting_for:
             return
         self.retry_refused()
         if isinstance(obj, Pod | PodGroup):
             self.wake(obj.key)
-        elif isinstance(obj, SelectorOwner) and obj.kind == "StatefulSet":  # it may have another policy now
+        elif isinstance(obj, SelectorOwner) and obj.kind == "StatefulSet":  # its podManagementPolicy may have changed
             self.retry_all()
 
     def release(self) -> None:
-        """Create the held pods that nothing forbids any more, oldest first."""
+        """Create the held pods that no longer have an obstacle, oldest first."""
         if not self._to_judge:
             return
         self._explain_refusals()
@@ -186,7 +192,10 @@ class Admission:
                 self._waiting_for.setdefault(obstacle.waits_for, {})[key] = None
 
     def _explain_refusals(self) -> None:
-        """Where a quota or a LimitRange accounts for a cluster's refusal, the pods are free once that rule allows."""
+        """If a quota or LimitRange explains why a dumped cluster refused a pod, drop the recorded refusal.
+
+        That rule then holds the pod instead, and the pod is created once the rule allows it.
+        """
         facts, rules = Facts(self._context.facts), self.rules()
         for pod in self.held.values() if facts.refused else ():
             if (key := workload_key(pod)) in facts.refused:
@@ -194,7 +203,7 @@ class Admission:
 
 
 class Rules:
-    """Judges pods against the cluster as it is now. It is valid until the cluster changes."""
+    """Checks pods against the admission rules. An instance is valid only until the cluster changes."""
 
     def __init__(
         self,
@@ -246,7 +255,10 @@ class Rules:
             self.used(quota).update(self.usage(quota, [pod]))
 
     def obstacle(self, pod: Pod) -> Obstacle | None:
-        """The first rule that holds the pod. Its controller's rules come first, since it sends the request."""
+        """The first rule that holds the pod.
+
+        Controller rules come before the API server's, which sees the pod later.
+        """
         return self._of_workload(pod) or self._of_order(pod) or self._of_enqueue(pod) or self.of_api_server(pod)
 
     def of_api_server(self, pod: Pod) -> Obstacle | None:
@@ -287,11 +299,11 @@ class Rules:
         return None
 
     def _of_enqueue(self, pod: Pod) -> Obstacle | None:
-        """A session admits the pod's group in its action enqueue or, if it has none, in allocate."""
+        """Hold a Volcano pod until its PodGroup is admitted, by the enqueue action or, without it, by allocate."""
         if not self._has_controllers or self._core.volcano is None or pod.scheduler_name != VOLCANO:
             return None
         group = self._core.world.forest.group(pod.group_key) if pod.group_key else None
-        # Without minResources, nothing shows a session that a group without pods is Volcano's.
+        # A session recognises a group without pods as Volcano's only by its minResources.
         if group is None or not group.min_resources or not is_created_on_admission(pod):
             return None
         if (group.phase or PENDING) != PENDING:

@@ -44,12 +44,12 @@ Source = str | os.PathLike[str] | Mapping[str, Any] | ClusterObject
 """A file or directory name, a manifest as a dict, or a framework object."""
 _MANY = (list, tuple, GeneratorType, map, filter, KeysView, ValuesView)
 _READ_ALONE = ("Pod", "Node", "PodGroup", "CompositePodGroup", "Queue", "HyperNode")
-"""A simulator applies many dicts of these kinds one by one, and what they name may have come in an earlier call."""
+"""A single dict of these kinds skips the reference checks, since what it names may have come in an earlier call."""
 
 
 @define
 class Batch:
-    """Objects to apply together, each with whether it replaces a known one whole or updates it."""
+    """Objects to apply together. Each has a flag: True replaces the known object whole, False updates it."""
 
     entries: list[tuple[ClusterObject, bool]] = Factory(list)
 
@@ -69,7 +69,10 @@ class ApiServer:
         """Whether Kueue admits every job, with or without its label."""
 
     def update_kueue(self, state: State | None = None) -> None:
-        """Start Kueue when it is first needed, or from ``state``, and tell it of its objects that have changed."""
+        """Start Kueue when it is first needed, or restore it from ``state``.
+
+        Then pass it the changes to its objects.
+        """
         lifecycle, context = self.lifecycle, self._decoder.context
         is_needed = state is not None or self.queues_in_kueue or has_kueue(context)
         if lifecycle.kueue is None and is_needed and self._host.controllers.enabled:
@@ -95,9 +98,9 @@ class ApiServer:
 
     @contextmanager
     def applying(self, *, resubmit: bool = False) -> Iterator[Batch]:
-        """Read with the engine's decoder inside the block, and add the objects to the batch. They are applied after it.
+        """Yield a batch, and apply it when the block ends. Inside the block, read objects with the engine's decoder.
 
-        With ``resubmit``, a workload that exists is deleted and created again. If an update is refused, none is made.
+        With ``resubmit``, a workload that exists is deleted and created again. If one update is rejected, none is made.
         """
         workloads, batch, plan = self.workloads, Batch(), Plan()
         adopted, context = cache(workloads.adopted), self._decoder.context
@@ -186,7 +189,7 @@ class ApiServer:
         groups = {obj.key for obj in objects if isinstance(obj, Group)}
         for obj in objects:
             if isinstance(obj, Pod) and (obj.group_key in groups or any(key in keys for key in owner_keys(obj))):
-                self.lifecycle.victims.forget(obj.key)  # its job goes too, so nothing replaces it
+                self.lifecycle.victims.forget(obj.key)  # its job is deleted too, so it is not replaced
             self.lifecycle.delete(obj)
         for key in keys:
             self._forget_workload(key)
@@ -251,7 +254,7 @@ class ApiServer:
         while ended := self.workloads.with_ended_pods:
             del ended[key := next(iter(ended))]
             self._start_next_completion(key)
-            if self.lifecycle.kueue is not None and not ended:  # it has waited for those completions
+            if self.lifecycle.kueue is not None and not ended:  # Kueue was skipped while completions were due
                 self.lifecycle.has_work = True
                 self.lifecycle.reconcile()
 
@@ -270,7 +273,7 @@ class ApiServer:
         return found
 
     def _with_dependents(self, found: Found) -> list[ClusterObject]:
-        """Pods first, then the groups from the leaves up."""
+        """The objects to delete with ``found``: its pods first, then its groups from the leaves up."""
         world = self._core.world
         if isinstance(found, Expansion):
             return self.workloads.existing(found.objects)[::-1]
@@ -307,7 +310,10 @@ class ApiServer:
             self._decoder.expansions = None
 
     def _read(self, call: str, sources: Sequence[Any], batch: Batch | None = None) -> Sequence[ClusterObject]:
-        """``sources`` have one form. They are read as one file, since an object's meaning can depend on the others."""
+        """Read ``sources``, which are all files, all dicts or all objects.
+
+        They are read together, since the meaning of one object can depend on the others.
+        """
         form, now = _form(sources[0]) if sources else "object", self._core.now
         if form == "object":
             for obj in () if self._decoder.groups else sources:
@@ -318,7 +324,8 @@ class ApiServer:
             raise GangschedError(f"{call}: found a {type(sources[0]).__name__}, but expected {allowed}")
         if form == "dict" and len(sources) == 1 and sources[0].get("kind") in _READ_ALONE:
             return self._decoder.decode(plain_document(sources[0]), now=now)
-        if store := self._core.world.store:  # framework objects have not passed the reader
+        # Objects that were applied as framework objects have bypassed the reader, so tell it of their kinds.
+        if store := self._core.world.store:
             kinds = (kind for kind in get_args(VolumeObject | DeviceObject) if store.lister(kind).all())
             self._decoder.context.claim_kinds.update((kind.__name__, None) for kind in kinds)
         added = {obj.name: obj for obj, _ in (batch.entries if batch else ()) if isinstance(obj, Node)}
@@ -355,12 +362,15 @@ def _flat(sources: Iterable[Any]) -> list[Source]:
 
 
 def _is_kept(obj: ClusterObject, plan: Plan) -> bool:
-    """A user's own manifest for the same pod or group is still applied."""
+    """Whether the plan leaves this expanded object unapplied.
+
+    A pod or group with its own manifest is always applied.
+    """
     return bool(plan.kept) and getattr(obj, "workload", None) is not None and identity_of(obj) in plan.kept
 
 
 def _also_dumped(entries: list[tuple[ClusterObject, bool]], read: Expansions) -> list[str]:
-    """Warnings: within one batch, a workload does not take over the pods that a cluster created for it."""
+    """Warn about workloads whose dumped pods are in the same batch. Such a workload does not adopt those pods."""
     pods = (obj for obj, _ in entries if isinstance(obj, Pod) and has_server_uid(obj)) if read.latest else ()
     keys = dict.fromkeys(key for pod in pods if not pod.terminal for key in owner_keys(pod) if key in read.latest)
     return [

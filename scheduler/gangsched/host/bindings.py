@@ -9,9 +9,10 @@ import yaml
 
 
 class Bindings(dict[str, str]):
-    """A live dict whose loops run over a copy, so that a loop may end the pods it visits.
+    """A dict that iterates over a copy of itself, so that a loop may finish the pods that it visits.
 
-    A program may also remove the entry of a pod that it has ended, although the engine has dropped it already.
+    A program may also delete the entry of a pod that it has just finished. The engine has already dropped that entry,
+    but no KeyError is raised.
     """
 
     _dropped: tuple[str, str | None] = ("", None)

@@ -56,7 +56,10 @@ class ClaimControllers:
             self._bind_at_once(new)
 
     def _indexed(self, kind: type[T], key: Hashable) -> list[T]:
-        """By name, and without assumed writes: a controller must not make them permanent."""
+        """The objects under an index key, sorted by name.
+
+        Assumed writes are left out, so that none is made permanent.
+        """
         names = sorted(each.key for each in self._store.lister(kind).indexed(key))
         return [obj for name in names if (obj := self._store.delivered(kind, name)) is not None]
 
@@ -84,7 +87,7 @@ class ClaimControllers:
     # --- pods ---------------------------------------------------------------------------------------------------------
 
     def _create_claims(self, pod: Pod) -> None:
-        """The StatefulSet, ephemeral volume and resource claim controllers."""
+        """Create the pod's claims, as the StatefulSet, ephemeral volume and resource claim controllers do."""
         claim: PersistentVolumeClaim | ResourceClaim
         for each in pod.spec.claim_templates:
             name, owner = each.claim_name(pod.name), pod.uid if each.ephemeral else ""
@@ -99,7 +102,7 @@ class ClaimControllers:
                 self._core.add(evolve(claim, spec=template.spec))
 
     def _release_claims(self, pod: Pod) -> None:
-        """The pod has finished or is deleted.
+        """Release or delete the claims of a pod that has finished or is deleted.
 
         Claims that a cluster created for it are kept: a replay that restarts the pod could not create them again.
         """
@@ -157,7 +160,10 @@ class ClaimControllers:
         self._bind(claim, volume)
 
     def _topology(self, claim: PersistentVolumeClaim, storage_class: StorageClass, name: str) -> NodeSelector | None:
-        """The nodes that reach a volume provisioned for node ``name``. An estimate: only the driver knows."""
+        """The nodes that can use a volume provisioned for node ``name``.
+
+        This is an estimate, as only the driver knows.
+        """
         node, csi = self._core.node(name), self._store.delivered(CSINode, name)
         keys = None if csi is None else csi.topology_keys.get(storage_class.provisioner)
         if keys is None:

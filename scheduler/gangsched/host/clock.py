@@ -1,7 +1,7 @@
-"""The clock of running work: how far each job has come, and when it will end. It is off unless the caller asks.
+"""Tracks how far each running job has progressed, and when it will end. It is off by default.
 
-A job whose root group has a duration runs as a whole. It progresses only while it has its minimum, at the rate of its
-running pods over all its pods, divided by any slowdown. Any other pod with a duration is a piece of work by itself.
+A job whose root group has a duration runs as a whole, and progresses only while it has its minimum. Its rate is the
+fraction of its pods that run, divided by any slowdown. Any other pod with a duration has a timer of its own.
 """
 
 from __future__ import annotations
@@ -36,13 +36,13 @@ class Work:
     """The pods of the job that ended before it. They still count towards its minimum."""
     done: int = 0
     setup: int = 0
-    """What is left of the restart cost. It passes before the work progresses again."""
+    """The remaining restart cost. This time must pass before the work progresses again."""
     since: int = 0
     rate: tuple[int, int] = (0, 1)
     """Progress per time, as a fraction."""
     end: int | None = None
     slowdown: tuple[int, int] = (1, 1)
-    """How many times as long the work takes on its present nodes, as a fraction. ``rate`` includes it."""
+    """The factor by which its current nodes slow the work, as a fraction. ``rate`` includes it."""
 
     def progress_to(self, time: int) -> None:
         numerator, denominator = self.rate
@@ -53,13 +53,13 @@ class Work:
             self.done += (elapsed - spent_on_setup) * numerator // denominator
 
     def time_left(self) -> int:
-        """At the present rate, which must not be 0. Rounded up, so that the work is done by then."""
+        """The time until the work ends at its current rate, rounded up. The rate must not be 0."""
         numerator, denominator = self.rate
         return self.setup - (-max(0, self.duration - self.done) * denominator // numerator)
 
 
 class Departure(NamedTuple):
-    """Pods whose time has come. ``root`` is set if they are a whole job, ``victim_uid`` if a grace period has ended."""
+    """Pods that end now. ``root`` is set if they are a whole job, and ``victim_uid`` if a grace period has ended."""
 
     keys: list[str]
     victim_uid: str = ""
@@ -67,7 +67,10 @@ class Departure(NamedTuple):
 
 
 class Clock:
-    """Hears of pods as they come, start and stop. ``settle`` then works out the new ends, before time moves on."""
+    """Is notified when pods are added, start and stop.
+
+    ``settle`` then computes the new end times, before time moves.
+    """
 
     def __init__(self, core: Scheduler) -> None:
         self._core, self._forest = core, core.world.forest
@@ -77,11 +80,11 @@ class Clock:
         self.restart_cost = 0
         """The nanoseconds that resumed work loses each time."""
         self.checkpoint = 0
-        """If it is set, resumed work keeps only whole multiples of so many nanoseconds of progress."""
+        """If it is not 0, resumed work keeps its progress only up to the last multiple of this many nanoseconds."""
         self.slowdowns: dict[str, tuple[int, int]] = {}
-        """For each node label, the factor on the run time of a job whose nodes differ in it, as a fraction."""
+        """By node label: the factor on a job's run time if its nodes differ in that label, as a fraction."""
         self.on_settled: list[Callable[[Work, int], None]] = []
-        """Each gets work that has changed or ended, and the nanoseconds of progress that it has just lost."""
+        """Callbacks that get each changed or ended ``Work``, and the nanoseconds of progress that it just lost."""
         self._works: dict[str, Work] = {}  # by the key of the root group or of the pod
         self._work_of: dict[str, Work] = {}  # by the key of each member
         self._changed: dict[Work, None] = {}
@@ -89,7 +92,7 @@ class Clock:
         self._due: list[tuple[int, str, str]] = []
 
     def switch_on(self, pods: Iterable[Pod] = (), start_of: Callable[[Pod], int] | None = None) -> None:
-        """Begin with these pods. ``start_of`` says since when each bound one has run; the default is now."""
+        """Start the clock with these pods. ``start_of`` gives the start time of a bound pod, which defaults to now."""
         if self.enabled:
             return
         self.enabled = True
@@ -111,7 +114,7 @@ class Clock:
     # --- pods ---------------------------------------------------------------------------------------------------------
 
     def add(self, pod: Pod) -> None:
-        """A new pod, or a waiting one with new annotations."""
+        """Register a new pod, or a waiting pod whose annotations have changed."""
         work = self._job_work(pod) or self._own_work(pod)
         if work is not self._work_of.get(pod.key):
             self.forget(pod.key)
@@ -127,7 +130,8 @@ class Clock:
         root = None if key is None else self._forest.group(key)
         if root is None or (duration := duration_of(root)) == FOREVER:
             return None
-        # The pods of a table repeat their job's duration, because backfill reads it there.
+        # A pod with another duration than its job has its own timer. The same duration does not count, as the pods of a
+        # job table repeat it for backfill.
         if duration_of(pod) not in (FOREVER, duration):
             return None
         return self._works.get(root.key) or Work(root.key, duration)
@@ -158,7 +162,7 @@ class Clock:
             job.succeeded.append(pod)
 
     def recount_job_of(self, pod: Pod) -> Work | None:
-        """A pod counts towards its job's minimum even if it has a timer of its own."""
+        """Mark the pod's job for a new count of its minimum, and return it. A pod with its own timer counts too."""
         root = None if pod.group_key is None else self._forest.root(pod.group_key)
         job = None if root is None else self._works.get(root)
         if job is not None:
@@ -186,12 +190,12 @@ class Clock:
         return self._work_of.get(key)
 
     def job_of(self, key: str) -> EntityKey | None:
-        """The root of the job that the pod ends with, if it has no timer of its own."""
+        """The root group of the job whose end also ends the pod. None if the pod has its own timer, or no timer."""
         work = self._work_of.get(key)
         return None if work is None else work.root
 
     def as_resumed(self, pod: Pod) -> Pod:
-        """The pod as the scheduler must see it: if its work resumes, its duration and time limit are what is left."""
+        """The pod for the scheduler. If its work resumes, its duration and time limit are reduced to the time left."""
         work = self._work_of.get(pod.key)
         if work is None or not self.resumes or not (work.done or work.setup):
             return pod
@@ -243,7 +247,7 @@ class Clock:
             self._tell(work, progress_lost)
 
     def _interrupt(self, work: Work) -> int:
-        """Go back to where the work will start again. Returns the progress that this loses."""
+        """Reset the work to the point from which it will restart. Returns the progress that is lost."""
         work.end = None
         if self.resumes:
             work.setup = self.restart_cost
@@ -296,13 +300,16 @@ class Clock:
         return self._due[0][0] if self._due else None
 
     def _stands(self, time: int, key: str, victim_uid: str) -> bool:
-        """An entry stays in the heap when its work is planned again, or its victim leaves early."""
+        """Whether a heap entry is still valid. It goes stale if its work is replanned or its victim leaves early."""
         if victim_uid:
             return (pod := self._core.pod(key)) is not None and pod.uid == victim_uid
         return (work := self._works.get(key)) is not None and work.end == time
 
     def take_due(self) -> list[Departure]:
-        """What is due now, by the names of the pods. A victim whose work ends with its grace period has succeeded."""
+        """Remove and return the departures that are due now, sorted by pod name.
+
+        A victim whose work ends at the same time as its grace period counts as succeeded.
+        """
         departures = []
         while (time := self.next_due()) is not None and time <= self._core.now:
             _, key, victim_uid = heappop(self._due)

@@ -21,7 +21,7 @@ _LONGEST_NAME = 253
 
 
 class DaemonSets:
-    """Hears of changed nodes and DaemonSets. At the end of a request, it says which pods must go and come."""
+    """Collects changes to nodes and DaemonSets. At the end of a request, it lists the pods to delete and create."""
 
     def __init__(self, core: Scheduler, admission: Admission, jobs: JobIndex) -> None:
         self._core, self._admission, self._jobs = core, admission, jobs
@@ -48,7 +48,7 @@ class DaemonSets:
             self._templates[_name_of(owner)] = self._changed[_name_of(owner)] = owner.template
 
     def deleted(self, owner: SelectorOwner) -> list[Pod]:
-        """The pods that go with the DaemonSet."""
+        """Forget the DaemonSet, and return its pods, which must be deleted too."""
         self._changed.pop(_name_of(owner), None)
         if self._templates.pop(_name_of(owner), None) is None:
             return []
@@ -86,14 +86,14 @@ class DaemonSets:
         return next((pod for pod in reversed(daemons) if self._jobs.workload_name_of(pod) == name), None)
 
     def _is_dumped(self, node: Node) -> bool:
-        """On a node of its own cluster, a DaemonSet's real controller has acted, and the dump shows the result."""
+        """Whether the node comes from a dump. The real controller has already acted there, so we create no pod."""
         return (bool(node.uid) and has_server_uid(node)) or any(map(has_server_uid, self._pods_on(node)))
 
     def _pods_on(self, node: Node) -> list[Pod]:
         return self._jobs.by_node().pods(node.name)
 
     def _new_pod(self, template: Pod, node: Node, rules: Rules) -> Pod:
-        """A DaemonSet is there before other work, so a pod that plainly fits is bound at once."""
+        """A new pod for the node. It is bound at once if it clearly fits, since DaemonSets start before other work."""
         now = self._core.now
         name = self._free_name(template, node)
         pod = evolve(template, name=name, uid=f"Pod|{template.namespace}/{name}#{now}", creation_timestamp=now)
@@ -105,7 +105,10 @@ class DaemonSets:
         return pod.bound_to(node.name, PodStatus("Running", start_time=now))
 
     def _free_name(self, template: Pod, node: Node) -> str:
-        """``NAME-NODE``, with a number if that is taken, as when ``a`` runs on ``b-c`` and ``a-b`` on ``c``."""
+        """An unused name ``NAME-NODE[-N]``.
+
+        Names can collide, as for DaemonSet ``a`` on ``b-c`` and ``a-b`` on ``c``.
+        """
         suffix, number = f"-{node.name}", 1
         while True:
             name = template.name[: max(1, _LONGEST_NAME - len(suffix))] + suffix
@@ -149,7 +152,7 @@ def _tolerates(template: Pod, taints: Iterable[Taint]) -> bool:
 
 
 def _is_outdated(pod: Pod, template: Pod) -> bool:
-    if has_server_uid(pod):  # admission has added to it, so only its requests show a new template
+    if has_server_uid(pod):  # admission has changed a dumped pod, so compare only the requests
         return pod.incoming != template.incoming
     if pod.labels != template.labels or pod.annotations != template.annotations:
         return True

@@ -1,7 +1,8 @@
-"""The default host: carries decisions out at once, as an API server and kubelets without delay would.
+"""The default host. It carries decisions out at once, as an API server and kubelets without latency would.
 
-Order as recorded from the real scheduler: bindings by ``namespace/name``, evictions, then the
-other writes, pods first, each object by name, its writes in their order, each delivered as one update.
+The order follows recordings of the real scheduler: first bindings by ``namespace/name``, then evictions, then the other
+writes. Those go to pods before groups, and by name. The writes to one object keep their order, and each is delivered as
+a separate update.
 """
 
 from __future__ import annotations
@@ -39,7 +40,7 @@ BindCall = Callable[[Bind], "str | None"]
 
 
 class _Asked:
-    """A ``bind_call``. Once it went wrong it is not asked again in that cycle: all further bindings fail."""
+    """Wraps a ``bind_call``. After it raises or returns a bad value, the cycle's other bindings fail without a call."""
 
     def __init__(self, call: BindCall) -> None:
         self.call = call
@@ -64,7 +65,7 @@ class _Asked:
         return self._message
 
     def end_cycle(self) -> None:
-        """Raise what went wrong in this cycle."""
+        """Raise the error that ``bind_call`` had in this cycle, if any."""
         problem, self._problem = self._problem, None
         if problem is not None:
             raise problem
@@ -73,9 +74,10 @@ class _Asked:
 class Host:
     """Carries out the decisions of a ``Scheduler`` in memory.
 
-    ``evict`` is called for each victim, and defaults to ``delete_victim``. Your own must delete the pod in the core,
-    now or later. Until then give the pod a deletion timestamp, or it is chosen again. The return value is ignored. If
-    it raises, the remaining victims stay, the rest of the cycle is carried out, and the exception is raised again.
+    ``evict`` is called for each victim, and defaults to ``delete_victim``. Your own function must delete the pod in the
+    core, now or later. Until then give the pod a deletion timestamp, or preemption chooses it again. The return value
+    is ignored. If it raises, the remaining victims stay, the rest of the cycle is carried out, and the exception is
+    raised again.
 
     ``bindings`` holds the bound pods. ``evicted`` maps the victims of ``delete_victim`` to their preemptors. If you
     delete another pod from the core, remove it from ``bindings`` too; an ``Engine`` does that for its own host.
@@ -92,7 +94,7 @@ class Host:
         """True while a cycle's decisions are half applied, as in ``bind_call`` and ``evict``."""
         self.on_victim: Callable[[Evict], None] | None = None
         self.on_carried_out: Callable[[Sequence[Decision]], None] | None = None
-        """By these two, an engine's controllers hear of each victim before ``evict``, and of a cycle afterwards."""
+        """Hooks for an engine's controllers. ``on_victim`` runs before each ``evict``, and this one after a cycle."""
         self._pods = core.world.pods
         self._clock = core.clock
         self._update_status = core.update_status
@@ -102,10 +104,12 @@ class Host:
 
     @property
     def bind_call(self) -> BindCall | None:
-        """Carries out a binding: returns None, or why it failed. None = each succeeds.
+        """Your function that carries out a binding. It returns None, or a message that says why the binding failed.
 
-        When it raises, or returns anything else, this binding and those of the cycle that it was not asked about yet
-        fail, the rest of the cycle is carried out, and then the exception goes on.
+        If this attribute is None, every binding succeeds.
+
+        If the function raises or returns anything else, that binding fails, and so do the cycle's remaining ones. The
+        rest of the cycle is carried out, and then the exception is raised again.
         """
         return None if self._asked is None else self._asked.call
 
@@ -114,17 +118,17 @@ class Host:
         self._asked = None if call is None else _Asked(call)
 
     def carry_out(self, decisions: Sequence[Decision]) -> tuple[Decision, ...]:
-        """Apply the decisions of a cycle; returns them with what carrying them out added (events, failed bindings)."""
+        """Apply a cycle's decisions. Returns them, followed by the events and conditions that the bindings caused."""
         if len(decisions) == 1 and isinstance(lone := decisions[0], Bind) and self._asked is None:
             pod = self._pods.get(lone.pod)
-            if pod is not None and pod.uid == lone.uid and not lone.claims:  # it succeeds: nothing to sort
+            if pod is not None and pod.uid == lone.uid and not lone.claims:  # fast path: one binding that succeeds
                 self.bindings[lone.pod] = lone.node
                 event = self.core.bound(lone.pod, lone.uid)
                 self._confirm(lone)
                 if self.on_carried_out is not None:
                     self.on_carried_out(decisions)
                 return lone, event
-        was_carrying_out, self.is_carrying_out = self.is_carrying_out, True  # a callback may make us write again
+        was_carrying_out, self.is_carrying_out = self.is_carrying_out, True  # a callback may call this method again
         try:
             return self._carry_out(decisions)
         finally:
@@ -155,14 +159,14 @@ class Host:
         if len(binds) > 1:
             binds.sort(key=_pod_of)
         bound, added = self._bind(binds)
-        if len(bound) < len(binds):  # a failed binding is written to its pod
+        if len(bound) < len(binds):  # a failed binding sets a condition on its pod
             writes += [each for each in added if isinstance(each, SetCondition)]
         try:
             for eviction in evictions:
                 if self.on_victim is not None:
                     self.on_victim(eviction)
                 self.evict(eviction)
-        except PluginError:  # it heard of the deletion, and has ended the core
+        except PluginError:  # a plugin failed on the deletion event, so the core is unusable
             raise
         except BaseException:
             self._write(bound, writes, group_writes)
@@ -177,7 +181,7 @@ class Host:
     def _write(
         self, bound: Sequence[Bind], writes: list[Bind | PodWrite], group_writes: list[SetGroupCondition]
     ) -> None:
-        """The writes of a cycle, those of pods with what the bindings show."""
+        """Deliver the new state of the bound pods and the other pod writes, and then the group conditions."""
         if writes:
             writes[:0] = bound
             self._write_pods(writes)
@@ -188,7 +192,10 @@ class Host:
             self._write_groups(group_writes)
 
     def _bind(self, binds: Sequence[Bind]) -> tuple[list[Bind], list[Decision]]:
-        """Carry bindings out and tell the core; returns those that succeeded, and what the core adds."""
+        """Carry out bindings and report them to the core.
+
+        Returns those that succeeded, and the core's new decisions.
+        """
         core, pods, bindings, bind_call = self.core, self._pods, self.bindings, self._asked
         bound: list[Bind] = []
         added: list[Decision] = []
@@ -209,16 +216,19 @@ class Host:
         return bound, added
 
     def _confirm(self, bind: Bind) -> None:
-        """Show node and PodScheduled=True since now. Pods of equal status bound at one instant share the new status."""
+        """Give the pod its node and PodScheduled=True.
+
+        Pods that shared a status object and are bound at the same time share the new one.
+        """
         pod = self._pods.get(bind.pod)
-        if pod is not None:  # else it was evicted meanwhile
+        if pod is not None:  # None if it was evicted in the meantime
             before, since, status = self._shared
             if pod.status is not before or since != self._clock.time:
                 status = self._scheduled(pod.status, self._clock.time)
             self._update_status(pod, bind.node, status)
 
     def _scheduled(self, old: PodStatus, now: int) -> PodStatus:
-        """What a pod of status ``old`` shows that is bound now."""
+        """The status of a pod that had the status ``old`` and is bound now."""
         scheduled = Condition("PodScheduled", "True", last_transition_time=now)
         conditions = replace_condition(old.conditions, scheduled)
         status = PodStatus(old.phase, old.nominated_node_name, now, conditions, old.allocated)
@@ -226,9 +236,9 @@ class Host:
         return status
 
     def _write_pods(self, writes: list[Bind | PodWrite]) -> None:
-        """Pod by pod, in the order of its writes.
+        """Apply the writes sorted by pod, keeping the order of each pod's own writes.
 
-        Of a tree that failed all pods have one status, and share the new one.
+        The pods of a failed tree usually share one status object, and then share the new one too.
         """
         pods, update_status = self._pods, self._update_status
         writes.sort(key=_pod_of)
@@ -251,7 +261,7 @@ class Host:
             update_status(pod, pod.node_name, status)
 
     def _write_groups(self, writes: list[SetGroupCondition]) -> None:
-        """PodGroups before those above them, each by name."""
+        """Write the conditions of PodGroups first and then of CompositePodGroups, each kind sorted by name."""
         if len(writes) > 1:
             writes.sort(key=_group_of)  # keys begin with the kind
             leaves = bisect_left(writes, POD_GROUP, key=_group_of)
@@ -272,7 +282,7 @@ class Host:
         self.controllers.enabled = state.get("controllers", True)
 
     def delete_victim(self, evict: Evict) -> None:
-        """The victim is gone at once."""
+        """The default ``evict``: delete the victim at once."""
         pod = self.core.pod(evict.pod)
         if pod is not None:
             self.evicted[evict.pod] = evict.by
@@ -281,7 +291,7 @@ class Host:
 
 
 def _written(old: PodStatus, condition: Condition | None, nominated: str | None) -> PodStatus:
-    """``old`` with a condition and a nomination; None leaves what is there."""
+    """``old`` with a new condition and nominated node. An argument of None keeps the old value."""
     return PodStatus(
         old.phase,
         old.nominated_node_name if nominated is None else nominated,

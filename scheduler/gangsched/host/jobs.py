@@ -42,7 +42,7 @@ class JobIndex:
         return pod.scheduler_name == VOLCANO and self.core.volcano is not None
 
     def root_of(self, pod: Pod) -> EntityKey | None:
-        """The group at the top of the pod's job, which may not exist yet. Volcano knows no parent groups."""
+        """The root group of the pod's job, which may not exist yet. Under Volcano it is the pod's own PodGroup."""
         if pod.group_key is None or self.in_sessions(pod):
             return pod.group_key
         return self._forest.root(pod.group_key) or pod.group_key
@@ -86,11 +86,11 @@ class JobIndex:
         return self._grouping("workload", self.workload_name_of)
 
     def by_group(self) -> Grouping:
-        """By the key of the PodGroup. Unlike the forest, this has the pods that wait for other schedulers."""
+        """The pods by the key of their PodGroup. Unlike the forest, this includes pods of other schedulers."""
         return self._grouping("group", _group_of)
 
     def by_node(self) -> Grouping:
-        """By the node that a pod is bound to or assumed on."""
+        """The pods by the node that they are bound to or assumed on."""
         return self._grouping("node", lambda pod: pod.node_name or self._world.assumed_node(pod))
 
     def daemons_by_node(self) -> Grouping:
@@ -140,7 +140,7 @@ class JobIndex:
 
 
 class Grouping:
-    """The pods of an index under a label, such as their node. Valid until the cluster changes."""
+    """The pods of an index, grouped by a label such as their node. Valid until the cluster changes."""
 
     def __init__(self, index: JobIndex, label_of: Callable[[Pod], str]) -> None:
         self._index, self._label_of = index, label_of
@@ -151,7 +151,7 @@ class Grouping:
             self.file(key)
 
     def file(self, key: str) -> None:
-        """Put the pod where it belongs now, or drop it if it is gone."""
+        """Put the pod under its current label, or drop it if it is gone."""
         if (old := self._labels.pop(key, None)) is not None:
             del self._keys[old][key]
             if not self._keys[old]:
@@ -167,16 +167,16 @@ class Grouping:
             self._changed[label] = None
 
     def labels(self) -> list[str]:
-        """Those that have pods, in the order of their first pods."""
+        """The labels that have pods, in the order of their first pods."""
         return list(dict.fromkeys(map(self._labels.__getitem__, self._index.keys())))
 
     def pods(self, label: str) -> list[Pod]:
-        """In the order of their arrival."""
+        """The pods under ``label``, in order of arrival."""
         keys = sorted(self._keys.get(label, ()), key=self._index.position)
         return [pod for pod in map(self._index.pod, keys) if pod is not None]
 
     def take_changed(self) -> list[str] | None:
-        """The labels whose pods changed since the last call, for one reader's cache. None means all of them."""
+        """The labels whose pods changed since the last call. None means all labels. Only one caller may use this."""
         changed, self._changed = self._changed, {}
         return None if changed is None else list(changed)
 

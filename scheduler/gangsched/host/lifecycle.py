@@ -39,7 +39,7 @@ _SUCCEEDED = PodStatus("Succeeded")
 
 
 class Observer:
-    """Hears what the controllers and the clock do by themselves. This base class ignores it."""
+    """Is notified of the actions of the controllers and the clock. This base class ignores them."""
 
     def cycle_ended(self, report: CycleReport) -> None:
         """The cycle's decisions are carried out, and no controller has reacted yet."""
@@ -51,19 +51,19 @@ class Observer:
         """A DaemonSet has deleted the pod."""
 
     def replaced(self, old: Pod, new: Pod) -> None:
-        """A victim, or a pod that restarts with one, is gone. ``new`` waits in its place."""
+        """``old`` was evicted, or restarted along with a victim. ``new`` is the pending pod that replaces it."""
 
     def suspended(self, victims: Sequence[Pod]) -> None:
         """Kueue has evicted a job. No cycle of the scheduler reports this."""
 
     def lost(self, pod: Pod) -> None:
-        """A victim, or a pod of a job that has failed with it, is gone for good."""
+        """The pod is gone and is not replaced. It was evicted, or its job failed because of an eviction."""
 
     def unneeded(self, pod: Pod) -> None:
         """The pod was still waiting when its job ended."""
 
     def succeeded(self, pod: Pod) -> None:
-        """The pod's time is up."""
+        """The pod has run for its duration."""
 
 
 class Lifecycle:
@@ -128,7 +128,10 @@ class Lifecycle:
             self.clock.started(pod)
 
     def _with_time_left(self, known: Pod, updated: Pod) -> Pod:
-        """A waiting pod takes a new duration, and a running one keeps its end."""
+        """Pass an updated pod to the clock.
+
+        A waiting pod takes its new duration, and a running one keeps its end time.
+        """
         if updated.annotations is known.annotations:
             return updated
         if not known.node_name:
@@ -151,7 +154,7 @@ class Lifecycle:
             self._time_earlier_pods(group)
 
     def _time_earlier_pods(self, group: Group) -> None:
-        """Pods may arrive before the groups that tie them to a root with a duration."""
+        """Register with the clock the pods that arrived before this group linked them to a root with a duration."""
         root = self._forest.group(self._forest.root(group.key) or group.key)
         if root is not None and DURATION in root.annotations:
             for leaf in self._forest.leaves_below(group.key):
@@ -196,7 +199,8 @@ class Lifecycle:
         self.admission.note_change(obj)
         if self.kueue is not None:
             self.kueue.note_change(obj)
-        if not (isinstance(obj, Pod) and obj.key in self.victims):  # a custom ``evict`` changes the victim itself
+        # A custom ``evict`` updating its victim is no progress.
+        if not (isinstance(obj, Pod) and obj.key in self.victims):
             self.loops.progressed()
 
     # --- decisions ----------------------------------------------------------------------------------------------------
@@ -240,7 +244,7 @@ class Lifecycle:
         self.clock.end_grace_at(victim, end)
 
     def fail_node(self, node: Node, on_stop: Callable[[Outcome], None]) -> None:
-        """Delete the node, and stop each job that has a pod on it. ``on_stop`` hears of each job beforehand."""
+        """Delete the node, and stop each job that has a pod on it. ``on_stop`` is called before each job is stopped."""
         self.delete(node)
         for pod in self.jobs.by_node().pods(node.name):
             current = self._core.pod(pod.key)
@@ -256,15 +260,15 @@ class Lifecycle:
     def reconcile(self) -> None:
         """Let every controller act on what has changed.
 
-        This waits while a cycle is being carried out: a replacement must not get the writes that are meant for the
-        victim of its name.
+        This does nothing while a cycle is being carried out. A replacement has its victim's name, and would get the
+        writes that are meant for the victim.
         """
         if not self.has_work or self._host.is_carrying_out:
             return
         self._replace_victims()
         if self.daemon_sets.has_work and self._host.controllers.enabled:
             self._sync_daemon_sets()
-        # A Job that is about to start its next completion keeps that pod's quota.
+        # Kueue waits while a Job is about to start its next completion, so that the Job keeps its quota.
         if self.kueue is not None and not self.workloads.with_ended_pods:
             self.kueue.reconcile()
         self.admission.release()
@@ -274,7 +278,7 @@ class Lifecycle:
     def _replace_victims(self) -> None:
         for victim, by in self.victims.take_gone():
             if not self._host.controllers.enabled or self.admission.pod(victim.key) is not None:
-                continue  # somebody else's controller replaces it
+                continue  # an outside controller replaces it
             self.clock.recount_job_of(victim)
             outcome = self.victims.outcome_of(victim, self.clock.job_of(victim.key))
             self._carry_out(outcome)
@@ -283,7 +287,7 @@ class Lifecycle:
 
     def _carry_out(self, outcome: Outcome) -> None:
         for pod in (*outcome.replaced, *outcome.lost):
-            self.victims.forget(pod.key)  # a second victim of the same job is no second restart
+            self.victims.forget(pod.key)  # two victims of one job cause only one restart
             self._remove(pod)
         self.clock.settle()
         if (group := self._forest.group(outcome.readmitted) if outcome.readmitted else None) is not None:
@@ -296,7 +300,8 @@ class Lifecycle:
                 observer.replaced(old, new)
             self._create(self.clock.as_resumed(new))
         for pod in outcome.lost:
-            if outcome.ends_job or self.clock.job_of(pod.key) is None:  # else its job goes on at a lower rate
+            # Otherwise the pod stays a member, and its job continues at a lower rate.
+            if outcome.ends_job or self.clock.job_of(pod.key) is None:
                 self.clock.forget(pod.key)
             for observer in self.observers:
                 observer.lost(pod)
@@ -304,7 +309,10 @@ class Lifecycle:
             self._remove_groups(root)
 
     def suspend(self, pods: Sequence[Pod], by: EntityKey) -> None:
-        """Take back the pods of a job that has lost its admission. Those that run become victims."""
+        """Suspend a job that has lost its admission.
+
+        Its running pods are evicted, and its waiting pods are replaced.
+        """
         running = [pod for pod in pods if pod.node_name and pod.key not in self.victims]
         waiting = [pod for pod in pods if not pod.node_name]
         self._host.is_carrying_out = True  # a custom ``evict`` may call the engine
@@ -315,7 +323,7 @@ class Lifecycle:
         finally:
             self._host.is_carrying_out = False
         self._replace_victims()
-        waiting = [pod for pod in waiting if self.admission.pod(pod.key) is not None]  # else the job has ended
+        waiting = [pod for pod in waiting if self.admission.pod(pod.key) is not None]  # the rest ended with their job
         self._carry_out(Outcome(replaced=waiting))
         if waiting and not running:
             self.loops.evicted(waiting[0].key, self.jobs.name_of(waiting[0]), by)
@@ -355,7 +363,10 @@ class Lifecycle:
         return end if timer is None else timer if end is None else min(end, timer)
 
     def end_due_work(self) -> bool:
-        """End the work whose time is up, and remove the victims whose grace period is over. Whether there was any."""
+        """End the work whose time is up, and remove the victims whose grace period is over.
+
+        Returns True if anything was due, including a timer of Kueue.
+        """
         departures = self.clock.take_due()
         for departure in departures:
             self.has_work = True

@@ -1,4 +1,4 @@
-"""Finds what ``[KIND/][NAMESPACE/]NAME`` stands for in ``Engine.finish``, ``delete`` and ``explain``."""
+"""Resolves ``[KIND/][NAMESPACE/]NAME`` for ``Engine.finish``, ``delete`` and ``explain``."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def find(core: Scheduler, workloads: Workloads, held: Mapping[str, Pod], text: s
         found = list(_matches(core, adopted, (*_WORKLOADS, *(each.kind for each in adopted.values())), held, text))
     owners = {each.key for each in found if isinstance(each, Expansion)}
     groups = {each.key for each in found if isinstance(each, Group) and len(core.world.forest.pods(each.key)) == 1}
-    # A workload often gives its name to its group, and a group to its only pod.
+    # A workload often shares its name with its group, and a group with its only pod. The outermost one wins.
     found = [each for each in found if not (isinstance(each, Pod | Group) and expansion_key(each) in owners)]
     found = [each for each in found if not (isinstance(each, Pod) and each.group_key in groups)]
     if len(found) > 1:
@@ -44,7 +44,7 @@ def find(core: Scheduler, workloads: Workloads, held: Mapping[str, Pod], text: s
 def named_pod(core: Scheduler, held: Mapping[str, Pod], name: str) -> Pod:
     """The created or held pod ``[pod/][NAMESPACE/]NAME``. Raises GangschedError if there is none."""
     keys = [f"{each.namespace or 'default'}/{each.name}" for each in readings(name) if allows_kind(each, "pod")]
-    for key in reversed(keys):  # a namespace that is called "pod" comes before the kind
+    for key in reversed(keys):  # read `pod/NAME` as a namespace first, and then as a kind
         if (pod := core.pod(key) or held.get(key)) is not None:
             return pod
     key = keys[0] if keys else name
@@ -70,7 +70,8 @@ def _matches(
         named.update(_named(core, held, namespace, name))
         if reading.kind in ("job", "jobs") and named["job"] is None:
             reading = reading._replace(kind=VOLCANO_JOB)
-        if reading.kind:  # a Service or a claim often has the name of its workload, so these need their kind
+        # Services and claims often share their workload's name, so they match only if the kind is given.
+        if reading.kind:
             named = {**_others(core, namespace, name), **named}
         for kind, each in named.items():
             if each is not None and allows_kind(reading, kind):

@@ -10,8 +10,10 @@ from gangsched.documents.columns import listed
 from gangsched_framework.saved_state import State
 
 EVICTIONS_IN_A_LOOP = 10
-"""So many evictions of one pod, with no other progress in between, are a loop. A Job with the default backoffLimit
-fails before that, and so ends its own loop."""
+"""This many evictions of one pod, with no other progress in between, count as a loop.
+
+A Job with the default backoffLimit fails earlier, which ends its loop.
+"""
 
 
 @frozen
@@ -45,8 +47,8 @@ class EvictionLoop:
 class Loops:
     """Counts the evictions of each pod since the last progress.
 
-    Progress is a change from outside, a pod that ends, or the binding of a pod that is no replacement. Each of these
-    can happen only so often in one run, so every endless run is found.
+    Progress is a change from outside, a pod that ends, or the binding of a pod that is no replacement. A run has only a
+    finite number of these, so every endless run is detected.
     """
 
     def __init__(self) -> None:

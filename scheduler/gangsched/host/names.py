@@ -10,7 +10,7 @@ from gangsched_framework.errors import GangschedError, did_you_mean
 from gangsched_framework.objects import Group, Pod
 
 VOLCANO_JOB = "volcanojob"
-"""Stands for Volcano's Job, whose real kind, ``Job``, is also that of batch/v1."""
+"""The kind name that we use for Volcano's Job. Its real kind is ``Job``, as in batch/v1."""
 
 _SHORT_NAMES = {
     "po": "pod",
@@ -51,7 +51,10 @@ class Name(NamedTuple):
 
 
 def readings(text: str) -> list[Name]:
-    """What ``text`` may mean, with '' for each part that it leaves open. In ``a/b``, ``a`` is a kind or a namespace."""
+    """The possible meanings of ``text``, with '' for each part that it omits.
+
+    In ``a/b``, ``a`` is a kind or a namespace.
+    """
     match text.split("/"):
         case [name]:
             return [Name("", "", name)]
@@ -103,7 +106,7 @@ def means(text: str, name: Name, namespace: str | None = None) -> bool:
 
 
 def select(text: str, namespace: str | None, index: Mapping[Name, object]) -> Name:
-    """The name in ``index`` that ``text`` means. Several may match if they stand for the same thing.
+    """The name in ``index`` that ``text`` means. Several may match if they map to the same value.
 
     Without a namespace, ``default`` is searched first and then all others. Raises GangschedError.
     """

@@ -1,4 +1,4 @@
-"""The pods that a job needs to make progress, where its PodGroup does not make the scheduler wait for them."""
+"""The pods that a job needs to make progress, for a job whose PodGroup does not enforce that minimum."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from gangsched_framework.objects import Group, Pod
 from gangsched_framework.task_minimums import task_of
 
 NEEDS = f"{PREFIX}needs"
-"""An annotation of a table's PodGroup, such as ``ps=1,worker=4``. The pods of a job without roles have the task ''."""
+"""A PodGroup annotation from a job table, such as ``ps=1,worker=4``. In a job without roles, the task name is ''."""
 
 _NEED = re.compile(r"([^,=]*)=([0-9]{1,9})")
 
@@ -21,7 +21,7 @@ def needs_text(pods_by_task: Mapping[str, int]) -> str:
 
 
 def needs_of(group: Group) -> Counter[str]:
-    """Empty for a group whose own minimum says it all."""
+    """The pods needed for each task. Empty if the group's own minimum is enough."""
     return Counter({task: int(count) for task, count in _NEED.findall(group.annotations.get(NEEDS, ""))})
 
 

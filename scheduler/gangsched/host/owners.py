@@ -31,9 +31,10 @@ def _is_of_volcano_job(obj: Pod | Group, job: str) -> bool:
 
 
 def owner_keys(obj: ClusterObject) -> list[str]:
-    """``expansion_key``, the workload above it if a label names one, and the Job below a CronJob.
+    """The keys of the workloads that own the object.
 
-    A dump often lacks the owner in between.
+    These are its ``expansion_key``, the parent workload if a label names one, and for a CronJob's pod its Job. Labels
+    are used because a dump often lacks the owner in between.
     """
     if not isinstance(obj, Pod | Group) or obj.workload is None:
         return []

@@ -14,7 +14,10 @@ from gangsched.host.lifecycle import Lifecycle, Observer
 from gangsched_framework.objects import EntityKey, Pod
 
 LOOP_EVICTIONS_PLAYED = 1000
-"""So many evictions in loops are played in full. Most loops are short, since a job ends or arrives."""
+"""This many evictions in loops are simulated before time skips ahead.
+
+Most loops end sooner, when a job ends or arrives.
+"""
 
 
 class _Engine(Protocol):
@@ -26,7 +29,10 @@ class _Engine(Protocol):
 
 
 class Playback(Observer):
-    """With no arrival or end ahead, a simulation is over when each waiting job has been tried since the last change."""
+    """Drives a simulation.
+
+    It is over when no arrival or end is ahead, and each waiting job was tried since the last change.
+    """
 
     def __init__(self, engine: _Engine) -> None:
         self._engine, self._core, self._lifecycle = engine, engine.core, engine.lifecycle
@@ -50,7 +56,7 @@ class Playback(Observer):
         self.last_change = self._core.now
 
     def try_again(self) -> None:
-        """Like ``changed``, for a change that does not make the simulation longer unless it affects a job."""
+        """Like ``changed``, but without moving ``last_change``, so that the simulation does not count as longer."""
         self._tried.clear()
         self._retries_before = self._core.idle_retries
 
@@ -60,27 +66,34 @@ class Playback(Observer):
         if self._is_stuck_in_loop():
             self.skipped_loops = True
             return min(coming, default=None)
-        # A job that can never be ready times out for ever, so its timers alone keep no simulation going.
+        # A job that never gets ready times out again and again. So in a loop, Kueue's timers alone must not keep the
+        # simulation running.
         timer = None if self._lifecycle.kueue is None else self._lifecycle.kueue.next_due()
         if timer is not None and (coming or self._lifecycle.loops.current is None):
             coming.append(max(timer, self._core.now))
-        # That question resumes suspended trees, so what is due is asked after it.
+        # `_has_untried` resumes suspended trees, which changes `next_due`, so it must come first.
         if (coming or self._has_untried()) and (due := self._core.next_due()) is not None:
             coming.append(due)
         return min(coming, default=None)
 
     def pass_time(self, time: int) -> None:
-        """Call this before the instant at ``time``. It lets the timers fire that a jump over a loop leaves out."""
+        """Call this before the instant at ``time``. If time skips over an eviction loop, the timers in between fire."""
         if self._is_stuck_in_loop():
             self._core.advance(time - self._core.now)
         self._has_just_looped = False
 
     def _is_stuck_in_loop(self) -> bool:
-        """Time jumps only right after an eviction, so that the victim makes no progress meanwhile."""
+        """Whether to skip ahead.
+
+        That happens only right after an eviction, so the victim makes no progress meanwhile.
+        """
         return self._has_just_looped and self._loop_evictions > LOOP_EVICTIONS_PLAYED
 
     def _has_untried(self) -> bool:
-        """Right after a change, one suspended tree answers this, and the backlog can stay suspended."""
+        """Whether a waiting job has not been tried since the last change.
+
+        Right after a change, ``has_retry_to_run`` may answer this without resuming the whole suspended backlog.
+        """
         just_changed = not self._tried and self._core.idle_retries == self._retries_before
         return (just_changed and self._core.has_retry_to_run) or self._engine.has_untried(self._tried)
 

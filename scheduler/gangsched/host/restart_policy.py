@@ -28,11 +28,14 @@ class Reaction:
     """By default, the controller replaces the victim alone, and does so any number of times."""
 
     same_labels: tuple[str, ...] | None = None
-    """It also replaces the pods that agree with the victim in these labels. Without any, that is every pod."""
+    """If set, the pods that share the victim's values of these labels are replaced too.
+
+    An empty tuple means all pods.
+    """
     retries: int | None = None
-    """How many evictions the job survives, from the state that its manifest shows."""
+    """How many more evictions the job survives, given the status in its manifest. None means no limit."""
     limit: str = ""
-    """The field that ends the job after those."""
+    """The name of the field that ends the job when ``retries`` are used up."""
 
     def takes_along(self, victim: Pod, other: Pod) -> bool:
         labels = self.same_labels
@@ -69,8 +72,8 @@ def _of_batch_job(job: object) -> Reaction:
 
 
 def _of_volcano_job(victim: Pod, job: object) -> Reaction:
-    """The first policy for the event PodEvicted decides, the task's before the job's (applyPolicies)."""
-    # Volcano's webhook names a task that has no name.
+    """The reaction of a Volcano Job: the first policy for PodEvicted, from the task or else the job (applyPolicies)."""
+    # Volcano's webhook gives an unnamed task the name `defaultN`.
     tasks = {text_at(task, "name") or f"default{n}": task for n, task in enumerate(items_at(job, "spec", "tasks"))}
     policies = (*items_at(tasks.get(task_of(victim)), "policies"), *items_at(job, "spec", "policies"))
     policy = next(filter(_is_for_evictions, policies), {})

@@ -14,26 +14,29 @@ from gangsched_framework.errors import InputError
 from gangsched_framework.objects import ClusterObject, Pod, PodGroup
 
 _ROLLED_OUT = ("Deployment", "StatefulSet", "LeaderWorkerSet", "RayService", "SparkApplication")
-"""A new template replaces their pods."""
+"""The kinds whose pods are replaced when the template changes."""
 _IMMUTABLE = ("Job", "JobSet", "VolcanoJob", "TrainJob")
-"""The API server or a webhook refuses a new template. All other kinds use it for new pods only."""
+"""The kinds for which the API server or a webhook rejects a new template. Other kinds use it for new pods only."""
 _COUNTS = ("replicas", "maxReplicas", "parallelism", "completions", "minAvailable", "minCount", "numNodes", "instances")
 """The fields that scale a workload."""
 
 
 @define
 class Plan:
-    """What applying workloads does beyond adding or updating each of their objects."""
+    """The effects of applying workloads, other than adding or updating their objects."""
 
     deleted: list[ClusterObject] = Factory(list)
     kept: dict[Identity, Pod | None] = Factory(dict)
-    """Objects that are not applied. A pod here has new labels or annotations for the one that exists."""
+    """The expanded objects that are not applied.
+
+    If the value is a pod, the existing pod takes its labels and annotations.
+    """
     records: dict[str, Expansion] = Factory(dict)
     warnings: list[str] = Factory(list)
 
 
 class Rollout:
-    """Compares what a workload wants now with what it wanted before, and with what exists. It changes only the plan.
+    """Compares a workload's new objects with its old ones and with the cluster. It changes only the plan.
 
     ``existing`` are the cluster's copies of the old objects. ``done`` names the pods that have succeeded, and ``held``
     has the keys of those that are not created yet.
@@ -76,18 +79,21 @@ class Rollout:
         self._warn_of_replaced_dump()
         self._plan.deleted += self._deleted
         record = evolve(new, objects=tuple(self._wanted.values()))
-        # A stuck rollout is still to be done when the same manifest is applied again.
+        # A stuck rollout keeps the old manifest, so that applying the new one again retries it.
         self._plan.records[new.key] = evolve(record, manifest=old.manifest) if self._is_stuck else record
 
     def _not_to_create(self, done: Collection[str]) -> set[str]:
-        """After its first success, a Job without completions creates no more pods (manageJob)."""
+        """The names of the pods not to create: those that succeeded, and all new ones of a Job without completions.
+
+        Such a Job creates no more pods after its first success (manageJob).
+        """
         new = self._new
         if done and new.kind == "Job" and dig(new.manifest, "spec", "completions") is None:
             return {*done, *(pod.name for pod in new.pods if identity_of(pod) not in self._existing)}
         return set(done)
 
     def _pod_that_blocks(self) -> Pod | None:
-        """An OrderedReady StatefulSet replaces no pod while the scheduler refuses one of them."""
+        """The unschedulable pod that blocks the rollout of an OrderedReady StatefulSet, or None."""
         if self._new.kind != "StatefulSet" or dig(self._new.manifest, "spec", "podManagementPolicy") == "Parallel":
             return None
         for wanted in self._new.pods:
@@ -99,7 +105,7 @@ class Rollout:
         return None
 
     def _keep_joined_groups(self) -> None:
-        """A cluster's controller may have created a group for the pods, which the manifest does not expand to."""
+        """Keep the existing PodGroups that the new pods name. A real controller may have created them."""
         joined = {pod.group_name for pod in self._new.pods}
         for identity, obj in self._existing.items():
             if isinstance(obj, PodGroup) and obj.name in joined:
@@ -132,7 +138,7 @@ class Rollout:
             self._plan.warnings.append(f"{self._new.key}: {problem}; delete that pod and apply the manifest again")
 
     def _template_replaces(self, was: Pod, wanted: Pod) -> bool:
-        """Whether the pod that was created as ``was`` must give way to ``wanted``."""
+        """Whether the pod that was created as ``was`` must be replaced by ``wanted``."""
         new = self._new
         if not self._template_differs(was, wanted):
             return False
@@ -147,7 +153,7 @@ class Rollout:
         if self._old.manifest is not None:
             relabelled = self._new.kind not in _IMMUTABLE and _metadata(was) != _metadata(wanted)
             return relabelled or not same_template(was, wanted)
-        # Admission has added to the pods of a dump, so only some fields show a new template.
+        # Admission has changed the pods of a dump, so only some of their fields can be compared with the template.
         if was.incoming != wanted.incoming:
             return True
         if not _rolls_out(self._new):

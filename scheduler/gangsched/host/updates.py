@@ -1,6 +1,6 @@
-"""An update by a user replaces what users write and keeps what the cluster wrote (as the API server does).
+"""Merges a user's update into an object, as the API server does. Fields that the cluster wrote are kept.
 
-What can never change is refused: such a change is a deletion and an addition.
+A change to an immutable field is rejected. The user must delete the object and add it again.
 """
 
 from __future__ import annotations
@@ -21,11 +21,10 @@ from gangsched_framework.values import Unset
 
 
 def updated_pod(current: Pod, new: Pod) -> Pod:
-    """``new`` with the identity, the node and the status of ``current``; its phase is the new one's.
+    """``new`` with the identity, node and status of ``current``. The phase comes from ``new``.
 
-    A pod that is being deleted stays so.
-
-    Raises InputError for another group, another node, or a gate that was not there.
+    A terminating pod stays terminating. Raises InputError if the update changes the group or the node, or adds a
+    scheduling gate.
     """
     fixed: dict[str, tuple[object, object]] = {"schedulingGroup.podGroupName": (current.group_name, new.group_name)}
     if current.node_name and new.node_name:
@@ -52,9 +51,10 @@ def updated_pod(current: Pod, new: Pod) -> Pod:
 
 
 def sharing_equal_parts(current: Pod, new: Pod) -> Pod:
-    """``new``, holding the very spec, labels and annotations of ``current`` where they are equal.
+    """``new``, reusing the spec, labels and annotations objects of ``current`` where they are equal.
 
-    The core notices a change of these by identity, and the objects of a loaded engine are not those of its user.
+    The core detects changes to these by identity. After ``Engine.load``, the user's equal objects would otherwise look
+    like changes.
     """
     equal: dict[str, Any] = {
         name: getattr(current, name)
@@ -67,7 +67,10 @@ def sharing_equal_parts(current: Pod, new: Pod) -> Pod:
 
 
 def with_creation_time(current: ClusterObject | None, new: ClusterObject, now: int) -> ClusterObject:
-    """``new``, created now if it gives no time and is not ``current`` again. The API server keeps whole seconds."""
+    """``new`` with a creation time. If it has none, it keeps that of ``current`` (same uid) or is created now.
+
+    The time is cut to whole seconds, as the API server does.
+    """
     if (
         not isinstance(new, (Pod, PodGroup, CompositePodGroup, Node, Queue))
         or type(new.creation_timestamp) is not Unset
@@ -86,7 +89,7 @@ def with_creation_time(current: ClusterObject | None, new: ClusterObject, now: i
 def updated_group(current: Group, new: Group) -> Group:
     """``new`` with the identity and the conditions of ``current``.
 
-    Raises InputError for another parent, policy, constraint or priority; minima may change.
+    Raises InputError if the parent, policy, constraint or priority changes. The minimum may change.
     """
     policies = {True: "gang", False: "basic"}
     fixed: dict[str, tuple[object, object]] = {
@@ -116,7 +119,7 @@ def updated_node(current: Node, new: Node) -> Node:
 
 
 def merged(current: ClusterObject, new: ClusterObject) -> ClusterObject:
-    """What applying a manifest to a known object makes of it."""
+    """The result of applying ``new`` as a manifest to the known object ``current``."""
     if isinstance(current, Pod) and isinstance(new, Pod):
         return updated_pod(current, new)
     if isinstance(current, Node) and isinstance(new, Node):

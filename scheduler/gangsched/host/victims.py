@@ -21,7 +21,10 @@ Returning = Literal["controlled", "all", "none"]
 
 @frozen
 class Outcome:
-    """What follows from one eviction. ``replaced`` and ``lost`` hold the victim and the pods that go with it."""
+    """The effects of one eviction.
+
+    The victim, and the pods that restart or fail with it, are in ``replaced`` or ``lost``.
+    """
 
     replaced: Sequence[Pod] = ()
     lost: Sequence[Pod] = ()
@@ -32,12 +35,12 @@ class Outcome:
 
 
 class Victims:
-    """Follows each victim from the decision until it has left. A custom ``Host.evict`` may take its time over that."""
+    """Tracks each victim from the eviction until it has left its node, which a custom ``Host.evict`` may delay."""
 
     def __init__(self, jobs: JobIndex, workloads: Workloads) -> None:
         self._jobs, self._workloads = jobs, workloads
         self.returning: Returning = "controlled"
-        """Which victims come back. In a cluster, those with a controller do. A trace may not name any controller."""
+        """Which victims are replaced. In a cluster, those with a controller are. A trace often names no controllers."""
         self.count = 0
         self.failed: dict[str, str] = {}
         """The workloads that an eviction has ended, each with a sentence that says why."""
@@ -50,14 +53,14 @@ class Victims:
         return key in self._leaving
 
     def add(self, victim: Pod, by: EntityKey, *, is_suspended: bool = False) -> None:
-        """``is_suspended``: its job is suspended, which no controller counts as a failure."""
+        """Record an eviction. ``is_suspended`` means that the job was suspended, which does not count as a failure."""
         if is_suspended:
             self._suspended[victim.key] = victim.uid
         self.count += 1
         self._leaving[victim.key] = victim, by
 
     def note_left(self, key: str) -> None:
-        """Some pod has left its node."""
+        """Note that a pod has left its node. It need not be a victim."""
         if key in self._leaving:
             self._gone[key] = None
 
@@ -71,9 +74,9 @@ class Victims:
         self.failed.pop(key, None)
 
     def take_gone(self) -> Iterator[tuple[Pod, EntityKey]]:
-        """The victims that have left, by name, each with its preemptor."""
+        """Yield the victims that have left their nodes, sorted by name, each with its preemptor."""
         for key in sorted(self._gone):
-            if key in self._gone:  # else it has gone with an earlier one
+            if key in self._gone:  # an earlier victim's restart may have removed it
                 victim = self._leaving[key]
                 self.forget(key)
                 yield victim
@@ -100,7 +103,7 @@ class Victims:
 
     def outcome_of_node_failure(self, pod: Pod) -> Outcome:
         """The pod's node has failed, which stops its whole gang. A pod without a group goes alone."""
-        self.count += 1  # which gives the replacements new uids
+        self.count += 1  # the count makes the replacements' uids unique
         root = self._jobs.root_of(pod)
         pods = [pod] if root is None else self._jobs.by_job().pods(str(root))
         if self.returning == "none" or (self.returning == "controlled" and not has_controller(pod)):
@@ -108,7 +111,10 @@ class Victims:
         return Outcome(replaced=[each for each in pods if each.node_name])
 
     def _without_return(self, victim: Pod, timed_root: EntityKey | None) -> Outcome:
-        """A job that can never have its minimum again would hold its other nodes for ever, so it ends."""
+        """The outcome if victims are not replaced.
+
+        A job below its minimum ends, or it would hold its nodes for ever.
+        """
         forest = self._jobs.core.world.forest
         root = None if timed_root is None else forest.group(timed_root)
         if root is None or has_minimum(root, forest.child_groups, lambda leaf: len(forest.pods(leaf.key))):
@@ -130,7 +136,7 @@ class Victims:
         return [victim, *others, *self._jobs.by_workload().pods(name)]
 
     def replacement(self, old: Pod) -> Pod:
-        """The pod is its own template. The new one keeps the name, so that users can follow it."""
+        """A pending copy of ``old`` with a new uid. It keeps the name, so that users can follow it."""
         new = evolve(
             old,
             uid=f"Pod|{old.key}#restart-{self.count}",
@@ -162,6 +168,6 @@ class Victims:
 
 
 def has_controller(pod: Pod) -> bool:
-    """The owner of a static pod's mirror is its node, whose kubelet does not start it elsewhere."""
+    """Whether a controller would replace the pod. A mirror pod is owned by its Node, which does not count."""
     owner = pod.owner or pod.workload
     return owner is not None and owner[0] != "Node"

@@ -86,7 +86,7 @@ class ClusterView:
         self._job_views: dict[str, JobView] = {}
 
     def __reduce__(self) -> tuple[object, ...]:
-        """The copy of an agent that holds this view must see the copy of the engine."""
+        """Pickle by engine, so that the copy of an object that holds this view sees the copied engine."""
         return ClusterView, (self._engine,)
 
     @property

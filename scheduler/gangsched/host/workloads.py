@@ -21,9 +21,9 @@ _ENDLESS = (
     *("Deployment", "StatefulSet", "LeaderWorkerSet", "RayService", "RayCluster"),
     *("ReplicaSet", "ReplicationController", "DaemonSet"),
 )
-"""They replace a pod that has succeeded."""
+"""The kinds that never finish, because they replace a pod that has succeeded."""
 _WHOLE_JOB = "*"
-"""Among the names of a job's succeeded pods: the job itself has finished."""
+"""A marker in the set of a job's succeeded pod names. It means that the whole job has finished."""
 
 
 class Workloads:
@@ -37,7 +37,7 @@ class Workloads:
         """The jobs that may start another completion at the end of the current request."""
 
     def manifest(self, key: str) -> Mapping[str, Any] | None:
-        """That of the applied or dumped workload ``Kind/namespace/name``. Do not change it."""
+        """The manifest of the applied or dumped workload ``Kind/namespace/name``. Do not change it."""
         known = self.applied.get(key) or self.applied.get(f"Volcano{key}")
         if known is not None and known.manifest:
             return known.manifest
@@ -64,7 +64,10 @@ class Workloads:
         return [now for obj, now in pairs if now and _same_owner(now, obj)]
 
     def earlier(self, workload: Expansion) -> Earlier:
-        """As with ActivePods upstream, scaling down removes pending pods, then the newest."""
+        """The workload's current state, with its pods in the order to keep them.
+
+        As with upstream's ActivePods, scaling down removes pending pods first, then the newest.
+        """
         pods = [pod for pod in self.existing(workload.pods) if isinstance(pod, Pod)]
         pods.sort(key=lambda pod: (pod.deleting, not pod.node_name, pod.creation_timestamp))
         group = self._core.world.forest.group
@@ -79,7 +82,7 @@ class Workloads:
                 self.with_ended_pods[key] = None
 
     def note_dump(self, workloads: Mapping[str, bool], pods: Iterable[Pod]) -> None:
-        """Remember what a dump shows to be done. ``workloads`` says whether each has finished."""
+        """Record the finished workloads and succeeded pods of a dump. ``workloads`` says whether each has finished."""
         for key, finished in workloads.items():
             if key not in self.applied and key.partition("/")[0] not in _ENDLESS:
                 self._succeeded[key] = {_WHOLE_JOB: None} if finished else {}
@@ -113,7 +116,10 @@ class Workloads:
             Rollout(old, new, self.existing(old.objects), done, self._admission.held, plan).add_to_plan()
 
     def clashes(self, new: Expansion, plan: Plan) -> Iterator[str]:
-        """Warnings about the names that another owner has. A real controller would fail, or choose another name."""
+        """Warn about object names that another owner already uses.
+
+        A real controller would fail, or choose another name.
+        """
         deleted = set(map(identity_of, plan.deleted))
         for obj in new.objects:
             now = self._admission.known(obj) if identity_of(obj) not in deleted else None
@@ -131,7 +137,7 @@ class Workloads:
         }
 
     def restore_state(self, state: State | None) -> None:
-        """A checkpoint without workloads still names each pod's owner."""
+        """Restore the workloads. If a checkpoint has none, they are rebuilt from the owners of its pods."""
         self.applied.update(self.adopted() if state is None else state["applied"])
         self._succeeded = {} if state is None else state["succeeded"]
         self._admission.restore((state or {}).get("held", {}), (state or {}).get("first_pods", {}))
