@@ -1,6 +1,6 @@
-"""``--check``: hold every binding against the two promises, from the ledger's own books.
+"""``--check``: verifies two invariants for every binding, using only the ledger's records.
 
-No node is over-committed, and no gang is bound below its minimum in the cycle that admits it.
+No node is overcommitted, and no gang is bound below its minimum in the cycle that admits it.
 """
 
 from __future__ import annotations
@@ -17,11 +17,11 @@ from gangsched_framework.volcano.tiers import VOLCANO
 
 
 class CheckFailed(GangschedError):
-    """The engine broke a promise: a bug in gangsched."""
+    """The engine violated an invariant. This is a bug in gangsched."""
 
 
 def check_bindings(ledger: Ledger, bound: Iterable[PodRecord], *, sessions: bool = False) -> None:
-    """Raise CheckFailed unless both promises hold for the pods that one cycle bound."""
+    """Raise CheckFailed unless both invariants hold for the pods that one cycle bound."""
     for record in bound:
         _check_node(ledger, record)
         own = ledger.groups.get(record.pod.group_key) if record.pod.group_key else None

@@ -26,11 +26,15 @@ from gangsched_framework.objects import Condition, EntityKey
 
 @define(eq=False)
 class DecisionHash:
-    """``decisions_hash``: SHA-256 of the digest so far and the next line, over all lines in order of emission.
+    """Computes ``decisions_hash``.
 
-    Lines, with the time in nanoseconds: ``T bind POD NODE``, ``T nominate POD NODE`` (``-`` clears), ``T evict POD
-    BY``, ``T condition KEY TYPE=STATUS REASON``. A condition counts when its status or reason changes: repeated
-    refusals and the wording of messages leave the hash alone. A Volcano job adds ``T phase KEY PHASE``.
+    Each decision is a line, and each step is the SHA-256 of the digest and the next line.
+
+    The lines, with the time T in nanoseconds, are ``T bind POD NODE``, ``T nominate POD NODE`` (``-`` clears),
+    ``T evict POD BY`` and ``T condition KEY TYPE=STATUS REASON``. A Volcano job adds ``T phase KEY PHASE``.
+
+    A condition counts only when its status or reason changes. Repeated rejections and the wording of messages do not
+    affect the hash.
     """
 
     count: int = 0
@@ -42,8 +46,8 @@ class DecisionHash:
         return (self._digest or hashlib.sha256().digest()).hex()
 
     def add(self, time: int, decision: Decision) -> None:
-        """Chain a decision if it changes state."""
-        if isinstance(decision, RecordEvent):  # half of all decisions
+        """Add a decision to the hash if it changes state."""
+        if isinstance(decision, RecordEvent):  # tested first, as half of all decisions are events
             return
         if isinstance(decision, Bind):
             self.chain(f"{time} bind {decision.pod} {decision.node}")
@@ -88,10 +92,10 @@ class _Open:
 
 @define(eq=False)
 class OutcomeLog:
-    """Writes one JSON line an outcome to ``sink``; attempts of an entity in a row with equal outcomes are one line.
+    """Writes each outcome as a JSON line to ``sink``. An entity's consecutive equal outcomes share one line.
 
-    A line is written when its outcome ends: another one follows, the entity is gone, or the log is closed. So the lines
-    stand in the order of ``last``.
+    A line is written when a different outcome follows, the entity is gone, or the log is closed. So the lines are in
+    the order of their ``last`` field.
     """
 
     sink: TextIO
@@ -114,13 +118,13 @@ class OutcomeLog:
             self.end(entity)
 
     def repeat(self, entity: EntityKey, count: int, last: int) -> None:
-        """The entity's present outcome was repeated ``count`` times more, last at ``last``."""
+        """Count ``count`` more repeats of the entity's current outcome, the latest at time ``last``."""
         known = self._open[entity]
         known.count += count
         known.last = last
 
     def end(self, entity: EntityKey) -> None:
-        """The entity's present outcome will not be repeated."""
+        """Write the entity's current outcome, which will not be repeated."""
         known = self._open.pop(entity, None)
         if known is not None:
             line = {**known.head, "last": seconds(known.last), "count": known.count, **known.outcome}
@@ -133,7 +137,7 @@ class OutcomeLog:
 
 
 def _outcome(report: CycleReport) -> dict[str, Any]:
-    """Root code, per pod node or code with its rejecting plugins; no message texts."""
+    """A cycle's outcome: the root's code, and each pod's node or its code and rejecting plugins. It has no messages."""
     verdicts = report.pods.items()
     pods = {key: verdict.node if isinstance(verdict, Bind) else _refusal(verdict) for key, verdict in verdicts}
     if report.root is not None:

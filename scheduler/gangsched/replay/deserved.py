@@ -16,7 +16,7 @@ def deserved_over_time(total: Array, counted: NDArray[np.bool_], weights: Array,
     """What each queue deserves, for queues without a guarantee or a capability.
 
     ``requests`` and the result are indexed by queue (in name order), resource and instant. A queue of weight 0 takes no
-    part. Rounds go on while some of a ``counted`` resource is left.
+    part. Rounds continue while any resource marked in ``counted`` has some left.
     """
     result = np.zeros(requests.shape)
     wanted = np.flatnonzero(requests.any(axis=(0, 2)))
@@ -31,7 +31,7 @@ def deserved_over_time(total: Array, counted: NDArray[np.bool_], weights: Array,
         deserved = np.minimum(np.minimum(before + offer, total[wanted, None]), requests)
         unmet &= (deserved > before).any(axis=1) & (requests - deserved >= EPSILON).any(axis=1)
         left = offered.copy()
-        # Queue after queue: numpy's own sum may add in another order and differ in the last bit.
+        # Add the queues one by one. numpy's own sum may use another order and differ in the last bit.
         left[wanted] = np.maximum(offered[wanted] - reduce(np.add, deserved - before), 0)
         again = unmet.any(axis=0) & (left != offered).any(axis=0) & (left[counted] >= EPSILON).any(axis=0)
         result[:, wanted[:, None], instants[~again]] = deserved.compress(~again, -1)

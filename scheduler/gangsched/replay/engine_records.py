@@ -18,7 +18,7 @@ from gangsched_framework.objects import QUEUE_NAME
 
 
 def records_of(result: ReplayResult, extra_columns: Sequence[str] = ()) -> Records:
-    """``extra_columns``: the other columns of a job table. Those that annotations name are added to them."""
+    """The records of a replay. ``extra_columns`` are a job table's other columns; annotations may add more."""
     ledger, reasons = result.ledger, Reasons(result)
     alone = [record for record in ledger.all_pods() if record.gang is None]
     last_run = {(record.pod.key, record.arrived): record for record in alone if record.restarts}
@@ -51,7 +51,7 @@ def records_of(result: ReplayResult, extra_columns: Sequence[str] = ()) -> Recor
 
 
 def _stuck(result: ReplayResult) -> Iterator[Stuck]:
-    """Call this only if no running job will end, and so make room."""
+    """The jobs that hold nodes below their minimum. Call this only if no running job will end and free room."""
     ledger = result.ledger
     for key, gang in ledger.gangs.items():
         if gang.running and NEEDS in gang.group.annotations and not ledger.has_minimum(gang):

@@ -1,4 +1,4 @@
-"""Tells an engine what a replay's options say about victims, and keeps a record of them."""
+"""Applies a replay's eviction options to an engine, and records the victims."""
 
 from __future__ import annotations
 
@@ -15,8 +15,10 @@ from gangsched_framework.objects import Pod
 from gangsched_framework.state.hierarchy import Forest, HierarchyError
 
 Fate = Literal["restart", "resume", "lost"]
-"""``restart``: a new pod of the name runs from the beginning. ``resume``: it runs only for the time that was left.
-``lost``: the pod never comes back."""
+"""What happens to a victim. With ``restart``, a new pod of the same name runs from the beginning.
+
+With ``resume``, the new pod runs only for the time that was left. With ``lost``, there is no new pod.
+"""
 
 
 def default_fate(engine: Engine) -> Fate:
@@ -26,8 +28,10 @@ def default_fate(engine: Engine) -> Fate:
 
 @frozen(eq=False)
 class Victim:
-    """An evicted pod. ``time`` of the decision in engine nanoseconds; ``priority`` is the one that made it a victim:
-    that of its group where it has one."""
+    """An evicted pod. ``time`` is that of the decision, in engine nanoseconds.
+
+    ``priority`` is the priority by which it was chosen. For a member of a group, that is the group's.
+    """
 
     record: PodRecord
     priority: int
@@ -36,7 +40,10 @@ class Victim:
 
     @property
     def lost(self) -> int:
-        """GPU-nanoseconds of progress thrown away and of restart cost. A job's last victim bears it for all pods."""
+        """The GPU-nanoseconds of lost progress and restart cost.
+
+        A job's last victim carries the loss of all its pods.
+        """
         return self.loss.amount // WHOLE_GPU
 
 
@@ -44,8 +51,8 @@ class Victim:
 class Evictions:
     """The evictions of one replay.
 
-    ``grace`` in nanoseconds: so long a victim keeps running, marked as being deleted. ``count`` is the number of cycles
-    that evicted somebody. A pod that resumes spends ``restart_cost`` nanoseconds before it makes progress again.
+    A victim keeps running as a terminating pod for ``grace`` nanoseconds. ``count`` is the number of cycles that
+    evicted a pod. A pod that resumes spends ``restart_cost`` nanoseconds before it makes progress again.
     """
 
     engine: Engine
@@ -69,7 +76,7 @@ class Evictions:
     def _evict(self, evict: Evict) -> None:
         core, lifecycle = self.engine.core, self.engine.lifecycle
         pod = core.pod(evict.pod)
-        assert pod is not None  # decided in this very instant
+        assert pod is not None  # the eviction was decided at this instant, so the pod exists
         victim = Victim(self.ledger.pods[pod.key], _priority(pod, core.world.forest), core.now)
         self.victims.append(victim)
         self.meter.blame(pod.key, victim.loss)
@@ -80,7 +87,11 @@ class Evictions:
 
 
 def _priority(pod: Pod, forest: Forest) -> int:
-    """That of the highest group above the pod that goes as a whole, else of its own group, else its own."""
+    """The priority by which the pod was chosen as a victim.
+
+    It is that of the pod's highest ancestor with disruption mode ``all``. Without one, it is that of the pod's own
+    group, or else of the pod.
+    """
     if pod.group_key is None:
         return pod.priority
     try:

@@ -1,4 +1,4 @@
-"""Explanations of one pod of a replay, made at the instants that decide about it."""
+"""Explains one pod of a replay at its first attempt and at each binding."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from gangsched.why.explain import Explanation
 
 @frozen
 class Moment:
-    """What was found of the pod right after a cycle that tried it; ``time`` in engine nanoseconds."""
+    """The pod's explanation right after a cycle that tried it. ``time`` is in engine nanoseconds."""
 
     time: int
     cycle: int
@@ -21,10 +21,10 @@ class Moment:
 
 @define(eq=False)
 class Explained:
-    """Explains ``pod`` (``namespace/name``) when it is tried first, and whenever it gets a node.
+    """Explains ``pod`` (``namespace/name``) when it is first tried, and whenever it gets a node.
 
-    The pod is explained as it stands after the cycle: one that was bound as if it were not there, beside the others of
-    its gang. Nothing of the replay changes.
+    The explanation uses the state after the cycle. A bound pod is explained as if it were pending, with the rest of its
+    gang in place. The replay is not affected.
     """
 
     engine: Engine

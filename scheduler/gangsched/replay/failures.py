@@ -11,13 +11,13 @@ from gangsched.replay.gpu_time import Loss, gpu_seconds
 from gangsched.traces.outages import Outage, drawn_outages
 
 MOST_IN_VAIN = 10_000
-"""The replay ends after so many outages, and 20 more for each node, between which no job arrives or ends."""
+"""The replay ends after this many random outages, plus 20 for each node, during which no job arrives or ends."""
 
 _DOWN, _UP = 0, 1
 
 
 class Failures:
-    """The outages that lie ahead. With an ``mtbf`` in nanoseconds, each node that joins gets drawn ones too."""
+    """The upcoming outages. With an ``mtbf`` in nanoseconds, each node that joins also gets random outages."""
 
     def __init__(self, listed: Iterable[Outage] = (), mtbf: int = 0, repair: int = 0, seed: int = 0) -> None:
         self._mtbf, self._repair, self._seed = mtbf, repair, seed
@@ -55,7 +55,7 @@ class Failures:
         return self._ahead[0][0] if self._ahead else None
 
     def take_due(self, now: int) -> Iterator[str]:
-        """Each node that fails or is repaired now, once ``down`` says so."""
+        """Yield each node that fails or is repaired now. ``down`` is updated before the node is yielded."""
         while self._ahead and self._ahead[0][0] <= now:
             _, change, node, is_drawn = heappop(self._ahead)
             if change == _DOWN:

@@ -1,6 +1,6 @@
-"""The folder a run leaves (docs/replay.md). It is published whole or not at all.
+"""Writes the folder of a run (docs/replay.md). It is published whole or not at all.
 
-Nothing in it depends on the machine or the hour, so equal runs leave equal folders.
+Nothing in it depends on the machine or the wall clock, so equal runs write equal folders.
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ class RunFolder:
             self.decisions: TextIO = tempfile.TemporaryFile("w+", encoding="utf-8", newline="", dir=nearest)  # noqa: SIM115
 
     def close(self) -> None:
-        with suppress(OSError):  # after a full disk, the rest of the buffer fails again
+        with suppress(OSError):  # on a full disk, flushing the buffer fails again
             self.decisions.close()
 
     def publish(self, documents: Mapping[str, Any], tables: Mapping[str, CsvTable]) -> None:
@@ -89,7 +89,10 @@ class RunFolder:
 
 
 def write_csv(stream: TextIO, header: Sequence[str], rows: Iterable[Mapping[str, Any]]) -> None:
-    """Write the columns ``header`` of ``rows``. Text stays text: no cell is a formula or holds a control character."""
+    """Write the columns ``header`` of ``rows``.
+
+    Text is escaped, so that no cell is a formula or has a control character.
+    """
     writer = csv.writer(stream, lineterminator="\n")
     writer.writerow(header)
     writer.writerows([_cell(row[column]) for column in header] for row in rows)
@@ -111,12 +114,18 @@ def _synced(path: Path) -> Iterator[TextIO]:
 
 
 def _is_movable(path: Path) -> bool:
-    """A mount point cannot be renamed, and a shell whose working directory is replaced sees an empty folder."""
+    """Whether the folder can be replaced by a rename.
+
+    A mount point cannot be renamed, and a shell whose working directory is replaced sees an empty folder.
+    """
     return not os.path.ismount(path) and not Path.cwd().is_relative_to(path) and os.access(path.parent, os.W_OK)
 
 
 def _swap_in(new: Path, path: Path) -> bool:
-    """Put ``new`` at ``path`` in one step, with links to the user's own files. False if the system cannot."""
+    """Replace ``path`` by ``new`` atomically, keeping the user's own files as hard links.
+
+    False if the system cannot.
+    """
     if not path.exists():
         new.rename(path)
         return True
@@ -140,10 +149,13 @@ def _exchange(one: bytes, other: bytes) -> bool:
 
 
 def _replace_files(new: Path, path: Path) -> None:
-    """Replace a run file by file. The markers go first and come back last, so a mixed folder never looks finished."""
+    """Replace a run file by file.
+
+    The marker files are removed first and written last, so a half-replaced folder never looks finished.
+    """
     names = [name for name in _FILES if (new / name).exists()]
     with tempfile.TemporaryDirectory(prefix=_STAGING, dir=path) as ready:
-        for name in names:  # all that needs disk space comes before the earlier run is touched
+        for name in names:  # copy first, so that a full disk cannot damage the earlier run
             shutil.copyfile(new / name, Path(ready, name))
         for name in reversed(_FILES):
             if name in _MARKERS or name not in names:

@@ -1,4 +1,4 @@
-"""Where the GPU time of a replay went. It listens to the clock. Amounts are milli-GPUs × nanoseconds."""
+"""Splits a replay's GPU time into useful, idle, held and lost. Amounts are milli-GPUs × nanoseconds."""
 
 from __future__ import annotations
 
@@ -16,7 +16,10 @@ from gangsched_framework.gpus import WHOLE_GPU
 
 @frozen
 class GpuTime:
-    """The last four add up to ``capacity``. ``idle`` comes from the nodes' books, the other three from the clock."""
+    """GPU time by use.
+
+    The four parts add up to ``capacity``. ``idle`` comes from the ledger, the others from the clock.
+    """
 
     capacity: int
     useful: int
@@ -26,7 +29,7 @@ class GpuTime:
 
     @classmethod
     def of(cls, whole: Integrals, useful: int, held: int = 0, lost: int = 0) -> GpuTime:
-        # A node offers parts of GPUs beside the same GPUs whole, so only the whole ones count.
+        # A node lists its GPUs both whole and as fractions, so only the whole ones count as capacity.
         capacity = WHOLE_GPU * sum(amount for name, amount in whole.offered.items() if name.endswith("/gpu"))
         return cls(capacity, useful, capacity - milli_gpus_in(whole.served), held, lost)
 
@@ -48,17 +51,17 @@ def gpu_seconds(amount: int) -> float:
 
 @define(eq=False)
 class Loss:
-    """What one eviction, or all failures, cost: the progress that was thrown away, and the restart cost."""
+    """The cost of one eviction, or of all node failures: the lost progress plus the restart cost."""
 
     amount: int = 0
     decided: int = 0
-    """When it was last blamed for a pod."""
+    """The time of the latest eviction or failure that is charged to this loss."""
     in_grace: int = 0
     """The GPU time that the work used between that decision and its stop. ``amount`` leaves it out."""
 
 
 class _Stretch(NamedTuple):
-    """A time in which work ran unchanged: its progress before and after, and the GPU time that this took."""
+    """A period in which work ran unchanged: its progress before and after, and the GPU time that it used."""
 
     start: int
     end: int
@@ -67,7 +70,7 @@ class _Stretch(NamedTuple):
 
 @define(eq=False)
 class _Account:
-    """One piece of work, as the clock last described it."""
+    """The state of one ``Work`` when the clock last reported it."""
 
     since: int = 0
     milli_gpus: int = 0
@@ -79,7 +82,7 @@ class _Account:
     threat: Loss | None = None
     """The eviction or failure that is about to interrupt the work."""
     cause: Loss = field(factory=Loss)
-    """The one that interrupted it last."""
+    """The eviction or failure that last interrupted the work."""
 
 
 class GpuMeter:
@@ -94,11 +97,11 @@ class GpuMeter:
 
     @property
     def _clock(self) -> Clock:
-        """Not stored, because a replay's result is pickled, and only a whole engine can be."""
+        """The engine's clock. It is not stored, because a replay's result is pickled and a clock alone cannot be."""
         return self._engine.lifecycle.clock
 
     def blame(self, pod: str, loss: Loss) -> None:
-        """If the pod's work is interrupted when the pod leaves, ``loss`` bears the cost."""
+        """Charge the cost to ``loss`` if the pod's work is interrupted when the pod leaves."""
         self._clock.settle()
         loss.decided = self._ledger.now
         work = self._clock.work_of(pod)
@@ -146,7 +149,7 @@ class GpuMeter:
         account.progresses = work.rate[0] > 0
         account.setup, account.slowdown, account.done = work.setup, work.slowdown, work.done
         if not work.running and not work.setup:
-            del self._accounts[work]  # what it has done is safe, and it owes no restart cost
+            del self._accounts[work]  # its progress is saved, and it owes no restart cost
 
     def _count(self, account: _Account, now: int) -> int:
         """Book the time since the last change. Returns its useful part."""

@@ -1,6 +1,6 @@
-"""The ledger of a replay: what became of every pod and gang, and how much was in use for how long.
+"""The ledger of a replay: what happened to every pod and gang, and the resource usage over time.
 
-It is fed with decisions and events only and never asks the engine, so it can also bear witness against it (check.py).
+It gets only decisions and events, and never reads the engine's state. So check.py can use it to verify the engine.
 """
 
 from __future__ import annotations
@@ -21,10 +21,11 @@ from gangsched_framework.resources import CPU, MEMORY, PODS, Resources
 
 @define(eq=False)
 class PodRecord:
-    """One pod of the trace, or one more run of an evicted one. Times in engine nanoseconds, None = has not happened.
+    """One run of a pod. An evicted pod that restarts gets a new record.
 
-    ``gone``: deleted, or evicted and gone. ``restarts`` counts the runs before this one, ``arrived`` is the time at
-    which the first of them was created. ``why`` is the reason of the last refusal.
+    Times are in engine nanoseconds, and None if the event has not happened. ``gone`` is when the pod was deleted or
+    left after an eviction. ``restarts`` counts its earlier runs, and ``arrived`` is when the first run was created.
+    ``why`` is the reason of the last rejection.
     """
 
     pod: Pod
@@ -62,10 +63,13 @@ class PodRecord:
 class GangRecord:
     """One PodGroup of the trace.
 
-    ``placed`` is the first moment at which as many pods run as the group requires, ``finished`` the moment at which
-    all its pods have succeeded. ``pods`` counts those that were not deleted before their end (lost ones included, so
-    a gang that lost a pod never finishes), ``running`` those bound and not ended, ``succeeded`` those that succeeded.
-    ``why`` is the reason of the last refusal. ``gpus`` is what all its pods ask for, ``duration`` that of the longest.
+    ``placed`` is when its minimum of pods first ran, and ``finished`` is when all its pods had succeeded. ``why`` is
+    the reason of the last rejection.
+
+    ``pods`` counts its pods, except those that the trace deleted before their end. A pod lost to an eviction still
+    counts, so its gang never finishes. ``running`` and ``succeeded`` count the pods in those states.
+
+    ``gpus`` is the request of all its pods together, and ``duration`` is that of the longest pod.
     """
 
     group: PodGroup
@@ -82,7 +86,7 @@ class GangRecord:
     first_pod: Pod | None = None
     queue: str = ""
     priority: int | None = None
-    """Both as the engine's index gave them when the gang was placed, or when the replay ended."""
+    """This and ``queue`` are read from the job index when the gang is placed, or else when the replay ends."""
     root: str = field(init=False, default="")
     """The CompositePodGroup at the top of its tree, if there is one."""
     minimum: int = field(init=False)
@@ -101,7 +105,7 @@ class GangRecord:
         self.recorded_wait, self.columns = recorded_wait_of(self.group), columns_of(self.group)
 
     def shrink(self, members: Iterable[PodRecord]) -> None:
-        """Drop the uids and annotations of a table's finished job. No result needs them, and long traces add up."""
+        """Save memory by dropping the uids and annotations of a table's finished job. No result needs them."""
         if self.row is None:
             return
         kept = _only_queue(self.group.annotations.get(QUEUE_NAME))
@@ -127,7 +131,7 @@ class GangRecord:
 
 @frozen
 class Integrals:
-    """What nodes offered and pods used up to ``time``: amount × nanoseconds by resource."""
+    """The capacity that nodes offered and that pods used up to ``time``, as amount × nanoseconds by resource."""
 
     time: int = 0
     offered: Mapping[str, int] = {}
@@ -138,11 +142,12 @@ class Integrals:
 class Ledger:
     """All records of a replay, and integrals over time.
 
-    ``pods`` and ``gangs`` are the newest record of each name; earlier ones of a reused name stand in ``past_pods`` and
-    ``past_gangs``. ``members`` holds the existing pods that name a group, known or not, ``children`` the groups that
-    name a parent. ``on_node`` is what runs on each node. ``capacity`` and ``used`` are the amounts now, ``offered``
-    and ``served`` their integrals (amount × nanoseconds; milli-CPU, bytes, counts) since time 0; ``arrived`` is their
-    state at the last arrival.
+    ``pods`` and ``gangs`` hold the newest record of each name. If a name is reused, the earlier records move to
+    ``past_pods`` and ``past_gangs``. ``members`` holds the existing pods by the group that they name, even an unknown
+    one. ``children`` holds the groups by parent. ``on_node`` is the usage of each node.
+
+    ``capacity`` and ``used`` are the current amounts, in milli-CPU, bytes and counts. ``offered`` and ``served`` are
+    their integrals since time 0, as amount × nanoseconds. ``arrived`` holds the integrals at the last arrival.
     """
 
     pods: dict[str, PodRecord] = field(factory=dict)
@@ -166,7 +171,7 @@ class Ledger:
     # --- time -------------------------------------------------------------------------------------------------------
 
     def advance(self, time: int) -> None:
-        """Everything that was in use stayed so until ``time``."""
+        """Extend the integrals to ``time``, with the current capacity and usage."""
         passed = time - self.now
         if passed:
             for integral, amounts in ((self.offered, self.capacity), (self.served, self.used)):
@@ -175,15 +180,18 @@ class Ledger:
             self.now = time
 
     def mark_arrival(self) -> None:
-        """Something arrives now."""
+        """Save the current integrals as those of the last arrival."""
         self.arrived = Integrals(self.now, dict(self.offered), dict(self.served))
 
     def keep_integrals_at(self, time: int) -> None:
-        """The capacity is about to change, but the replay may turn out to have ended at ``time``."""
+        """Save the integrals at ``time`` before an outage changes the capacity, in case the replay ends at ``time``."""
         self._before_outages = self.integrals_at(time)
 
     def integrals_at(self, time: int) -> Integrals:
-        """The integrals at ``time``, not after ``now``, if they were kept or nothing has changed since then."""
+        """The integrals at a ``time`` that is not after ``now``.
+
+        The result is right only if ``keep_integrals_at`` saved them, or nothing has changed since ``time``.
+        """
         if time == self._before_outages.time:
             return self._before_outages
         rest = self.now - time
@@ -203,7 +211,7 @@ class Ledger:
         self.node_added(node)
 
     def node_deleted(self, name: str) -> None:
-        """Its pods may run on. What they use counts as capacity until they end."""
+        """Remove a node's capacity. Its pods may keep running, so their usage counts as capacity until they end."""
         _count(self.capacity, amounts(self.nodes.pop(name).allocatable), -1)
         _count(self.capacity, self.on_node.get(name, {}), 1)
 
@@ -215,7 +223,7 @@ class Ledger:
             if group.key in self.gangs:
                 self.past_gangs.append(self.gangs.pop(group.key))
             gang = self.gangs[group.key] = GangRecord(group, self.now)
-            for record in self.members.get(group.key, {}).values():  # links are by name
+            for record in self.members.get(group.key, {}).values():  # pods may have named the group before it existed
                 gang.add(record)
                 gang.running += record.running
                 gang.succeeded += record.finished is not None
@@ -239,7 +247,7 @@ class Ledger:
             self.members.pop(key, None)
 
     def pod_added(self, pod: Pod, duration: int | None, restarts: int = 0) -> PodRecord:
-        """A pod appears; one that names its node already runs."""
+        """Record a new pod. If it has a node, it counts as running."""
         if pod.key in self.pods:
             self.past_pods.append(self.pods.pop(pod.key))
         record = self.pods[pod.key] = PodRecord(pod, self.now, duration, restarts=restarts)
@@ -291,7 +299,7 @@ class Ledger:
         return gang
 
     def pod_unneeded(self, key: str) -> None:
-        """A waiting pod goes, because its job has done its work without it."""
+        """Record that a waiting pod is removed, because its job has finished without it."""
         record = self.pods[key]
         record.gone, record.unneeded = self.now, True
         if gang := self.gang_of(record.pod):
@@ -304,13 +312,13 @@ class Ledger:
         self.pod_added(new, old.duration, old.restarts + 1).arrived = old.arrived
 
     def pod_lost(self, key: str) -> None:
-        """An evicted pod is gone for good. To the trace, which knows nothing of evictions, it exists until deleted."""
+        """Record that an evicted pod is not replaced. It stays a member of its group until the trace deletes it."""
         record = self.pods[key]
         self._stop(record)
         record.gone = self.now
 
     def pod_deleted(self, key: str) -> None:
-        """A pod is deleted, waiting, running or lost; one that has succeeded keeps its record as it is."""
+        """Record the deletion of a pod. The record of a pod that has succeeded does not change."""
         record = self.pods[key]
         if record.pod.group_key:
             del self.members[record.pod.group_key][key]
@@ -345,7 +353,7 @@ class Ledger:
         return gang.running >= gang.minimum and meets_needs(gang.group, running)
 
     def tree_name(self, root: EntityKey) -> str:
-        """A later tree of the same name is another job, so it gets a number."""
+        """The tree's job name. A later tree that reuses the name is another job, so it gets a number."""
         number = self._trees_named[root]
         return f"{root}#{number}" if number > 1 else str(root)
 
@@ -384,7 +392,7 @@ def _minimum_of(group: PodGroup) -> int:
 
 
 def requested(pod: Pod) -> dict[str, int]:
-    """What a pod takes of its node, itself included in the count of pods."""
+    """The pod's requests, with one pod slot."""
     return {**amounts(pod.incoming.requested), PODS: 1}
 
 

@@ -19,7 +19,7 @@ from gangsched_framework.objects import ClusterObject, EntityKey, Pod, PodGroup,
 
 _MANY_ATTEMPTS = 100
 _MOST_CHECKED = 20_000
-"""Pods and groups that are kept for the warnings, so that a long trace costs no more memory."""
+"""The most pods and groups that are kept for the warnings, so that memory does not grow with the trace."""
 
 
 class Notes:
@@ -33,7 +33,7 @@ class Notes:
         self._quota_namespaces: set[str] = set()
 
     def watch_retries(self, tell: Tell) -> None:
-        """Name the plugins that make retries run, once, when those begin to add up."""
+        """Once a job has been retried many times, name the plugins that keep its retries from being skipped."""
         engine = self._engine
         profiles = Inspector(engine.core).profiles.values()
         names = {name for each in profiles for name in unrepeatable(each, engine.registry)}
@@ -70,7 +70,7 @@ class Notes:
         engine, decoder = self._engine, self._decoder
         if engine.volcano_note:
             yield engine.volcano_note
-        # A weight has an effect under every policy: the reported shares are measured against it.
+        # Weights get no warning. Under every policy, the reported shares are measured against them.
         limited = [queue for queue in self._queues.values() if queue.capability or queue.guarantee or queue.deserved]
         objects = [*limited, *self._work, *self._schedulers.values()]
         for warning in (*decoder.warnings, *unheeded_queues(engine, objects), *unheeded_by_volcano(engine, objects)):
@@ -82,7 +82,10 @@ class Notes:
             yield f"skipped objects of other kinds: {kinds}"
 
     def _admission(self) -> Iterator[str]:
-        """The rules that could keep a pod of the trace from being created. A recorded pod has passed them."""
+        """The admission rules that a replay ignores, but that could block one of its pods.
+
+        Recorded pods passed them.
+        """
         facts = Facts(self._decoder.context.facts)
         pods = [obj for obj in self._work if isinstance(obj, Pod) and not has_server_uid(obj)]
         if any(pod.namespace in self._quota_namespaces for pod in pods):

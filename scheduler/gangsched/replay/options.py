@@ -44,7 +44,7 @@ _TYPES: dict[str, tuple[tuple[type, ...], str]] = {
 
 
 class UnknownOption(InputError, TypeError):
-    """A keyword that is no option. It is a TypeError too, as for any other function."""
+    """An unknown keyword argument. It is also a TypeError, as Python would raise for any other function."""
 
 
 @frozen(kw_only=True)
@@ -152,7 +152,7 @@ class ReplayOptions:
         self._check_failures()
         slowdowns(self.slowdown)
         for name in ("plugins", "nodes", "queues", "failures"):
-            if isinstance(items := getattr(self, name), Iterator):  # a second replay would get none
+            if isinstance(items := getattr(self, name), Iterator):  # an iterator would be empty for a second replay
                 object.__setattr__(self, name, tuple(items))
 
     def _check_failures(self) -> None:

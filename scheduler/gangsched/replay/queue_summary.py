@@ -1,4 +1,4 @@
-"""What a replay meant for each queue, and how even it was."""
+"""The results of a replay for each queue, and its fairness."""
 
 from __future__ import annotations
 
@@ -25,7 +25,10 @@ DEFINITIONS = {
 
 @frozen
 class QueueSummary:
-    """One queue; times in nanoseconds, amounts in natural units. ``share`` None = it never contended."""
+    """One queue's results. Times are in nanoseconds, and amounts in natural units.
+
+    ``share`` is None if the queue never requested more than it held.
+    """
 
     name: str
     waiting: Spread
@@ -71,7 +74,7 @@ class QueuesSummary:
 
 
 def jain(values: Sequence[float]) -> float | None:
-    """Jain's index of fairness; None of nothing, 1 when everybody has nothing."""
+    """Jain's fairness index. None for no values, and 1 if all values are 0."""
     if not values:
         return None
     squares = sum(value * value for value in values)
@@ -94,7 +97,7 @@ def _summary(history: QueueHistory, end: int) -> QueueSummary:
 
 
 def queues_text(summary: QueuesSummary) -> str:
-    """One row a queue; means over time are of one resource: devices if there are any, else cpu."""
+    """A table with a row for each queue. Its mean amounts are of one resource: a device if there is any, else CPU."""
     resource = _shown_resource(summary)
     ranks = [f"P{percent}" for percent in PERCENTS]
     rows: list[tuple[str, ...]] = [("QUEUE", "PLACED", "WAIT MEAN", *ranks, "CONTENDED", "SHARE", "HELD", "DESERVED")]

@@ -1,4 +1,7 @@
-"""The plain records that a replay leaves. Reports read only these. Times are nanoseconds; None did not happen."""
+"""The plain records of a replay, which are all that reports read.
+
+Times are in nanoseconds, and None if the event did not happen.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,7 @@ from gangsched.traces.events import TraceHeader
 
 @define(eq=False, weakref_slot=False)
 class JobRecord:
-    """A PodGroup, or a pod without one however often it restarted. An ``orphan`` pod names a group that is not there.
+    """One PodGroup, or one ungrouped pod with all its restarts. An ``orphan`` is a pod whose group is missing.
 
     ``name`` and ``row`` are those in a job table, if there is one. ``own_queue`` is the queue that the group itself
     names. ``recorded_wait`` is the wait that the trace recorded. ``extra`` has a cell for each of
@@ -62,7 +65,10 @@ class PodRun(NamedTuple):
 
 @frozen
 class NeverPlaced:
-    """A gang or pod that was not placed, since when it waits and why. ``name`` is its name in a job table."""
+    """A gang or pod that was never placed, with the start of its wait and the reason.
+
+    ``name`` is from the job table.
+    """
 
     gang: str
     since: int

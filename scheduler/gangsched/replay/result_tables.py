@@ -1,4 +1,4 @@
-"""The tables of a replay, as rows of plain values. Times are seconds; None is what did not happen."""
+"""The tables of a replay, as rows of plain values. Times are in seconds, and None if the event did not happen."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _OWN_COLUMNS = frozenset({*GROUP_COLUMNS, *POD_COLUMNS, *SHARE_COLUMNS, "priorit
 
 
 def extra_columns(records: Records) -> list[str]:
-    """The names of the trace's other columns. One that a result table uses itself gets the prefix ``trace_``."""
+    """The names of the trace's other columns. A name that clashes with a result column gets the prefix ``trace_``."""
     names = []
     for own in records.extra_columns:
         name = own

@@ -57,7 +57,7 @@ from gangsched_framework.objects import Node, Queue
 from gangsched_framework.volcano.tiers import VOLCANO
 
 LONG_REPLAY = 5000
-"""From this many jobs on, a note says why a table is replayed on the engine."""
+"""For a table of at least this many jobs, a note says why the faster job-level path was not used."""
 
 _FOR_TABLES_ONLY = "applies to job tables only; leave it out for a native trace"
 _SKIPPED_LOOPS = (
@@ -236,7 +236,8 @@ def _play_events(
         failures=studies.failures_of(options, source, present),
     )
     studies.set_clock(engine, options)
-    if log is None and options.on_start is None and options.on_instant is None:  # nobody reads each retry's outcome
+    # No log or callback reads the outcome of each retry, so more of them can be skipped.
+    if log is None and options.on_start is None and options.on_instant is None:
         engine.core.skip_below_minimum()
     notes.watch_retries(complaints.tell)
     result = player.play(
@@ -256,7 +257,7 @@ def _vary(source: EventSource, options: ReplayOptions) -> None:
     variation = Variation(options.load, options.seed, options.resample)
     if isinstance(source, TableTrace):
         source.variation = variation
-    elif options.seed is not None and options.mtbf is None:  # else the seed draws the outages
+    elif options.seed is not None and options.mtbf is None:  # with `mtbf`, the seed is for the outages
         raise invalid(_FOR_TABLES_ONLY, "seed")
     elif options.load != 1:
         raise invalid(_FOR_TABLES_ONLY, "load")
@@ -266,7 +267,7 @@ def _engine(options: ReplayOptions, header: TraceHeader, complaints: Complaints)
     """The engine that the trace's header asks for; the caller's configuration and gates override the header's."""
     config, asked, plugins = options.config, options.feature_gates or {}, plugin_sources(options.plugins)
     text, gates = _as_flag(asked), config.gates if isinstance(config, SchedulerConfig) else FeatureGates.BASE
-    FeatureGates.parse(text, start=gates)  # what is wrong by itself is no fault of the trace
+    FeatureGates.parse(text, start=gates)  # errors in the caller's gates must not be blamed on the trace
     try:
         gates = FeatureGates.parse(text, start=FeatureGates(header.feature_gates, start=gates))
         if config is None and header.config is not None:
@@ -370,5 +371,5 @@ def _path(given: object) -> str | None:
 
 
 def _files(name: str) -> list[str]:
-    """The files behind an option: none where it does not name a file, but nodes of a shape."""
+    """The files that an option's value names. Empty for a node shape such as ``80x8gpu``."""
     return manifests_in(name) if Path(name).is_dir() else [name] if Path(name).is_file() else []

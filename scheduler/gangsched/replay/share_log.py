@@ -1,4 +1,4 @@
-"""What each queue held, deserved and waited for, over the time of a replay.
+"""Records each queue's allocated, deserved and requested amounts during a replay.
 
 A replay only logs the queues that changed. Deserved amounts and integrals are then computed for a whole batch of
 instants at once. Nothing changes between two instants, so the integrals are exact.
@@ -21,11 +21,11 @@ from gangsched_plugins.fairshare.amounts import EPSILON, UNLIMITED
 from gangsched_plugins.fairshare.capacity_tree import UNLIMITED_SCALAR
 
 MOST_SAMPLES = 2000
-"""The samples are thinned as they grow, and stay evenly spread over the time so far."""
+"""The most samples to keep. Beyond it every second one is dropped, so they stay evenly spread over time."""
 _BATCH_CELLS = 8192
-"""Instants times queues in one batch. Its arrays then fit in the CPU's cache."""
+"""The size of a batch, as instants × queues. Its arrays then fit in the CPU's cache."""
 _BATCH_QUEUES = 64
-"""More queues than this do not shorten a batch, because each batch also costs Python work for every queue."""
+"""At most this many queues count towards a batch's size, because short batches cost Python work for every queue."""
 
 Row = tuple[int, str, str, float, float]
 """Time (ns), queue, resource, allocated, deserved."""
@@ -33,9 +33,10 @@ Row = tuple[int, str, str, float, float]
 
 @define(eq=False)
 class QueueHistory:
-    """Integrals over time of one queue; times in nanoseconds, amounts in natural units × nanoseconds.
+    """One queue's integrals over time. Times are in nanoseconds, and amounts in natural units × nanoseconds.
 
-    ``contending``: while it asked for more than it held; ``share_contending`` is the integral of its share over that.
+    ``contending`` is the time during which it requested more than it held. ``share_contending`` is the integral of its
+    share over that time.
     """
 
     name: str
@@ -49,7 +50,8 @@ class QueueHistory:
 class Setting(NamedTuple):
     """The resources, the cluster's total of each, and the weight of each queue.
 
-    ``weights`` is None if weights alone do not decide what queues deserve. The replay then logs that too.
+    ``weights`` is None if weights alone do not decide what queues deserve. The replay then logs the deserved amounts
+    too.
     """
 
     resources: tuple[str, ...]
@@ -59,7 +61,10 @@ class Setting(NamedTuple):
 
 @define(eq=False)
 class _Sample:
-    """``instant`` is its position in its batch. ``amounts``: allocated and deserved, by queue and resource."""
+    """One sample.
+
+    ``instant`` is its position in its batch. ``amounts`` has allocated and deserved, by queue and resource.
+    """
 
     time: int
     instant: int
@@ -82,7 +87,10 @@ class ShareLog:
         self._distance = 0
 
     def instant(self, now: int, setting: Setting | None = None) -> None:
-        """After a new ``setting``, every queue counts as empty until it is changed."""
+        """Begin the instant ``now``.
+
+        After a new ``setting``, every queue counts as empty until ``change`` is called for it.
+        """
         if setting is not None or len(self._times) * min(len(self._latest) + 1, _BATCH_QUEUES) > _BATCH_CELLS:
             self._compute(now)
         if setting is not None:
@@ -93,7 +101,10 @@ class ShareLog:
             self.sample(now)
 
     def change(self, queue: str, amounts: Sequence[float]) -> None:
-        """``amounts``: the allocated vector, then the requested one; without weights, then deserved and the share."""
+        """Log a queue's new amounts: the allocated vector, followed by the requested one.
+
+        If the setting has no weights, the deserved vector and the share follow.
+        """
         self._latest[queue] = amounts
         self._changes.append((len(self._times) - 1, queue, amounts))
 
@@ -115,13 +126,16 @@ class ShareLog:
     # --- results ------------------------------------------------------------------------------------------------------
 
     def histories(self, end: int) -> dict[str, QueueHistory]:
-        """The integrals up to ``end``, the last change. A replay runs on after it, until each waiting job was tried."""
+        """The integrals up to ``end``, the time of the last change.
+
+        The log may go further, as waiting jobs are retried.
+        """
         self._catch_up()
         if end >= self.now:
             return self._histories
         earlier = copy(self)
         earlier._histories = {name: copy(history) for name, history in self._histories.items()}
-        earlier._compute(end)  # a span of negative length takes that time out again
+        earlier._compute(end)  # a span of negative length subtracts the time after `end`
         return earlier._histories
 
     def rows(self) -> Iterator[Row]:
@@ -149,7 +163,7 @@ class ShareLog:
     # --- one batch ----------------------------------------------------------------------------------------------------
 
     def _compute(self, end: int) -> None:
-        """Work off the batch, whose last instant lasts until ``end``."""
+        """Compute the batch's deserved amounts, integrals and samples. Its last instant lasts until ``end``."""
         queues, resources = sorted(self._latest), self._setting.resources
         amounts = np.zeros((0, len(self._times) + 1))
         if queues:

@@ -20,7 +20,7 @@ def only_weighted(queue: Queue) -> bool:
 
 
 class ShareSeries:
-    """Called after each instant of a player, which has the engine it was made for."""
+    """Logs the shares of ``engine``. Call it with that engine's player after each instant."""
 
     def __init__(self, engine: Engine) -> None:
         self.log = ShareLog()
@@ -65,7 +65,7 @@ class ShareSeries:
         self._changed[job.tenant.name] = None
 
     def _count_held(self, key: str) -> None:
-        """A queue whose jobs wait for admission asks for more than it holds, although their pods do not exist yet."""
+        """Count a held pod towards its queue's request, although admission has not created the pod yet."""
         self._watch.accounts.drop(key)
         if key in self._held:
             self._watch.accounts.add(self._held[key])
@@ -89,7 +89,7 @@ class ShareSeries:
         self._bound += [decision.pod for decision in report.decisions if isinstance(decision, Bind)]
 
     def _note_waits(self, player: Player) -> None:
-        """A gang has waited when it is placed, a plain pod when it is bound for the first time."""
+        """Log the waits that ended: a gang's when it is placed, and a plain pod's when it is first bound."""
         bound, self._bound = self._bound, []
         for key in bound:
             record = player.ledger.pods.get(key)

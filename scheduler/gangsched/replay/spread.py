@@ -10,7 +10,7 @@ from attrs import frozen
 
 PERCENTS = (50, 90, 99)
 SLOWDOWN_BOUND = 10
-"""Seconds. Without a bound, the shortest jobs would decide the mean slowdown."""
+"""The shortest duration, in seconds, that bounded slowdown divides by. Otherwise tiny jobs would dominate the mean."""
 _MILLISECOND = 1_000_000
 _Number = TypeVar("_Number", int, float)
 
@@ -19,7 +19,7 @@ _Number = TypeVar("_Number", int, float)
 class Spread:
     """Mean, percentiles and maximum of ``count`` durations, in nanoseconds; all 0 when there are none.
 
-    Percentile p is the smallest duration that at least p percent of all do not exceed (nearest rank).
+    Percentiles use the nearest rank: at least p percent of the durations are at or below percentile p.
     """
 
     count: int

@@ -49,7 +49,7 @@ def retry_of(options: ReplayOptions) -> str | None:
 
 
 def config_for_topology(source: EventSource, engine: Engine) -> SchedulerConfig | None:
-    """Volcano's default configuration ignores HyperNodes. If the jobs need them, this is it with their plugin."""
+    """Volcano's default configuration plus the topology plugin, if the table's jobs need HyperNodes. Else None."""
     if not isinstance(source, TableTrace) or source.scheduler != VOLCANO:
         return None
     if engine.config.volcano != DEFAULT_VOLCANO or not source.topology.labels:
@@ -102,7 +102,7 @@ def warnings(result: ReplayResult, records: Records) -> Iterator[str]:
 
 
 def recorded(options: ReplayOptions) -> dict[str, Any]:
-    """Those of these options that are set, as run.json holds them."""
+    """The study options that are set, in the form that run.json holds."""
     given = options.keywords()
     values: dict[str, Any] = {name: given[name] for name in ("gangs", "topology") if name in given}
     times = (name for name in ("mtbf", "repair", "checkpoint") if name in given)

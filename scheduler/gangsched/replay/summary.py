@@ -63,8 +63,11 @@ DEFINITIONS = {
 
 @frozen
 class PreemptionSummary:
-    """The evictions of a replay: cycles that evicted, victims, those that finished all the same, GPU-nanoseconds lost,
-    and victims by priority, lowest first."""
+    """The evictions of a replay.
+
+    It counts the cycles that evicted, the victims, the victims that still finished, and the GPU-nanoseconds lost. The
+    victims are also counted by priority, lowest first.
+    """
 
     cycles: int
     victims: int
@@ -98,7 +101,10 @@ class PreemptionSummary:
 
 @frozen
 class ReplaySummary:
-    """The figures of one replay; times in nanoseconds, shares from 0 to 1 (None = nothing of the kind was offered)."""
+    """The figures of one replay.
+
+    Times are in nanoseconds. A share is from 0 to 1, or None if no node has the resource.
+    """
 
     records: Records
     gangs_submitted: int
@@ -124,11 +130,11 @@ class ReplaySummary:
     result: ReplayResult | None = None
     """The player's result, if the replay ran on the engine."""
     warnings: tuple[str, ...] = ()
-    """What limits the trust in a job table's result."""
+    """Warnings about the limits of a job table's result."""
     failures: Mapping[str, Any] | None = None
 
     def utilisation_of(self, resource: str | None) -> tuple[float | None, float | None]:
-        """Of ``gpu``, ``cpu`` or ``memory``: over the whole replay, and until the last arrival."""
+        """The utilisation of ``gpu``, ``cpu`` or ``memory``: over the whole replay, and until the last arrival."""
         if resource == "gpu":
             return self.gpu_utilisation, self.gpu_utilisation_until_last_arrival
         return _share(self.records.whole, resource or ""), _share(self.records.busy, resource or "")
@@ -205,7 +211,10 @@ def summarise(
     left_out: Mapping[str, int] | None = None,
     extra_columns: Sequence[str] = (),
 ) -> ReplaySummary:
-    """All figures of a replay; with a ``series`` those of queues too. ``left_out``: rows of a table by reason."""
+    """Compute all figures of a replay.
+
+    Queue figures need ``series``. ``left_out`` counts a table's skipped rows by reason.
+    """
     summary = summarise_records(records_of(result, extra_columns), None if series is None else series.log, left_out)
     failures = None if result.failures is None else result.failures.document(result.end)
     return evolve(summary, preemption=PreemptionSummary.of(result.evictions), result=result, failures=failures)
@@ -251,7 +260,7 @@ def _main_resource(records: Records) -> str | None:
 
 
 def _gpu_share(integrals: Integrals) -> float | None:
-    """Parts of GPUs count as used, but not as offered: a node offers them beside the same GPUs whole."""
+    """The GPU utilisation. Fractional GPUs count as used but not as offered, since a node lists its GPUs both ways."""
     offered = sum(amount for name, amount in integrals.offered.items() if name.endswith("/gpu"))
     return round(gpus_in(integrals.served) / offered, 6) if offered else None
 

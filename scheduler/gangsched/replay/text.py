@@ -61,7 +61,7 @@ def replay_text(summary: ReplaySummary) -> str:
 
 
 def _whole_job_counts(records: Sequence[JobRecord]) -> Iterator[tuple[str, ...]]:
-    """Without trees, each gang is a job, and this row would say nothing new."""
+    """The row that counts whole jobs. It is left out if there are no trees, since each gang is then a job."""
     if any(record.root for record in records):
         jobs = whole_jobs(record for record in records if record.kind != "orphan")
         placed = sum(job.placed is not None for job in jobs)
@@ -88,7 +88,7 @@ def _utilisation(summary: ReplaySummary, resource: str) -> str:
 
 
 def _gpu_time(summary: ReplaySummary) -> Iterator[tuple[str, str]]:
-    """Without held or lost time, the utilisation says it all."""
+    """The rows for goodput and outages. Goodput is left out if no GPU time was held or lost."""
     time, failures = summary.records.gpu_time, summary.failures
     if time.capacity and (time.held or time.lost):
         rest = (f"{time.parts[name] / time.capacity:.1%} {name}" for name in ("idle", "held", "lost"))
@@ -121,7 +121,7 @@ def _preemption(preemption: PreemptionSummary) -> str:
 
 
 def _never_placed(gangs: tuple[NeverPlaced, ...]) -> str:
-    """Reasons by number of gangs, with an example each."""
+    """A table of the reasons why gangs were never placed, the most frequent first, each with an example."""
     examples: dict[str, list[str]] = {}
     for gang in gangs:
         examples.setdefault(gang.why, []).append(f"{gang.gang} ({gang.name})" if gang.name else gang.gang)

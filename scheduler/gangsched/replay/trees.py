@@ -27,12 +27,12 @@ def root_column(extra_columns: Collection[str]) -> str:
 
 
 def _root_of(row: dict[str, Any]) -> str:
-    """The replay's column follows those of the trace, which may have a like name."""
+    """The row's root. The last matching column is ours, since a trace's own column may have a similar name."""
     return next((row[name] for name in reversed(row) if _ROOT_COLUMN.fullmatch(name)), None) or ""
 
 
 def whole_jobs(jobs: Iterable[JobRecord]) -> list[JobRecord]:
-    """The records, with one in place of the leaves of each tree. Only its times are those of the whole tree."""
+    """The records, with the leaves of each tree merged into one. Only its times describe the whole tree."""
     whole: list[JobRecord] = []
     trees: dict[str, list[JobRecord]] = {}
     for job in jobs:
@@ -44,7 +44,10 @@ def whole_jobs(jobs: Iterable[JobRecord]) -> list[JobRecord]:
 
 
 def whole_job_rows(rows: Iterable[dict[str, Any]]) -> list[dict[str, Any]]:
-    """The same for the rows of ``Replay.jobs``, with sizes added up. The rows of older run folders have no root."""
+    """Like ``whole_jobs``, for the rows of ``Replay.jobs``, and with sizes added up.
+
+    Older run folders have no root column.
+    """
     whole: list[dict[str, Any]] = []
     trees: dict[str, list[dict[str, Any]]] = {}
     for row in rows:
@@ -63,7 +66,10 @@ def whole_job_rows(rows: Iterable[dict[str, Any]]) -> list[dict[str, Any]]:
 
 
 def _times_of_tree(leaves: Sequence[tuple[_Time, _Time | None, _Time | None, _Time | None]]) -> dict[str, Any]:
-    """The scheduler binds no pod of a tree below its minimum, so the tree is placed with its first leaf."""
+    """A tree's times.
+
+    It is placed when its first leaf is, since no pod is bound while the tree is below its minimum.
+    """
     created, placed, finished, durations = zip(*leaves, strict=True)
     ends = [end for start, end in zip(placed, finished, strict=True) if start is not None]
     return {

@@ -10,7 +10,10 @@ from gangsched_framework.volcano.tiers import VOLCANO
 
 
 class Reasons:
-    """The reason is what holds it in the queue at the end, else its last refusal, else why it was never tried."""
+    """Finds the reason.
+
+    It is what gates the job in the final queue, else its last rejection, else why it had no cycle.
+    """
 
     def __init__(self, result: ReplayResult) -> None:
         core = Inspector(result.evictions.engine.core)

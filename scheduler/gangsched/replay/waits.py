@@ -24,7 +24,10 @@ BACKOFF = "backoff"
 
 @define(eq=False)
 class Wait:
-    """``changes`` lists each time at which the cause changed. ``examples`` holds the first sentence of each cause."""
+    """One job's wait.
+
+    ``changes`` lists each time at which the cause changed. ``examples`` has a summary for each cause.
+    """
 
     job: EntityKey
     end: int = 0
@@ -33,7 +36,7 @@ class Wait:
     examples: dict[str, str] = field(factory=dict)
 
     def by_cause(self) -> list[tuple[str, int]]:
-        """Nanoseconds, the longest first."""
+        """The nanoseconds spent waiting for each cause, the longest first."""
         total: Counter[str] = Counter()
         end = self.end
         for start, cause in reversed(self.changes):
@@ -54,8 +57,8 @@ class Wait:
 class WaitWatch:
     """Pass it to ``replay_trace`` as ``on_instant``. ``waits`` has an entry for each name that the trace contains.
 
-    A name is that of a table's job, or ``[KIND/][NAMESPACE/]NAME``; the first job of that name counts. The cause is
-    found anew whenever the cluster has changed, but with ``every`` at most once in so many nanoseconds.
+    A name is a table's job name or ``[KIND/][NAMESPACE/]NAME``. If several jobs have it, the first counts. The cause is
+    diagnosed again after each change to the cluster, but at most once in ``every`` nanoseconds.
     """
 
     def __init__(self, names: Iterable[str], every: int = 0) -> None:
@@ -80,7 +83,7 @@ class WaitWatch:
                 _note_cause(cluster, wait)
 
     def close(self, end: int) -> None:
-        """The replay has ended at this time; the retries after it do not count as waiting."""
+        """End the open waits at ``end``, the end of the replay. Retries after it do not count as waiting."""
         for wait in self._open:
             wait.end = end
 
