@@ -49,9 +49,9 @@ class Scheduler:
     ``CycleReport`` with decisions. Answer each Bind with ``bound`` or ``bind_failed``. Raises ConfigurationError if a
     profile cannot be built.
 
-    ``volcano`` schedules the pods of that ``schedulerName``. Without a configuration they are another scheduler's,
-    unless ``default_volcano`` is set: then the first one starts sessions with Volcano's default configuration. A
-    session that is due runs before the kube cycles.
+    ``volcano`` configures the sessions that schedule pods with ``schedulerName: volcano``. Without it, such pods are
+    left to another scheduler. With ``default_volcano``, the first such pod instead starts sessions with Volcano's
+    default configuration. A session that is due runs before the kube cycles.
     """
 
     def __init__(
@@ -200,7 +200,7 @@ class Scheduler:
         """
         of_session = self._sessions.answered(key, uid)
         node = self._bindings.succeeded(key, uid) if of_session is None else of_session[1]
-        # names have 253 characters at most: this note is never cut
+        # no need to truncate this note: names have at most 253 characters
         return RecordEvent("Normal", "Scheduled", key, f"Successfully assigned {key} to {node}")
 
     def bind_failed(self, key: str, message: str, uid: str = "") -> tuple[Decision, ...]:
@@ -232,7 +232,7 @@ class Scheduler:
         self.clock.time = target
 
     def jump(self, time: int | timedelta) -> None:
-        """Set the clock and flush nothing: a replay delivers the events of an instant, then calls ``flush``.
+        """Set the clock without firing timers. A replay then delivers the events of that time, and calls ``flush``.
 
         ``time`` must not be later than ``next_due``.
         """
@@ -342,7 +342,10 @@ class Scheduler:
     # --- fork and checkpoint ------------------------------------------------------------------------------------------
 
     def export_state(self) -> State:
-        """All that later decisions depend on (``gangsched_framework.saved_state``). Refused while a cycle is open."""
+        """The state that later decisions depend on (``gangsched_framework.saved_state``).
+
+        Raises while a cycle is open.
+        """
         self.require_closed("export_state")
         self.queue.resume_all()
         self.retries.settle()
@@ -392,28 +395,31 @@ class Scheduler:
 
     @property
     def has_retry_to_run(self) -> bool:
-        """Whether the next retry of some suspended tree is not known to fail."""
+        """Whether a group whose retries are being skipped needs a real retry, as its result may have changed."""
         return self.retries.has_retry_to_run()
 
     def next_skipped(self, earliest: int) -> int | None:
-        """The first time from ``earliest`` on when the timer of a skipped retry expires, if nothing changes."""
+        """When the next skipped retry would have run, at or after ``earliest``. This assumes that nothing changes."""
         return self.retries.next_skipped(earliest)
 
     def skip_below_minimum(self) -> None:
-        """With ``idle``, do not retry a wide gang of identical pods until enough of them fit to reach its minimum.
+        """With ``idle``, also skip the retries of a large gang of identical pods until enough fit for its minimum.
 
         Decisions stay the same. The skipped retries may fail at different pods; ``SkippedRetries`` shows the last one.
         """
         self.retries.skip_below_minimum()
 
     def take_skipped(self) -> list[SkippedRetries]:
-        """The skipped retries that were written to the queue since the last call, for the host's records."""
+        """Return and clear the records of skipped retries, for the host's logs.
+
+        A group's record appears once its retries are no longer skipped and their conditions have been emitted.
+        """
         return self.retries.take_skipped()
 
     take_made_up = take_skipped  # its name in 0.1.0
 
     def settle(self) -> tuple[Decision, ...]:
-        """The conditions that skipped retries would have written, for the trees that have resumed since."""
+        """Return the conditions that skipped retries would have written, for groups whose skipping has ended."""
         self.retries.settle()
         return self._context.outbox.take()
 

@@ -1,4 +1,4 @@
-"""The end of upstream's binding cycle. The host makes the API call, and its answer arrives here."""
+"""Completes a binding when the host reports the result of its API call. It is the end of upstream's binding cycle."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ class BindingCycle:
         context.frameworks[pod.scheduler_name].run_unreserve(outcome.state, pod, outcome.node)
         self._forget(pod, outcome.node)
         status = error(f'running Bind plugin "DefaultBinder": {message}')
-        before = context.outbox.waiting()  # the decisions of an open cycle stay for its report
+        before = context.outbox.waiting()  # keep the decisions of an open cycle for that cycle's report
         context.submitter.fail(outcome.info, Failure(status, NOMINATION_CLEARED))
         return context.outbox.take_after(before)
 

@@ -1,6 +1,6 @@
 """Sorts the children of composite groups for the orders that depend on their waiting pods (docs/choices.md).
 
-The orders ``name`` and ``creation`` need nothing here, because the Forest keeps its children in them.
+The orders ``name`` and ``creation`` need nothing here, because the Forest already keeps children in those orders.
 """
 
 from __future__ import annotations

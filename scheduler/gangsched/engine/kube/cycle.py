@@ -69,7 +69,8 @@ class Cycle:
         """Choose the nodes. Returns False if the cycle ends early; you must still call ``submit``."""
         outcome = self._outcome = self._run_stage("decide", "popped", "decided", self._cycle.decide)
         if isinstance(outcome, PodOutcome | Evaluated):
-            # The algorithm ran, so the node table must stay as it saw it. Submit releases the held-back changes.
+            # Freeze the node table until `submit`, which relies on the state that the algorithm saw. Changes that
+            # arrive meanwhile are applied by `submit`.
             self._world.hold()
             return True
         return isinstance(outcome, KnownFailure)

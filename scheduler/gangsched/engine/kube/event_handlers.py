@@ -114,7 +114,10 @@ class EventHandlers:
             self.queue.move_all(_QUEUE_UPDATE, None, None, lambda pod: pod.group_key is None)
 
     def _resume(self, key: EntityKey | None) -> None:
-        """Resume a suspended tree before its shape changes: its skipped retries belong to the old shape."""
+        """End the skipping of a tree's retries before its shape changes.
+
+        The skipped retries count for the old shape.
+        """
         root = self.world.forest.root(key) if key is not None else None
         if root is not None:
             self.queue.resume(root)
@@ -225,7 +228,7 @@ class EventHandlers:
         """Set a pod's node and status. The status must keep the pod's phase and resource amounts."""
         new = pod.bound_to(node_name, status)
         known = self.world.pods.get(pod.key)
-        if known is not pod:  # not the newest copy: an update like any other
+        if known is not pod:  # the caller's copy is stale, so do a full update
             if known is None:
                 self.add_pod(new)
             else:
@@ -260,7 +263,8 @@ class EventHandlers:
             self.world.delete_pod(pod)
             self.queue.move_all(_POD_DELETE, pod, None)
             return
-        # The queue goes first, as upstream. So its PreEnqueue still counts the deleted pod towards the gang's minimum.
+        # Delete from the queue before the world, as upstream does. PreEnqueue then still counts the deleted pod towards
+        # the gang's minimum.
         if self._responsible(pod):
             self.queue.delete(pod)
         self.world.delete_pod(pod)
@@ -269,7 +273,10 @@ class EventHandlers:
             self.queue.move_all(_POD_DELETE, pod, None, _at_most(self.world.forest.nomination_priority(pod)))
 
     def _shares_moved(self) -> None:
-        """A tenant requests less, so others may deserve more. No upstream event says that, so send a Queue update."""
+        """Send a Queue update event after a pending pod is deleted or a bound pod starts to terminate.
+
+        The pod's Queue now requests less, so other Queues may deserve more. Upstream has no event for that.
+        """
         if self.world.accounts is not None:
             self.queue.move_all(_QUEUE_UPDATE, None, None)
 
@@ -283,7 +290,7 @@ class EventHandlers:
         self._claims_changed(old, new)
 
     def forget_claims(self, pod: Pod) -> None:
-        """Revert the pod's assumed writes, and requeue the pods that wait for what this frees."""
+        """Revert the pod's assumed volume and device claims, and requeue the pods that wait for the freed ones."""
         store = self.world.store
         targets = [write.target for write in store.assumed(pod.uid)]
         before = [store.lister(kind).get(key) for kind, key in targets]

@@ -12,9 +12,10 @@ from gangsched_framework.state.hierarchy import Forest
 
 
 def want_room(result: GroupResult, waiting: Mapping[EntityKey, Sequence[QueuedPodInfo]], forest: Forest) -> bool:
-    """Whether the root is a gang that had its minimum before this cycle, and one of its waiting pods found no node.
+    """Whether to preempt for extra pods: the root is a gang that already had its minimum, and a pod found no node.
 
-    A basic root binds what it can first: it preempts when none found a node, as without this rule.
+    This never applies to a root with the basic policy. Such a root binds the pods that fit, and preempts only in a
+    cycle in which none of its pods finds a node.
     """
     if not result.ok or result.info.group.minimum is None or not _satisfied(result.info, forest):
         return False
@@ -22,5 +23,5 @@ def want_room(result: GroupResult, waiting: Mapping[EntityKey, Sequence[QueuedPo
 
 
 def _satisfied(tree: PodGroupInfo, forest: Forest) -> bool:
-    """Whether the pods that already run are the tree's minimum."""
+    """Whether the pods that were scheduled in earlier cycles meet the tree's minimum."""
     return has_minimum(tree.group, forest.child_groups, lambda leaf: forest.scheduled_count(leaf.key))

@@ -54,7 +54,10 @@ class Attempt:
 
 @value(eq=False)
 class Invalid:
-    """The tree failed reconciliation or validation. ``tree`` is None in the first case: no group gets a condition."""
+    """The tree failed reconciliation or validation.
+
+    If reconciliation failed, ``tree`` is None and no group gets a condition.
+    """
 
     status: Status
     tree: PodGroupInfo | None
@@ -66,7 +69,7 @@ class Empty:
 
 @value(eq=False)
 class KnownFailure:
-    """The accelerator knows how the algorithm and PodGroupPostFilter would fail, so neither runs."""
+    """An accelerator has cached how the algorithm and PodGroupPostFilter would fail, so neither runs."""
 
     attempt: Attempt
     refusal: Refusal
@@ -207,6 +210,9 @@ class GroupCycle:
     def _complete(self, evaluated: Evaluated) -> _FinalResult:
         """Give each group and pod its final status, with PodGroupPostFilter if the root failed. End the transaction.
 
+        ``_preempt_for_extra_pods`` runs first, and may change ``evaluated.result.status`` from Success to a failure.
+        The rest of this method depends on that: it reverts the placed pods, and binds none of them.
+
         Upstream: ``completeCompositePodGroupAlgorithmResult``, then ``RunPodGroupPostFilterPlugins``.
         """
         context = self.context
@@ -302,7 +308,9 @@ class GroupCycle:
     def _preempt_for_extra_pods(self, evaluated: Evaluated) -> _PostFiltered | None:
         """Preempt for the pods beyond a running gang's minimum that found no node (``extraPodPreemption``).
 
-        v1.37.2 has no such step. A cycle that preempts binds nothing, so on success the root becomes Unschedulable.
+        v1.37.2 has no such step. A cycle that preempts binds nothing. So if victims are found, this reverts the placed
+        pods and sets ``evaluated.result.status`` to Unschedulable, which ``_complete`` reads afterwards.
+
         Returns None, with the placed pods assumed as before, if preemption does not apply or does not help.
         """
         context = self.context
@@ -346,7 +354,7 @@ class GroupCycle:
 
 
 def _refusal_of(tree: PodGroupInfo, final: _FinalResult) -> Refusal:
-    """A failure with its groups and pods listed by position, so that it also fits an equal tree with other names."""
+    """The failure in a form for the cache. Groups and pods are listed by position, so it fits any equal tree."""
     keys = [info.key for info in tree.walk()]
     statuses = tuple(final.groups.after[key] for key in keys)
     codes = tuple(final.raw.get(key) for key in keys)

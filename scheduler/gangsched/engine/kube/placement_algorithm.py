@@ -112,7 +112,7 @@ def wanted_placements(framework: Framework, placements: Sequence[Placement]) -> 
 
 
 def infeasible(first: GroupResult, count: int) -> GroupResult:
-    """The result of a group that fits none of ``count`` placements. It reports the failure in the first one."""
+    """The result of a group that fits none of ``count`` placements. Its message gives the first placement's reason."""
     reason = first.status.reasons[0] if first.status.reasons else ""
     status = Status(
         Code.UNSCHEDULABLE,

@@ -28,7 +28,7 @@ _CONTINUE = (_SUCCESS, _WAIT)
 _FINAL = (_SUCCESS, _ERROR)
 _KNOWN = (Code.UNSCHEDULABLE, Code.UNSCHEDULABLE_AND_UNRESOLVABLE, _ERROR)
 _BATCH = 256
-"""The most pods offered to the transaction at once. It may take only one, so a longer slice would be wasted."""
+"""The most pods passed to ``place_many`` at once. It may place only one of them, so a longer slice would be wasted."""
 
 
 @define(eq=False)
@@ -45,7 +45,7 @@ class PodGroupAlgorithm:
     """An accelerator: True if PlacementFeasible need not run after a step that succeeded, unless it is the last step.
     For the plain algorithm, read it as False."""
     _can_skip_checks: bool = field(init=False)
-    """Whether the plugins promise that a success never stops a group (``declarations.KeepsToPlacement``)."""
+    """Whether the plugins declare that a successful step never stops a group (``declarations.KeepsToPlacement``)."""
 
     def __attrs_post_init__(self) -> None:
         promised = self.transaction.framework.capabilities.goes_on_when_placed
@@ -79,7 +79,8 @@ class PodGroupAlgorithm:
     def _evaluate(self, group: PodGroupInfo, state: PodGroupCycleState) -> GroupResult:
         """Evaluate a group in the best of its placements. Upstream: ``podGroupSchedulingRecursiveAlgorithm``.
 
-        A placement is a set of nodes, such as a rack. A group without a topology constraint has only its parent's.
+        A placement is a set of nodes, such as a rack. A group without a topology constraint uses its parent's
+        placement.
         """
         transaction = self.transaction
         framework = transaction.framework
@@ -94,7 +95,7 @@ class PodGroupAlgorithm:
             search = PlacementSearch(transaction, framework, group, self._leaves, state, placements, self._in_placement)
             # The accelerator cannot stop at the minimum, nor return the cycle states that preemption needs.
             return search.run(ORACLE if self._minimum_only or transaction.prepare else transaction.accelerator)
-        placement = placements[0]  # nothing to compare, so nothing to revert and assume again
+        placement = placements[0]  # a single placement needs no comparison, so evaluate it directly
         if transaction.trace.on:
             transaction.trace.add("placement", group.key, placement.name)
         if placement is not parent:
@@ -233,7 +234,7 @@ class PodGroupAlgorithm:
         """Run PlacementFeasible before the first pod or child, unless ``preCheck`` is off.
 
         It always runs for an empty group, which gets no later check. It also runs in the first pass of ``doubleRun``,
-        where a group that already has its minimum must get nothing.
+        where a group that already has its minimum must place no pod.
         """
         if self.choices.pre_check or self._minimum_only or not count:
             return self._feasible(group, state, count, scheduled)
@@ -274,7 +275,10 @@ def _final(verdict: Status) -> Status:
 
 
 def _rejected_before_first_pod(verdict: Status) -> Status:
-    """As upstream, only this kind of rejection gets the extra reason "pod group is unschedulable"."""
+    """The status of a leaf that PlacementFeasible stops before its first pod.
+
+    As upstream, only this kind of rejection gets the extra reason "pod group is unschedulable".
+    """
     final = _final(verdict)
     if not final.rejected:
         return final

@@ -1,4 +1,8 @@
-"""Ends the attempt of each popped pod: commits its binding, or returns it to the scheduling queue."""
+"""Binds or requeues each pod at the end of its cycle.
+
+Despite the file's name, both outcomes are here. A pod with a node gets a Bind decision, and is tracked until the host
+answers it. Any other pod returns to the scheduling queue with its event and condition.
+"""
 
 from __future__ import annotations
 
@@ -79,7 +83,10 @@ class Submitter:
         return verdicts
 
     def export_state(self) -> State:
-        """The unanswered bindings. One that fails returns to the queue with its record."""
+        """The unanswered bindings.
+
+        Each keeps its pod's queue record, which is needed to requeue the pod if it fails.
+        """
         return {
             uid: (export_pod(each.info), each.node, each.state.export_state()) for uid, each in self.binding.items()
         }
@@ -90,7 +97,10 @@ class Submitter:
             self.binding[uid].state.restore_state(cycle_state)
 
     def answered(self, key: str, uid: str) -> PodOutcome:
-        """Take out a pod's open binding. Without a UID, take the oldest under that name. Raises GangschedError."""
+        """Remove and return a pod's open binding.
+
+        Without a UID, take the oldest of that name. Raises GangschedError.
+        """
         if not uid:
             uid = next((uid for uid, each in self.binding.items() if each.info.pod.key == key), "")
         outcome = self.binding.pop(uid, None)

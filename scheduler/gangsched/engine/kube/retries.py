@@ -2,6 +2,9 @@
 
 A replay spends most of its cycles on retries that fail as they did before. With ``Settings.idle``, a subclass in
 ``accel/retries`` counts those retries without running them. The methods that do nothing here exist for that subclass.
+
+The subclass *suspends* a failed tree: the tree stays in the queue, but its retries are only counted. When the tree
+*resumes*, it gets the attempts and conditions that those retries would have left.
 """
 
 from __future__ import annotations
@@ -36,35 +39,41 @@ class Retries:
         return self._queue.pop_tree(root)
 
     def next_due(self) -> int | None:
-        """The time of the next timer whose retry has to run."""
+        """The time of the next retry that has to run. Skipped retries do not count."""
         return self._queue.next_due()
 
     # --- what the core reports ----------------------------------------------------------------------------------------
 
     def changed(self) -> None:
-        """Something happened that may change the result of a retry."""
+        """Note that the cluster has changed, so a retry may now have another result."""
 
     def attempted(self, report: CycleReport) -> None:
-        """The cycle of the popped entity has ended."""
+        """Note the result of the popped entity's cycle."""
 
     def pass_time(self, time: int) -> None:
-        """The clock is about to jump to ``time``, which is at most ``next_due``."""
+        """Count the skipped retries up to ``time``.
+
+        The clock is about to jump there, and ``time`` is at most ``next_due``.
+        """
 
     def queue_read(self) -> None:
-        """The host reads the queue, and may be waiting for every entity to be tried."""
+        """Note that the host is reading the queue. It may be waiting for every entity to be tried."""
 
     # --- what a host asks about skipped retries -----------------------------------------------------------------------
 
     def next_skipped(self, earliest: int) -> int | None:
-        """The first time from ``earliest`` on when the timer of a skipped retry expires, if nothing changes."""
+        """When the next skipped retry would have run, at or after ``earliest``. This assumes that nothing changes."""
         return None
 
     def has_retry_to_run(self) -> bool:
-        """Whether the next retry of some suspended tree is not known to fail."""
+        """Whether a suspended tree needs a real retry, because its cached failure may no longer hold."""
         return False
 
     def skip_below_minimum(self) -> None:
-        """The host needs only the outcome of a gang's last skipped retry, not that of each."""
+        """Also skip the retries of a large gang of identical pods while too few of them fit to reach its minimum.
+
+        Those retries all fail, but perhaps at different pods. Only the outcome of the last one is reported.
+        """
 
     def before_update(self, known: ClusterObject | None) -> tuple[Decision, ...]:
         """Resume the tree of a pod or group that is about to change. Returns the conditions of its skipped retries."""
@@ -74,5 +83,5 @@ class Retries:
         """Emit the conditions that skipped retries would have written, for the trees that have resumed since."""
 
     def take_skipped(self) -> list[SkippedRetries]:
-        """The skipped retries that were settled since the last call."""
+        """Return and clear the records of the skipped retries whose conditions have been emitted."""
         return []

@@ -151,8 +151,11 @@ class Transaction:
     def close(self, world: World) -> bool:
         """End the transaction and release the world. Returns True if the node table still counts the assumed pods.
 
-        If events arrived during the cycle, the pods are reverted first, so that the events apply to the table as it
-        was. ``Committer.bind`` then counts each pod again. It runs Reserve again in both cases.
+        This always runs Unreserve for the placed pods, even after a success, because their Reserve was only a trial.
+        ``Committer.bind`` runs Reserve again for each pod that it binds.
+
+        If events arrived during the cycle, the pods are also reverted, so that the events apply to the table as it
+        was. ``Committer.bind`` then counts each pod again.
         """
         if world.held is None or world.release_if_unchanged():
             if self._reserved:
