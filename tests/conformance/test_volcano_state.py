@@ -37,7 +37,7 @@ def test_recorded_sessions(name: str) -> None:
 def test_the_whole_set(oracle) -> None:
     outcomes = [volcano.play(scenario, oracle=oracle) for scenario in read_scenarios([SHARED])]
     assert [outcome.name for outcome in outcomes if outcome.verdict != "passed"] == []
-    assert [each.name for each in outcomes if each.reason and not each.reason.startswith("quirk S20")] == []
+    assert [each.name for each in outcomes if each.reason and "discards an eviction" not in each.reason] == []
 
 
 @pytest.mark.parametrize(
@@ -74,7 +74,9 @@ def test_a_quirk_excuses_no_other_difference(name, field, to):
 def test_s13_may_explain_other_victims():
     scenario = changed("preempt-one-victim", "evicts", to=["default/other"])
     scenario.document["quirks"] = ["S13"]
-    assert play(scenario, Options()).reason.startswith("quirk S13")
+    assert play(scenario, Options()).reason == (
+        "Volcano's preempt and reclaim may serve queues and jobs in a stale order; gangsched uses the current order"
+    )
 
 
 def test_a_field_that_volcano_ignored_does_not_fail_its_recording():

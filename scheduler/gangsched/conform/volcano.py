@@ -32,7 +32,7 @@ def play(scenario: Scenario, *, state_only: bool = False, oracle: bool = False) 
     except Exception as problem:
         return Outcome(scenario.name, scenario.where, "failed", (broken(problem),), "the record cannot be played")
     if quirks:
-        reason = "; ".join(f"quirk {quirk}: {DEPARTURES[quirk]}" for quirk in quirks)
+        reason = "; ".join(DEPARTURES[quirk] for quirk in quirks)
         return Outcome(scenario.name, scenario.where, "passed", tuple(found), reason, differs=True)
     return Outcome(scenario.name, scenario.where, "failed" if found else "passed", tuple(found), note)
 

@@ -12,10 +12,11 @@ from gangsched_framework.volcano import Session, TaskInfo
 from gangsched_framework.volcano.infos import BOUND, RUNNING
 
 DEPARTURES = {
-    "S20": "a discarded eviction restores the pod everywhere; Volcano leaves it out of node scores and pod counts, "
-    "and calls it Running even if it was Bound",
-    "S13": "preempt and reclaim serve the queue and job that come first now; Volcano's heap may be out of date",
+    "S20": "after it discards an eviction, Volcano leaves the pod out of node scores and pod counts, and calls it "
+    "Running even if it was Bound; gangsched restores the pod as it was",
+    "S13": "Volcano's preempt and reclaim may serve queues and jobs in a stale order; gangsched uses the current order",
 }
+"""The text that users see for each defect of Volcano, by its label in the ``quirks`` of a recording."""
 
 
 def hide_restored_victims(session: Session) -> None:
