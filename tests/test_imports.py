@@ -1,5 +1,7 @@
 """Released import paths keep working, and our own imports form no circle."""
 
+import ast
+import inspect
 import pkgutil
 from graphlib import CycleError, TopologicalSorter
 
@@ -41,15 +43,32 @@ def graph():
     return import_graph(ROOT)
 
 
+def instance_attributes(cls):
+    """The attributes that the class or one of our base classes declares, or sets on ``self``."""
+    names = set()
+    for base in cls.__mro__:
+        if base.__module__.startswith("gangsched"):
+            names |= inspect.get_annotations(base).keys()
+            for node in ast.walk(ast.parse(inspect.getsource(base))):
+                match node:
+                    case ast.Attribute(value=ast.Name(id="self"), ctx=ast.Store()):
+                        names.add(node.attr)
+    return names
+
+
 def test_every_released_name_is_still_there():
     engine, snapshot = Engine(), make_snapshot([])
-    instances = {type(each): each for each in (engine, snapshot, snapshot.table, *engine.core.frameworks.values())}
+    built = (engine, engine.core, engine.host, snapshot, snapshot.table, *engine.core.frameworks.values())
+    instances = {type(each): each for each in built}
     missing = []
     for line in (ROOT / "tests/public_names.txt").read_text(encoding="utf-8").splitlines():
         if not line.startswith("#"):
             path, *names = line.split()
             owner = pkgutil.resolve_name(path)
-            missing += [f"{path}.{name}" for name in names if not hasattr(instances.get(owner, owner), name)]
+            absent = {name for name in names if not hasattr(instances.get(owner, owner), name)}
+            if absent and inspect.isclass(owner) and owner not in instances:
+                absent -= instance_attributes(owner)
+            missing += [f"{path}.{name}" for name in sorted(absent)]
     assert missing == []
 
 
