@@ -419,7 +419,7 @@ class Lifecycle:
         self.has_work = True
         if state is None:
             for pod in list(self._core.world.pods.values()):
-                if pod.group_key is not None:  # those releases let a group rank below its pods
+                if pod.group_key is not None:  # old releases let a group's priority be below its pods'
                     self._raise_group_priority(pod.group_key, pod)
         else:
             self.admission.judges_quotas = state["quotas"]

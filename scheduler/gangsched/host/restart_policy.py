@@ -43,7 +43,7 @@ class Reaction:
 
 
 def reaction_to(victim: Pod, manifest: Mapping[str, Any] | None) -> Reaction:
-    """``manifest`` is that of the victim's workload, if the input has it."""
+    """The controller's reaction to an eviction. ``manifest`` is the victim's workload, if the input has it."""
     api, kind = text_at(manifest, "apiVersion"), text_at(manifest, "kind")
     if api.startswith("batch.volcano.sh/"):
         return _of_volcano_job(victim, manifest)

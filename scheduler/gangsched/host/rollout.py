@@ -1,4 +1,4 @@
-"""What applying a workload again does to its pods and groups. A rollout takes no time."""
+"""Plans how applying a workload again changes its pods and groups. A rollout takes no time."""
 
 from __future__ import annotations
 

@@ -102,7 +102,7 @@ class Victims:
         return Outcome(replaced=pods, readmitted=None if reaction.same_labels else victim.group_key)
 
     def outcome_of_node_failure(self, pod: Pod) -> Outcome:
-        """The pod's node has failed, which stops its whole gang. A pod without a group goes alone."""
+        """The outcome when the pod's node fails. Its whole gang stops, or only the pod if it has no group."""
         self.count += 1  # the count makes the replacements' uids unique
         root = self._jobs.root_of(pod)
         pods = [pod] if root is None else self._jobs.by_job().pods(str(root))

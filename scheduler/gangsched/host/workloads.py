@@ -59,7 +59,7 @@ class Workloads:
         }
 
     def existing(self, objects: Iterable[ClusterObject]) -> list[ClusterObject]:
-        """The core's copies of a workload's objects, without those whose names another owner has taken."""
+        """The core's copies of a workload's objects. An object is left out if another owner has taken its name."""
         pairs = ((obj, self._admission.known(obj)) for obj in objects)
         return [now for obj, now in pairs if now and _same_owner(now, obj)]
 

@@ -48,7 +48,10 @@ def _port(raw: Raw, host_network: bool) -> ContainerPort:
 
 
 def with_pod_level(spec: PodSpec, raw: Raw, defaulting: bool) -> PodSpec:
-    """``spec`` with the pod-level requests of ``raw`` (its ``resources``), defaulted from its limits."""
+    """``spec`` with the pod-level requests in ``raw``, the pod's ``resources``.
+
+    Missing requests get the server's defaults.
+    """
     requests = part(raw, "requests", lambda value: amounts_of(value, round_up=defaulting)) or {}
     limits = part(raw, "limits", lambda value: amounts_of(value, round_up=defaulting)) or {}
     if defaulting:

@@ -115,7 +115,7 @@ class Decoder:
 
     @contextmanager
     def reverting_classes(self) -> Iterator[None]:
-        """If the block raises, the classes, runtimes, LimitRanges, Workloads and holds are as they were before it."""
+        """If the block raises, restore the remembered classes, runtimes, LimitRanges, Workloads and holds."""
         context = self._context
         classes = context.priority_classes.copy(), context.runtime_classes.copy(), context.training_runtimes.copy()
         default = context.global_default

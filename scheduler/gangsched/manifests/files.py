@@ -53,11 +53,11 @@ class _Place(NamedTuple):
     steps: tuple[Step, ...] = ()
 
     def line(self) -> str:
-        """``FILE:LINE`` of its beginning."""
+        """The ``FILE:LINE`` at which the object begins."""
         return self.source.place(self.document, self.steps)
 
     def of(self, error: InputError, manifest: object) -> InputError:
-        """The error with its line, which is found by reading the text once more."""
+        """Add the object's label and line to ``error``. Finding the line parses the text again."""
         error.label = error.label or label_of(manifest)
         error.where = self.source.place(self.document, error.under(*self.steps).path)
         return error

@@ -87,7 +87,7 @@ def _fields(context: Context, manifest: Raw, meta: Metadata, minimum: str) -> di
     policy = spec.get("schedulingPolicy") or {}
     gang = policy.get("gang")
     if context.from_server and gang is None and policy.get("basic") is None:
-        # A newer release may have a third policy. Read as basic, it would let each pod be bound alone.
+        # A newer release may have a third policy. Reading it as basic would let each pod be bound alone.
         raise found(" and ".join(map(printable, policy)) or "nothing", "basic or gang", "spec", "schedulingPolicy")
     topology = (spec.get("schedulingConstraints") or {}).get("topology") or ()
     class_name = spec.get("priorityClassName") or ""

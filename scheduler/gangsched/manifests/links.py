@@ -270,7 +270,7 @@ def _note_refusal(
     ``below`` are the controllers that the workload has created.
     """
     key = key_of_manifest(manifest)
-    # A refusal may end once the group is admitted, or once a pending leader has a node.
+    # Record no refusal while the group awaits admission or a pod awaits a node, since it may end then.
     awaits = any(group.phase == "Pending" for group in groups) or any(not (p.node_name or p.terminal) for p in own)
     if not (awaits or is_suspended(manifest)) and any(fails_to_create(facts, each) for each in (manifest, *below)):
         facts.note_refused(key)

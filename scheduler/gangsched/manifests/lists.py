@@ -20,7 +20,7 @@ def is_list(manifest: Raw) -> bool:
 
 
 def list_items(manifest: Raw) -> list[Raw]:
-    """The items of a list; those of a typed one (``PodList``) need not repeat apiVersion and kind."""
+    """The items of a list. In a typed list such as ``PodList``, items may omit apiVersion and kind."""
     for field in manifest:
         if field not in _LIST_FIELDS:
             raise invalid(f"found an unknown field, but expected {', '.join(_LIST_FIELDS)}", printable(field))

@@ -1,4 +1,4 @@
-"""What the group objects of each Kubernetes release mean. Files, snapshots, recordings and ``schedule`` all ask here.
+"""The group API versions of each Kubernetes release, for files, snapshots, recordings and ``schedule``.
 
 The engine follows Kubernetes 1.37, so the objects of other releases are read into that model.
 """
@@ -25,7 +25,7 @@ class GroupVersion:
     If PodGroup is absent, a Workload holds the gangs, and pods join by ``spec.workloadRef``.
     """
     before_1_37: bool = False
-    """Since 1.37, pods must have their group's priority."""
+    """True for releases before 1.37, in which a pod's priority may differ from its group's."""
     condition: str = ENGINE_CONDITION
     group_shape: str = "PodGroup"
 

@@ -208,7 +208,7 @@ def _without_logs(raw: bytes) -> bytes:
     """
     parts, position = [], 0
     while (start := raw.find(b"\n" + _LOG_START, position)) >= 0:
-        # A log need not end with a line break, so the end mark may stand in the middle of a line.
+        # A log need not end with a line break, so the end mark may be in the middle of a line.
         subject = raw[start + 1 + len(_LOG_START) : start + 1024].partition(b"\n")[0].rstrip()
         end = raw.find(_LOG_END + subject, start)
         if end < 0:

@@ -110,7 +110,7 @@ def uncreated(context: Context, manifest: Raw, groups: Sequence[PodGroup], pods:
     if not groups and not pods:
         return [*made, *new]
     names = {*(group.name for group in groups), *(pod.group_name for pod in pods)}
-    if len(names) > 1 or len(made) > 1:  # nothing shows which group a new pod would join
+    if len(names) > 1 or len(made) > 1:  # with several groups, we cannot tell which one a new pod would join
         return []
     # An operator that creates a PodGroup of Volcano also hands its pods to Volcano.
     default = VOLCANO if groups and groups[0].api_group == "scheduling.volcano.sh" else DEFAULT_SCHEDULER
@@ -131,5 +131,5 @@ def _lacking(manifest: Raw, wanted: list[Pod], existing: Sequence[Pod]) -> list[
         return absent
     count = min(len(wanted), (completions or 0) - succeeded) if succeeded and type(succeeded) is int else len(wanted)
     count -= sum(not pod.terminal for pod in existing)
-    count = max(count, lacks_replicas(manifest))  # a rollout adds a pod beside all the old ones
+    count = max(count, lacks_replicas(manifest))  # a rollout needs one more pod, even if all old ones exist
     return absent[: max(count, 0)] if len({pod.spec for pod in wanted}) == 1 else []

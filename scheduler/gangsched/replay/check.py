@@ -34,7 +34,7 @@ def check_bindings(ledger: Ledger, bound: Iterable[PodRecord], *, sessions: bool
 
 
 def _check_volcano_gang(ledger: Ledger, record: PodRecord) -> None:
-    """Volcano also counts the members that have succeeded, and those that request nothing."""
+    """Check a Volcano gang's minimum. Volcano also counts members that have succeeded or request nothing."""
     key = record.pod.group_key
     if key is None or is_placed(ledger, key):
         return

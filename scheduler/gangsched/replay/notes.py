@@ -1,4 +1,4 @@
-"""What a replay tells its user about input that had no effect, and about plugins that make it slow."""
+"""Warns about replay input that had no effect, and about plugins that make the replay slow."""
 
 from __future__ import annotations
 

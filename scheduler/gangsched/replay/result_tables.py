@@ -54,7 +54,7 @@ def group_rows(records: Records) -> Iterator[Row]:
 
 
 def job_rows(records: Records) -> Iterator[Row]:
-    """One row per PodGroup, then one per pod without a group, however often it restarted."""
+    """One row per PodGroup, then one per ungrouped pod. A pod that restarted still has one row."""
     extra = extra_columns(records)
     root = root_column(records.extra_columns)
     for job in records.jobs:

@@ -266,7 +266,7 @@ def _gpu_share(integrals: Integrals) -> float | None:
 
 
 def _used(integrals: Integrals) -> list[str]:
-    """CPU, memory and the extended resources somebody used, in order of name."""
+    """The names of the resources that any pod used, sorted. Only CPU, memory and extended resources count."""
     served = (name for name, amount in integrals.served.items() if amount)
     return sorted(name for name in served if name in (CPU, MEMORY) or "/" in name)
 

@@ -24,7 +24,7 @@ from gangsched_queue.scheduling_queue import SchedulingQueue
 
 @define(eq=False)
 class CycleContext:
-    """What a cycle uses of the core. Upstream keeps these as fields of its ``Scheduler``."""
+    """The parts of the core that a cycle uses. Upstream keeps these as fields of its ``Scheduler``."""
 
     world: World
     snapshot: Snapshot

@@ -17,7 +17,7 @@ from gangsched_queue.scheduling_queue import SchedulingQueue
 
 
 class Retries:
-    """Runs every retry at the time that the queue sets."""
+    """The plain implementation: it runs every retry at the time that the queue sets."""
 
     def __init__(self, queue: SchedulingQueue) -> None:
         self._queue = queue
@@ -57,7 +57,7 @@ class Retries:
         """
 
     def queue_read(self) -> None:
-        """Note that the host is reading the queue. It may be waiting for every entity to be tried."""
+        """Note that the host is reading the queue, perhaps to see whether every entity has been tried."""
 
     # --- what a host asks about skipped retries -----------------------------------------------------------------------
 

@@ -1,4 +1,4 @@
-"""The claims in a pod's spec and status, and those that a StatefulSet adds."""
+"""Reads the volume and device claims of a pod, including those that a StatefulSet adds."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ def _disks(volume: Raw) -> Iterator[tuple[str, bool]]:
 
 
 def with_generated_claims(spec: PodSpec, status: Raw) -> PodSpec:
-    """Replace the templates by the claims that the status names. An entry without a claim name needs none."""
+    """Replace the pod's claim templates by the claims that its status names. An entry without a name needs no claim."""
     named = {entry.get("name"): entry.get("resourceClaimName") for entry in status.get("resourceClaimStatuses") or ()}
     if not named:
         return spec

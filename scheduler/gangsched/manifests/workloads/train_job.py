@@ -101,7 +101,7 @@ class _Role(NamedTuple):
 
 
 def _job(job: Raw, spec: Raw, ml_policy: Raw) -> Raw:
-    """One replicated job with what the TrainJob sets (newRuntimeInfo and the EnforceMLPolicy plugins)."""
+    """One replicated job, with the TrainJob's settings applied (newRuntimeInfo and the EnforceMLPolicy plugins)."""
     role = _Role.of(job, ml_policy)
     trainer = spec.get("trainer") or {}
     template = job.get("template") or {}

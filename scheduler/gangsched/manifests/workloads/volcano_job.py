@@ -174,7 +174,7 @@ def _name_unmodelled(workload: Workload, spec: Raw, tasks: list[Raw]) -> None:
 
 
 def _validate(spec: Raw, tasks: list[Raw], total: int) -> None:
-    """What Volcano's webhook refuses."""
+    """Reject the specs that Volcano's webhook rejects."""
     if not tasks:
         raise missing("tasks", "at least one task").under("spec")
     try:
