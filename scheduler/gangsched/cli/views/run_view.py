@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from attrs import define, field, frozen
 
@@ -18,6 +18,9 @@ from gangsched_framework.objects import EntityKey, Group, Pod
 from gangsched_framework.queue_state import EntityState, QueueState
 from gangsched_framework.values import value
 from gangsched_queue.stores.backoff import release_time
+
+if TYPE_CHECKING:
+    from gangsched.why.evidence.kueue_quota import Waits
 
 SUCCESS = "Success"
 PENDING = "Pending"
@@ -138,6 +141,7 @@ class _Viewer:
             self._states.update({entity.key: (name, entity) for entity in entities})
         self._queue = state
         self._kueue_reasons: dict[str, str] = {}  # by Workload
+        self._kueue_waits: Waits | None = None
 
     def view(self) -> RunView:
         pods = tuple(self._pod(pod) for pod in self._pods.values())
@@ -249,13 +253,14 @@ class _Viewer:
         return _held_text(state) if state is not None else ""
 
     def _kueue_reason(self, pod: Pod) -> str:
-        from gangsched.why.evidence.kueue_quota import wait_of  # most inputs have no Kueue
+        from gangsched.why.evidence.kueue_quota import Waits  # most inputs have no Kueue
 
         kueue = self._engine.lifecycle.kueue
         assert kueue is not None
+        self._kueue_waits = self._kueue_waits or Waits(kueue)
         workload, _ = kueue.members.of_pod[pod.key]
         if workload.key not in self._kueue_reasons:
-            wait = wait_of(kueue, workload)
+            wait = self._kueue_waits.of(workload)
             self._kueue_reasons[workload.key] = "" if wait is None else wait.text
         return self._kueue_reasons[workload.key]
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from functools import cached_property
 from typing import TYPE_CHECKING
+from weakref import WeakKeyDictionary
 
 from attrs import evolve
 
@@ -20,7 +21,10 @@ if TYPE_CHECKING:
     from gangsched.host.kueue.controller import Kueue
     from gangsched.host.kueue.quota import Queue
     from gangsched.host.kueue.workload import Workload
-    from gangsched.why.evidence.kueue_quota import Wait
+    from gangsched.why.evidence.kueue_quota import Wait, Waits
+
+_WAITS: WeakKeyDictionary[Cluster, Waits] = WeakKeyDictionary()
+"""Shared between the jobs of a ``Cluster``, and valid as long as that is."""
 
 
 class Queued:
@@ -74,9 +78,11 @@ class Queued:
         """Why the quota tree does not admit the job."""
         if self._kueue is None or self.simulated is None or self._lacks_queue():
             return None
-        from gangsched.why.evidence.kueue_quota import wait_of  # most inputs have no Kueue
+        from gangsched.why.evidence.kueue_quota import Waits  # most inputs have no Kueue
 
-        return wait_of(self._kueue, self.simulated)
+        if self._cluster not in _WAITS:
+            _WAITS[self._cluster] = Waits(self._kueue)
+        return _WAITS[self._cluster].of(self.simulated)
 
     def cluster_queue(self) -> Queue | None:
         return self._kueue.queues.route(self.simulated)[0] if self._kueue and self.simulated else None

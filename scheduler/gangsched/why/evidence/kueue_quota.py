@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Hashable, Sequence
 from typing import TYPE_CHECKING
 
 from attrs import frozen
@@ -27,29 +27,50 @@ class Wait:
     holders: tuple[Workload, ...] = ()
 
 
-def wait_of(kueue: Kueue, workload: Workload) -> Wait | None:
-    """None if it is admitted, or if the quota tree shows no reason."""
-    if workload.admitted_by:
+class Waits:
+    """Valid until the engine changes. Thousands may wait in one line, so what they have in common is found once."""
+
+    def __init__(self, kueue: Kueue) -> None:
+        self._kueue = kueue
+        self._lines: dict[Queue, tuple[tuple[Workload, ...], dict[Workload, int]]] = {}
+        self._by_shape: dict[tuple[Queue, Hashable], Wait] = {}
+
+    def of(self, workload: Workload) -> Wait | None:
+        """None if it is admitted, or if the quota tree shows no reason."""
+        kueue = self._kueue
+        if workload.admitted_by:
+            return None
+        queue = kueue.queues.route(workload)[0]
+        if (refusal := kueue.refusal(workload)) or queue is None:
+            return Wait(refusal, is_final=workload.timer is None)
+        if text := _beyond_limits(kueue, workload, queue):
+            return Wait(text, is_final=True)
+        if queue.spec.is_strict and (ahead := self._ahead(workload, queue)):
+            head = ahead[0]
+            text = f"ClusterQueue {queue.name} is StrictFIFO, so it waits behind {head.name} even if its quota is free"
+            return Wait(text, ahead=ahead, holders=self._for_quota(head, queue).holders)
+        if not kueue.assigner.judge(workload, queue, {}).succeeds:
+            return self._for_quota(workload, queue)
+        if kueue.is_blocked:
+            return Wait("waitForPodsReady.blockAdmission holds it until the pods of the admitted jobs are ready")
+        strict = (each for each in queue.root.queues() if each.spec.is_strict and each is not queue)
+        if heads := tuple(filter(None, (each.line.head() for each in strict))):
+            names = listed(head.name for head in heads)
+            return Wait(f"the free quota is kept for {names} of a StrictFIFO queue", ahead=heads)
         return None
-    queue = kueue.queues.route(workload)[0]
-    if (refusal := kueue.refusal(workload)) or queue is None:
-        return Wait(refusal, is_final=workload.timer is None)
-    if text := _beyond_limits(kueue, workload, queue):
-        return Wait(text, is_final=True)
-    line = list(queue.line)
-    if queue.spec.is_strict and workload in line[1:]:
-        text = f"ClusterQueue {queue.name} is StrictFIFO, so it waits behind {line[0].name} even if its quota is free"
-        return Wait(text, ahead=tuple(line[: line.index(workload)]), holders=_holders(kueue, line[0], queue))
-    if not kueue.assigner.judge(workload, queue, {}).succeeds:
-        return _for_quota(kueue, workload, queue)
-    if kueue.is_blocked:
-        return Wait("waitForPodsReady.blockAdmission holds it until the pods of the admitted jobs are ready")
-    strict = (each for each in queue.root.queues() if each.spec.is_strict and each is not queue)
-    if heads := tuple(head for each in strict if (head := each.line.head()) is not None):
-        return Wait(
-            f"the free quota is kept for {listed(head.name for head in heads)} of a StrictFIFO queue", ahead=heads
-        )
-    return None
+
+    def _ahead(self, workload: Workload, queue: Queue) -> tuple[Workload, ...]:
+        if queue not in self._lines:
+            line = tuple(queue.line)
+            self._lines[queue] = line, {each: place for place, each in enumerate(line)}
+        line, places = self._lines[queue]
+        return line[: places.get(workload, 0)]
+
+    def _for_quota(self, workload: Workload, queue: Queue) -> Wait:
+        key = queue, workload.shape()
+        if key not in self._by_shape:
+            self._by_shape[key] = _for_quota(self._kueue, workload, queue)
+        return self._by_shape[key]
 
 
 def flavors_for(kueue: Kueue, pod_set: PodSet, queue: Queue, resource: str) -> list[str]:
