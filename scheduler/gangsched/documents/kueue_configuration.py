@@ -7,7 +7,7 @@ from typing import Any
 
 from attrs import frozen
 
-from gangsched.documents.errors import describe, found, not_one_of
+from gangsched.documents.errors import describe, found, is_near_miss, not_one_of, printable
 from gangsched_framework.durations import SECOND, parse_duration
 
 CONFIG_API = "config.kueue.x-k8s.io/"
@@ -102,6 +102,8 @@ def _value(document: Mapping[str, Any], path: str, kind: type, default: object =
     for depth, step in enumerate(steps):
         if not isinstance(value, Mapping):
             raise found(describe(value), "an object", *steps[:depth])
+        if step not in value and (slip := next((key for key in value if is_near_miss(str(key), step)), None)):
+            raise found("an unknown field", "a field of Kueue", *steps[:depth], printable(slip), hint=step)
         value = value.get(step)
         if value is None:
             return default

@@ -117,6 +117,9 @@ def test_a_config_map_may_hold_the_configuration(tmp_path):
         (queue("x", 2, {"lendingLimit": 3}, cohortName="c"), "at most the nominalQuota"),
         (queue("x", 2, {"borrowingLimt": 3}, cohortName="c"), "borrowingLimit"),
         ([kueue("ClusterQueue", "x", resourceGroups=[{"flavors": [IN_A]}, {"flavors": [IN_B]}])], "listed twice"),
+        (queue("x", 2, cohortName="Team A"), "cohortName: .* lower case"),
+        ([configuration(fairsharing={})], "did you mean fairSharing"),
+        ([configuration(waitForPodsReady={"timout": "5m"})], "did you mean timeout"),
         ([configuration(waitForPodsReady={"timeout": "soon"})], "a duration"),
     ],
 )

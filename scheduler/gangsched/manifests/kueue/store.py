@@ -18,6 +18,7 @@ from gangsched.manifests.fields import Raw, need
 from gangsched.manifests.kueue import objects
 from gangsched.manifests.marks import KUEUE_OBJECTS
 from gangsched.manifests.metadata import Scope, read_metadata
+from gangsched.manifests.names import DNS_SUBDOMAIN
 from gangsched_framework.errors import InputError, path_text
 
 CHANGES = "kueue changes"
@@ -33,6 +34,8 @@ READERS: Mapping[str, Callable[[str, Raw], Any]] = {
     "LocalQueue": objects.read_local_queue,
 }
 _NAMESPACED = ("LocalQueue", "Workload")
+_COHORT_FIELDS = ("cohortName", "cohort", "parentName", "parent")
+"""A Cohort need not exist, so nothing else would show that its name is wrong."""
 _KINDS = (*READERS, "WorkloadPriorityClass", "Workload")
 
 
@@ -106,6 +109,8 @@ def _keep_object(context: Context, manifest: Raw) -> None:
 
 def _check_spec(context: Context, kind: str, name: str, spec: Raw) -> None:
     read = READERS[kind](name, spec)
+    for field in filter(spec.get, _COHORT_FIELDS):
+        DNS_SUBDOMAIN.require(str(spec[field]), field)
     if kind == "ClusterQueue":
         objects.check_lending_limits(read)
     elif kind == "Cohort":
