@@ -170,3 +170,11 @@ def test_a_pytorch_job_is_ready_once_its_master_runs(master_gpus, is_evicted):
     after(engine, pytorch(template(master_gpus), template(2), workers=3))
     engine.run_until(30 * MINUTE)
     assert bool(engine.evicted) == is_evicted
+
+
+def test_a_ray_job_is_ready_without_its_submitter():
+    ray_cluster = {"headGroupSpec": {"template": template(4)}}
+    manifest = queued("ray.io/v1", "RayJob", "r", "x", rayClusterSpec=ray_cluster, submitterPodTemplate=template(1))
+    engine = cluster(queue("x", 8), gpus=4)
+    assert after(engine, manifest) == {"r": 1}
+    assert engine.lifecycle.next_due() is None
