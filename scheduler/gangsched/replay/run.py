@@ -275,7 +275,8 @@ def _engine(options: ReplayOptions, header: TraceHeader, complaints: Complaints)
     except ConfigurationError as problem:
         raise complaints.at(1, invalid(str(problem))) from None
     warn = None if options.on_note is None else lambda text: options.note(as_warning(text))
-    keywords = {name: getattr(options, name) for name in _ENGINE_OPTIONS} | {"retry": studies.retry_of(options)}
+    keywords: dict[str, Any] = {name: getattr(options, name) for name in _ENGINE_OPTIONS}
+    keywords["retry"] = studies.retry_of(options)
     return Engine(config, feature_gates=gates, on_warning=warn, **keywords)
 
 
