@@ -28,6 +28,14 @@ class Reasons:
                 self._held.update(dict.fromkeys((entity.key, *entity.members), text))
         for leaf in result.waiting.incomplete:
             self._held[leaf] = "incomplete: the group or one of its parents is not there"
+        lifecycle = result.evictions.engine.lifecycle
+        if lifecycle.kueue is not None:
+            from gangsched.why.evidence.kueue_quota import Waits  # most replays have no Kueue
+
+            waits = Waits(lifecycle.kueue)
+            for pod in lifecycle.admission.held.values():
+                if text := waits.text_for(pod):
+                    self._held[pod.group_key or pod.entity_key] = f"not admitted by Kueue: {text}"
 
     def of_gang(self, gang: GangRecord) -> str:
         why = self._held.get(gang.group.key) or gang.why or self._no_profile(gang.first_pod)

@@ -178,6 +178,16 @@ def test_the_policy_admits_the_jobs_of_a_table(queues, starts):
     assert [last_starts[name] for name in sorted(last_starts)] == starts
 
 
+def test_a_replay_says_why_kueue_never_admitted_a_job():
+    table = [{"queue": to, "submit": 0, "duration": 10, "gpus": 8} for to in ("x", "typo")]
+    replay = replay_trace(table, [node(gpus=8)], policy="kueue", queues=[flavor(), *queue("x", 4)], quiet=True)
+    too_large, misspelt = (row["why"] for row in replay.jobs)
+    assert too_large.startswith("not admitted by Kueue: ")
+    assert "ClusterQueue x" in too_large
+    assert "LocalQueue" in misspelt
+    assert "typo" in misspelt
+
+
 def test_the_example(capsys):
     runpy.run_path(str(EXAMPLE / "borrow_and_reclaim.py"))
     assert capsys.readouterr().out.count("sweep-2 is waiting") == 1

@@ -140,7 +140,6 @@ class _Viewer:
         for name, entities in (("active", state.active), ("backoff", state.backoff), ("parked", state.parked)):
             self._states.update({entity.key: (name, entity) for entity in entities})
         self._queue = state
-        self._kueue_reasons: dict[str, str] = {}  # by Workload
         self._kueue_waits: Waits | None = None
 
     def view(self) -> RunView:
@@ -258,11 +257,7 @@ class _Viewer:
         kueue = self._engine.lifecycle.kueue
         assert kueue is not None
         self._kueue_waits = self._kueue_waits or Waits(kueue)
-        workload, _ = kueue.members.of_pod[pod.key]
-        if workload.key not in self._kueue_reasons:
-            wait = self._kueue_waits.of(workload)
-            self._kueue_reasons[workload.key] = "" if wait is None else wait.text
-        return self._kueue_reasons[workload.key]
+        return self._kueue_waits.text_for(pod)
 
 
 def _passed_over(state: EntityState) -> bool:

@@ -9,6 +9,7 @@ from attrs import frozen
 
 from gangsched.host.kueue.flavors import mismatch
 from gangsched.why.wording import amount, listed, number
+from gangsched_framework.objects import Pod
 
 if TYPE_CHECKING:
     from gangsched.host.kueue.controller import Kueue
@@ -34,6 +35,17 @@ class Waits:
         self._kueue = kueue
         self._lines: dict[Queue, tuple[tuple[Workload, ...], dict[Workload, int]]] = {}
         self._by_shape: dict[tuple[Queue, Hashable], Wait] = {}
+        self._texts: dict[Workload, str] = {}
+
+    def text_for(self, pod: Pod) -> str:
+        """Why Kueue holds the pod's job, or '' if it does not."""
+        if pod.key not in self._kueue.members.of_pod:
+            return ""
+        workload, _ = self._kueue.members.of_pod[pod.key]
+        if workload not in self._texts:
+            wait = self.of(workload)
+            self._texts[workload] = "" if wait is None else wait.text
+        return self._texts[workload]
 
     def of(self, workload: Workload) -> Wait | None:
         """None if it is admitted, or if the quota tree shows no reason."""
