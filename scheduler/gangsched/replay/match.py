@@ -8,6 +8,7 @@ from typing import NamedTuple
 from gangsched.documents.columns import duration, grouped
 from gangsched.documents.errors import printable
 from gangsched.replay.records import JobRecord
+from gangsched_framework.durations import SECOND
 
 
 class _Waits(NamedTuple):
@@ -52,7 +53,7 @@ def _compared(mean: _Waits) -> str:
     replayed, recorded = duration(mean.replayed), duration(mean.recorded)
     if replayed == recorded:
         return f"{replayed}, as recorded"
-    if not mean.recorded:
+    if not mean.recorded or max(mean) < SECOND:  # below a second, a real wait is the control plane's own delay
         return f"{replayed}, against a recorded {recorded}"
     percent = round(100 * abs(mean.replayed - mean.recorded) / mean.recorded)
     side = "above" if mean.replayed > mean.recorded else "below"

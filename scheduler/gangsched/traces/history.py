@@ -34,6 +34,9 @@ SERVICE_OWNERS = ("DaemonSet", "Node", "ReplicaSet", "ReplicationController", "S
 OWNERS_MIN_MEMBER = f"{PREFIX}owners-min-member"
 """On a decoded pod: the minimum that its Job asks of Volcano, where the history has the Job."""
 
+_SUBMISSION = f"{PREFIX}submission"
+"""On a decoded pod: tells its job from an earlier or later one of the same name."""
+_JOBSET_UID = "jobset.sigs.k8s.io/jobset-uid"
 _OBSERVED = (DURATION, INTERRUPTED, RECORDED_WAIT)
 _COMPLETION_INDEX = "batch.kubernetes.io/job-completion-index"
 _CONTROLLER_DELAY = 60 * SECOND
@@ -71,11 +74,27 @@ class _Life:
 
 
 def controller_key(pod: Pod) -> str:
-    """Tells the pod's controller from an earlier one of the same name, as far as its labels do. '' without one."""
+    """The same for all pods that one submission has brought about through one controller. '' without a controller."""
     if pod.owner is None or belongs_to_node(pod):
         return ""
-    uid = pod.labels.get("batch.kubernetes.io/controller-uid") or pod.labels.get("controller-uid", "")
-    return "/".join((pod.namespace, *pod.owner, uid))
+    return "/".join((pod.namespace, *pod.owner, pod.annotations.get(_SUBMISSION, "")))
+
+
+def controller_of(manifest: Raw) -> Raw | None:
+    return next((each for each in items_at(manifest, "metadata", "ownerReferences") if each.get("controller")), None)
+
+
+def with_submission(event: TraceEvent, manifest: Raw) -> TraceEvent:
+    """A decoded pod knows only its controller's name, which users submit again. Its manifest has the uid."""
+    pod = event.obj
+    # A LeaderWorkerSet restarts a group by creating its StatefulSet again, so a service goes by its name.
+    if not isinstance(pod, Pod) or pod.owner is None or is_service(pod):
+        return event
+    if jobset := pod.labels.get(_JOBSET_UID):  # a JobSet restarts by creating its Jobs again
+        submission = f"{jobset}-{pod.owner[1]}"
+    else:
+        submission = text_at(controller_of(manifest), "uid")
+    return evolve(event, obj=evolve(pod, annotations={**pod.annotations, _SUBMISSION: submission}))
 
 
 def interruption_of(pod: Raw) -> str:

@@ -23,12 +23,20 @@ from gangsched.manifests.times import epoch_nanoseconds
 from gangsched.manifests.workloads.gangs import MIN_MEMBER
 from gangsched.notes import as_advice, as_warning
 from gangsched.traces.events import TraceEvent, TraceHeader
-from gangsched.traces.history import OWNERS_MIN_MEMBER, SERVICE_OWNERS, as_submitted, interruption_of
+from gangsched.traces.history import (
+    OWNERS_MIN_MEMBER,
+    SERVICE_OWNERS,
+    as_submitted,
+    controller_of,
+    interruption_of,
+    with_submission,
+)
 from gangsched.traces.native_objects import NativeObjects
 from gangsched.traces.reading import TraceText
+from gangsched.traces.unlisted import without_unlisted
 from gangsched_framework.durations import SECOND
 from gangsched_framework.errors import GangschedError, InputError
-from gangsched_framework.objects import Pod, PodGroup
+from gangsched_framework.objects import Pod
 
 _BEGINNINGS = ("{", "#", "---", "apiVersion:", "items:", "kind:", "metadata:")
 _ITEMS = re.compile(r'^items:|"items"\s*:\s*\[', re.MULTILINE)
@@ -89,14 +97,15 @@ class JobList:
     def events(self) -> Iterator[TraceEvent]:
         for text in self._caveats():
             self._complaints.tell(as_warning(text))
-        return iter(as_submitted(self._without_missing_groups(list(self._decoded())), self._complaints.tell))
+        events = without_unlisted(list(self._decoded()), self._complaints.tell)
+        return iter(as_submitted(events, self._complaints.tell))
 
     def _arrival_times(self) -> dict[str, int]:
         """By uid. A Job's first pods count from its own creation, whatever kept its controller from creating them."""
         arrivals = {}
         earlier_pods: Counter[str] = Counter()
         for pod in self._pods:
-            owner = text_at(_controller(pod), "uid")
+            owner = text_at(controller_of(pod), "uid")
             job = self._jobs.get(owner)
             is_first = job is not None and earlier_pods[owner] < _pods_at_once(job)
             arrivals[_uid(pod)] = _created(job if job is not None and is_first else pod)
@@ -118,19 +127,19 @@ class JobList:
                 self._complaints.add(0, problem)
                 continue
             minimum = text_at(
-                self._jobs.get(text_at(_controller(manifest), "uid")), "metadata", "annotations", MIN_MEMBER
+                self._jobs.get(text_at(controller_of(manifest), "uid")), "metadata", "annotations", MIN_MEMBER
             )
             for event in events:
                 if minimum and isinstance(event.obj, Pod):
                     annotations = {**event.obj.annotations, OWNERS_MIN_MEMBER: minimum}
                     event = evolve(event, obj=evolve(event.obj, annotations=annotations))
-                yield event
+                yield with_submission(event, manifest)
 
     def _other_step(self, manifest: Raw) -> _Step:
         """Groups arrive undecided. Everything else is there from the start."""
         if not text_at(manifest, "kind").endswith("PodGroup"):
             return _Step(self._zero, manifest)
-        job = self._jobs.get(text_at(_controller(manifest), "uid"))
+        job = self._jobs.get(text_at(controller_of(manifest), "uid"))
         return _Step(_created(job or manifest), {**manifest, "status": {}})
 
     def _pod_steps(self, pod: Raw) -> list[_Step]:
@@ -153,32 +162,20 @@ class JobList:
         return steps
 
     def _is_left_out(self, pod: Raw) -> bool:
-        if _is_service(pod):
-            return text_at(pod, "spec", "nodeName") not in self._nodes
-        return _has_ended(pod) and (_bound(pod) is None or _ended(pod) is None)
+        return self._is_service_elsewhere(pod) or _lacks_times(pod)
 
-    def _without_missing_groups(self, events: list[TraceEvent]) -> Iterator[TraceEvent]:
-        """A pod whose group is not in the list would wait for ever."""
-        groups = {event.obj.key for event in events if isinstance(event.obj, PodGroup)}
-        missing = set()
-        for event in events:
-            if isinstance(event.obj, Pod) and event.obj.group_key and event.obj.group_key not in groups:
-                missing.add(event.obj.group_key)
-                event = evolve(event, obj=evolve(event.obj, group_name=""))
-            yield event
-        if missing:
-            text = f"PodGroups that the list lacks: {len(missing):,}; their pods are no gangs, so list podgroups too"
-            self._complaints.tell(as_warning(text))
+    def _is_service_elsewhere(self, pod: Raw) -> bool:
+        return _is_service(pod) and text_at(pod, "spec", "nodeName") not in self._nodes
 
     def _caveats(self) -> Iterator[str]:
         yield _CANNOT_SHOW
-        with_pods = {text_at(_controller(pod), "uid") for pod in self._pods}
+        with_pods = {text_at(controller_of(pod), "uid") for pod in self._pods}
         has_finished = Counter(bool(final_status(job)[0]) for uid, job in self._jobs.items() if uid not in with_pods)
         if count := has_finished[True]:
             yield f"finished Jobs whose pods are gone are left out, as their run times are unknown: {count:,}"
         if count := has_finished[False]:
             yield f"Jobs that have no pods yet are left out: {count:,}"
-        left_out = Counter(_is_service(pod) for pod in self._pods if self._is_left_out(pod))
+        left_out = Counter(self._is_service_elsewhere(pod) for pod in self._pods if self._is_left_out(pod))
         if count := left_out[True]:
             yield f"pods of services and DaemonSets are left out, as their nodes are not in the list: {count:,}"
         if count := left_out[False]:
@@ -223,22 +220,20 @@ def _label(manifest: Raw) -> str:
     return "/".join(filter(None, (text_at(manifest, "kind"), namespace, name)))
 
 
-def _controller(manifest: Raw) -> Raw | None:
-    return next((each for each in items_at(manifest, "metadata", "ownerReferences") if each.get("controller")), None)
-
-
 def _belongs_to_node(pod: Raw) -> bool:
-    return text_at(_controller(pod), "kind") in ("DaemonSet", "Node")
+    return text_at(controller_of(pod), "kind") in ("DaemonSet", "Node")
 
 
 def _is_service(pod: Raw) -> bool:
-    return text_at(_controller(pod), "kind") in SERVICE_OWNERS
+    return text_at(controller_of(pod), "kind") in SERVICE_OWNERS
 
 
 def _pods_at_once(job: Raw) -> int:
     """Of a batch Job, or of a Volcano Job with its tasks."""
     counts = [task.get("replicas") for task in items_at(job, "spec", "tasks")] or [dig(job, "spec", "parallelism")]
-    return sum(count if isinstance(count, int) else 1 for count in counts)
+    at_once = sum(count if isinstance(count, int) else 1 for count in counts)
+    completions = dig(job, "spec", "completions")
+    return min(at_once, completions) if isinstance(completions, int) else at_once
 
 
 def _time(manifest: Raw, holder: Any, *path: str) -> int | None:
@@ -275,6 +270,11 @@ def _bound(pod: Raw) -> int | None:
 
 def _has_ended(pod: Raw) -> bool:
     return text_at(pod, "status", "phase") in ("Succeeded", "Failed")
+
+
+def _lacks_times(pod: Raw) -> bool:
+    """Whether the pod has ended, but does not show when it ran. One that the kubelet rejected never did."""
+    return _has_ended(pod) and (_bound(pod) is None or _ended(pod) is None)
 
 
 def _ended(pod: Raw) -> int | None:

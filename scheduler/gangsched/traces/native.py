@@ -11,7 +11,7 @@ from gangsched.manifests import Decoder, Defaults
 from gangsched.notes import as_warning
 from gangsched.traces.annotations import duration_of
 from gangsched.traces.events import CLUSTER_WIDE, Identity, TraceEvent, TraceHeader
-from gangsched.traces.history import as_submitted
+from gangsched.traces.history import as_submitted, with_submission
 from gangsched.traces.native_objects import NativeObjects
 from gangsched.traces.reading import TraceText
 from gangsched.traces.times import parse_seconds
@@ -111,7 +111,8 @@ class NativeTrace:
         if not isinstance(body, Mapping):
             raise found(describe(body), "an object of the Kubernetes API", verb)
         try:
-            yield from self._objects.apply(time, line, body, update=verb == "update")
+            for event in self._objects.apply(time, line, body, update=verb == "update"):
+                yield with_submission(event, body) if self._header.recorded else event
         except InputError as problem:
             raise problem.under(verb) from None
 

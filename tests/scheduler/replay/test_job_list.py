@@ -6,6 +6,7 @@ import pytest
 import yaml
 
 from gangsched import GangschedError, replay_trace
+from tests import claim_manifests
 
 
 def at(second):
@@ -82,6 +83,57 @@ def test_volcano_takes_the_minimum_from_the_job(tmp_path):
     gang = job("a", 0, {"scheduling.volcano.sh/group-min-member": "2"}, parallelism=2)
     (row,) = replayed(tmp_path, [gang, pod("a-1", 0, 3, 9), pod("a-2", 0, 4, 9)], policy="volcano").jobs
     assert (row["minimum"], row["recorded_wait"]) == (2, 4)
+
+
+@pytest.mark.parametrize(
+    "spec, kind",
+    [
+        ({"volumes": [{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}]}, "PersistentVolumeClaims"),
+        ({"resourceClaims": [{"name": "gpu", "resourceClaimName": "shared"}]}, "ResourceClaims"),
+        ({"resourceClaims": [{"name": "gpu", "resourceClaimTemplateName": "one"}]}, "ResourceClaims"),
+        ({"schedulingGroup": {"podGroupName": "gang"}}, "PodGroups"),
+    ],
+)
+def test_a_pod_does_not_wait_for_what_the_list_lacks(tmp_path, spec, kind):
+    needy = pod("a-1", 0, 0, 9)
+    needy["spec"] |= spec
+    replay = replayed(tmp_path, [needy])
+    assert replay.jobs[0]["finished"] == 9
+    assert replay.summary["warnings"][1].startswith(kind)
+
+
+def test_pods_wait_for_the_devices_of_a_listed_template(tmp_path):
+    template = claim_manifests.claim_template("one", claim_manifests.want())
+    template["metadata"]["namespace"] = "ml"
+    device_class = claim_manifests.manifest("resource.k8s.io/v1", "DeviceClass", "gpu", spec={})
+    pods = [pod("a-1", 0, 0, 9), pod("b-1", 0, 9, 20)]
+    for each in pods:
+        each["spec"]["resourceClaims"] = [{"name": "gpu", "resourceClaimTemplateName": "one"}]
+    replay = replayed(tmp_path, [template, device_class, claim_manifests.gpus("node-1", 0), *pods], policy="fifo")
+    assert [job["placed"] for job in replay.jobs] == [0, 9]
+
+
+def test_a_services_pod_that_the_kubelet_rejected_holds_nothing(tmp_path):
+    status = {"allocatable": {"nvidia.com/gpu": "8", "pods": "9"}}
+    node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "real"}, "status": status}
+    rejected = pod("web-1", 0, 0, 0, "DaemonSet")
+    rejected["status"] = {"phase": "Failed", "reason": "UnexpectedAdmissionError", "startTime": at(0)}
+    replay = replayed(tmp_path, [node, rejected, pod("a-1", 5, 5, 9)])
+    assert [job["name"] for job in replay.jobs] == ["a-1"]
+    assert replay.summary["warnings"][1] == "finished pods that show no start or no end are left out: 1"
+
+
+def test_a_job_runs_no_more_pods_at_once_than_its_completions(tmp_path):
+    failed = pod("a-1", 0, 0, 9)
+    failed["status"]["phase"] = "Failed"
+    replay = replayed(tmp_path, [job("a", 0, parallelism=4, completions=1), failed, pod("a-2", 19, 19, 30)])
+    assert [(job["created"], job["recorded_wait"]) for job in replay.jobs] == [(0, 0), (9, 0)]
+
+
+def test_waits_below_a_second_get_no_percentage():
+    rows = [{"submit": 0, "duration": 10, "gpus": 1, "wait": 0.2}]
+    match = replay_trace(rows, "1x8gpu").summary["recorded"]["match"]
+    assert match == "The replay's mean wait is 0s, against a recorded 0.2s."
 
 
 def test_a_list_without_history_is_refused(tmp_path):
