@@ -27,6 +27,7 @@ from gangsched.experiments.metrics import (
     idle_warnings,
     measure,
     measure_recorded,
+    measure_recorded_waits,
     optional_metrics,
     shown,
     size_columns,
@@ -80,11 +81,24 @@ class Comparison:
     @cached_property
     def recorded(self) -> Row | None:
         """The metrics of the start times that the trace records. None without them, or if the runs' traces differ."""
-        return measure_recorded(self._recorded_jobs, self._unit) if self._recorded_jobs else None
+        if self._recorded_jobs:
+            return measure_recorded(self._recorded_jobs, self._unit)
+        summaries = [run.summary["recorded"] for run in self.runs if run.summary.get("recorded")]
+        return (
+            measure_recorded_waits(summaries[0]["waiting_seconds"]) if summaries and not self._traces_differ else None
+        )
 
     @cached_property
     def _recorded_jobs(self) -> list[Row]:
-        return [] if self._traces_differ else next(filter(None, (as_recorded(run.jobs) for run in self.runs)), [])
+        """Those of the first run that has them all. A run folder lists the recorded waits of groups only."""
+        if self._traces_differ:
+            return []
+        for run in self.runs:
+            jobs = as_recorded(run.jobs)
+            in_summary = run.summary["recorded"]["waiting_seconds"]["count"] if run.summary.get("recorded") else 0
+            if jobs and len(jobs) >= in_summary:
+                return jobs
+        return []
 
     @cached_property
     def _traces_differ(self) -> bool:

@@ -135,6 +135,12 @@ def measure_recorded(jobs: Sequence[Row], unit: str) -> Row:
     return {"waiting_seconds": waits, **values, **size_columns(waits_by_size(jobs, unit))}
 
 
+def measure_recorded_waits(waits: Mapping[str, Any]) -> Row:
+    """The part of ``measure_recorded`` that follows from a summary's ``recorded.waiting_seconds`` alone."""
+    metrics = {f"wait_{name}": value for name, value in waits.items() if f"wait_{name}" in METRICS}
+    return {"waiting_seconds": dict(waits), "jobs": waits["count"], **metrics}
+
+
 def idle_warnings(jobs: Sequence[Row]) -> list[str]:
     """A slice from the middle of a trace keeps its times, so its replay starts with an empty cluster."""
     if not jobs:

@@ -77,6 +77,8 @@ def read_run(path: File) -> Run:
         # Fail now, with the file's name, if a key that the report needs is missing or malformed.
         _ = float(summary["end_seconds"]), dict(summary["definitions"]), summary["decisions_hash"].lower()
         "".join(summary.get("warnings", ()))
+        if summary.get("recorded"):
+            _ = [float(summary["recorded"]["waiting_seconds"][name]) for name in ("count", "mean")]
         if len(groups) != summary["gangs"]["submitted"] or len(pods) < summary["pods"]["submitted"]:
             raise InputError(name, None, "groups.csv or pods.csv does not have the rows that summary.json counts")
     columns = ("time", "queue", "resource", "allocated", "deserved")

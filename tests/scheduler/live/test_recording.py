@@ -169,6 +169,40 @@ def test_a_volcano_job_arrives_before_its_admission_and_restarts_as_one_piece_of
         assert replay_trace(whole, policy=policy).jobs[0]["recorded_wait"] == 39
 
 
+def owned(name, kind, uid, **metadata):
+    owner = {"apiVersion": "batch/v1", "kind": kind, "name": "train", "uid": uid, "controller": True}
+    return stored(pod(name), metadata={"ownerReferences": [owner], **metadata})
+
+
+def test_a_job_that_is_deleted_and_submitted_again_is_two_pieces_of_work(record):
+    first, second = (owned("worker-0", "PyTorchJob", uid) for uid in ("monday", "tuesday"))
+    stopped = stored(first, metadata={"deletionTimestamp": "2026-01-01T00:00:31Z"})
+    story = {1: [changed(first), bind(first)], 31: [bind(stopped), deleted(first)]}
+    whole, _ = record(story | {500: [changed(second), bind(second)], 507: [deleted(second)]})
+    assert runs(whole) == [("worker-0", 1, 31), ("worker-0", 500, 507)]
+
+
+def test_a_jobset_that_restarts_is_one_piece_of_work(record):
+    victim, again = (
+        owned(uid, "Job", uid, labels={"jobset.sigs.k8s.io/jobset-uid": "set", "controller-uid": uid}) for uid in "ab"
+    )
+    story = {1: [changed(victim), bind(victim)], 5: [evict(victim), deleted(victim)]}
+    whole, _ = record(story | {9: [changed(again), bind(again)], 29: [deleted(again)]})
+    assert runs(whole) == [("a", 1, 21)]
+
+
+def test_a_comparison_of_run_folders_shows_the_recorded_waits_of_all_jobs(record, tmp_path):
+    alone, group, member = map(stored, [pod("alone"), *job("g", 1)])
+    story = {1: map(changed, (alone, group, member)), 3: [bind(member)], 11: [bind(alone)]}
+    whole, _ = record(story | {20: map(deleted, (alone, member))})
+    for policy in ("kube", "fifo"):
+        replay_trace(whole, policy=policy, out=tmp_path / policy)
+    comparison = compare(runs=[tmp_path / "kube", tmp_path / "fifo"])
+    assert [comparison.recorded[name] for name in ("jobs", "wait_mean", "wait_max")] == [2, 6, 10]
+    assert comparison.recorded.items() <= compare(whole, policies=["kube"]).recorded.items()
+    assert comparison.text(width=999).splitlines()[0].split()[-1] == "recorded"
+
+
 def test_a_full_disk_ends_the_recording_with_a_plain_message(tmp_path, monkeypatch):
     def refuse(_text):
         raise OSError(errno.ENOSPC, "No space left on device")
