@@ -5,19 +5,21 @@ from __future__ import annotations
 import math
 import os
 import random
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from contextlib import suppress
 from typing import Any, NamedTuple
 
 from gangsched.documents.errors import closest, describe, found
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.reading import TraceText
-from gangsched.traces.tables.cells import is_missing
+from gangsched.traces.tables.cells import UNIX_FROM, Ambiguous, Notation, is_missing
 from gangsched.traces.tables.columns import normal
-from gangsched.traces.tables.rows import from_lines, from_objects
-from gangsched.traces.times import parse_seconds, parse_span
+from gangsched.traces.tables.rows import from_lines, from_objects, is_totals
+from gangsched.traces.times import SECOND
 from gangsched_framework.errors import InputError
 
 _COLUMNS = ("node", "down", "up")
+_A_TIME = "the time since the trace began, in seconds or such as 1d12h"
 _MILLISECOND = 1_000_000
 
 
@@ -43,10 +45,12 @@ def read_outages(given: Any, nodes: Collection[str] | None) -> list[Outage]:
         problem = found("no table of outages", "the columns node, down and up")
         raise complaints.at(1 if table is None else table.line, problem)
     positions = [[*map(normal, table.header)].index(name) for name in _COLUMNS]
+    rows = [(line, [cells[at] for at in positions]) for line, cells in table.rows if not is_totals(cells)]
+    notation = _notation((time for _, cells in rows for time in cells[1:]), table.separator)
     outages = []
-    for line, cells in table.rows:
+    for line, cells in rows:
         try:
-            outages.append(_outage([cells[at] for at in positions], nodes))
+            outages.append(_outage(cells, nodes, notation))
         except InputError as problem:
             raise complaints.at(line, problem) from None
     return outages
@@ -56,21 +60,36 @@ def _known_columns(header: Sequence[str]) -> int:
     return len(set(_COLUMNS).intersection(map(normal, header)))
 
 
-def _outage(cells: Sequence[str], nodes: Collection[str] | None) -> Outage:
+def _notation(times: Iterable[str], separator: str) -> Notation:
+    """Any cell of the table may settle whether ``1,500`` has decimals or thousands."""
+    notation = Notation()
+    for text in times:
+        with suppress(ValueError):
+            notation.number(text)
+    notation.prefer_point = separator not in ";\t"
+    return notation
+
+
+def _outage(cells: Sequence[str], nodes: Collection[str] | None, notation: Notation) -> Outage:
     node, down, up = cells
+    node = node.lower()  # as in a node table
     if not node or (nodes is not None and node not in nodes):
         raise found(describe(node), "the name of a node of the cluster", "node", hint=closest(node, list(nodes or ())))
-    outage = Outage(node, _time(down, "down"), None if is_missing(up) else _time(up, "up"))
+    outage = Outage(node, _time(down, "down", notation), None if is_missing(up) else _time(up, "up", notation))
     if outage.up is not None and outage.up < outage.down:
         raise found(describe(up), f"a time from {down} on, or an empty cell if the node never returns", "up")
+    if outage.down >= UNIX_FROM * SECOND:
+        raise found(f"what seems a Unix time, {describe(down)}", _A_TIME, "down")
     return outage
 
 
-def _time(text: str, column: str) -> int:
+def _time(text: str, column: str, notation: Notation) -> int:
     try:
-        return parse_span(text) if text[-1:].isalpha() else parse_seconds(text)
+        return notation.duration(text, None)
+    except Ambiguous:
+        raise found(describe(text), "seconds without a thousands separator or three decimals", column) from None
     except ValueError:
-        raise found(describe(text), "the time since the trace began, in seconds or such as 1d12h", column) from None
+        raise found(describe(text), _A_TIME, column) from None
 
 
 def drawn_outages(node: str, since: int, mtbf: int, repair: int, seed: int) -> Iterator[Outage]:
