@@ -64,9 +64,13 @@ def _limits_of_policy(records: Records, table: TableTrace, config: SchedulerConf
     plugins = _plugins_of_profile(table, config)
     protects_first_job = names.EASY_BACKFILL in plugins or names.NO_BACKFILL in plugins
     if protects_first_job and table.pools.has_separate_partitions(table.sizes):
+        if _queues_have_own_nodes(table):
+            scope, part = "queues and partitions, though each queue keeps to its nodes", "queue"
+        else:
+            scope, part = "partitions, unlike Slurm", "partition"
         yield (
-            "easy and strict-fifo protect one first job across all partitions, unlike Slurm; "
-            "use --policy conservative, or replay each partition alone"
+            f"easy and strict-fifo protect one first job across all {scope}; "
+            f"use --policy conservative, or replay each {part} alone"
         )
     if names.CONSERVATIVE_BACKFILL in plugins and names.ARRIVAL_SORT not in plugins:
         yield (
@@ -78,6 +82,10 @@ def _limits_of_policy(records: Records, table: TableTrace, config: SchedulerConf
             "all jobs are in one queue, so past usage has no effect under fairshare; "
             "name the column to share by, such as --columns queue=user"
         )
+
+
+def _queues_have_own_nodes(table: TableTrace) -> bool:
+    return any(size.queue for size in table.sizes)
 
 
 def _plugins_of_profile(table: TableTrace, config: SchedulerConfig) -> set[str]:
@@ -97,7 +105,8 @@ def _missing_filters(table: TableTrace, config: SchedulerConfig) -> Iterator[str
             yield "the nodes of a job may be one and the same, because the configuration has no NodePorts filter"
     if not _filters_by(names.NODE_AFFINITY, table, config):
         if any(table.pools.of(size).rule is not None for size in table.sizes):
-            yield "partitions and GPU models are ignored, because the configuration has no NodeAffinity filter"
+            queues = "the nodes' queues, " if _queues_have_own_nodes(table) else ""
+            yield f"{queues}partitions and GPU models are ignored, because the configuration has no NodeAffinity filter"
 
 
 def _filters_by(plugin: str, table: TableTrace, config: SchedulerConfig) -> bool:

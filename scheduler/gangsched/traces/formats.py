@@ -141,6 +141,8 @@ def _json_list(items: json_records.Items, known: Format | None, complaints: Comp
         return philly_log.table(chain(first, items), complaints), LAYOUTS["philly-log"]
     if not first:
         raise complaints.at(1, found("an empty list", "a list of jobs"))
+    if isinstance(first[0][1], dict) and "gangsched_trace" in first[0][1]:
+        raise complaints.at(1, found("a native trace as one JSON list", "one object on each line, as from jq -c '.[]'"))
     table = json_records.table(chain(first, items), complaints)
     return table, LAYOUTS[known] if known else detect_layout(table.header)
 

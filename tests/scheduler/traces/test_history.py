@@ -55,6 +55,41 @@ def test_a_running_job_holds_its_gpus_until_the_export(dropped, wait):
     assert "still running at the export" in told(rows)
 
 
+@pytest.mark.parametrize("limit, names", [(60, ["2"]), ("UNLIMITED", ["1", "2"]), ("Partition_Limit", ["1", "2"])])
+def test_a_runaway_job_is_no_load(limit, names):
+    month = 30 * 86_400
+    rows = [
+        slurm(1, -month, State="RUNNING", ElapsedRaw=month, TimelimitRaw=limit),
+        slurm(2, State="RUNNING", ElapsedRaw=3 * 3600, TimelimitRaw=60),
+    ]
+    assert [job.name for job in open_trace(Complaints("rows"), rows=rows).jobs()] == names
+    assert ("runawayjobs" in told(rows)) == (len(names) == 1)
+
+
+@pytest.mark.parametrize("nodes, warns", [("1x8gpu", True), ("1xcpu=8", False)])
+def test_an_export_without_gpus_draws_a_warning_on_nodes_with_gpus(nodes, warns):
+    warnings = replay([slurm(AllocTRES="cpu=1,node=1")], nodes).summary.get("warnings", [])
+    assert any("AccountingStorageTRES" in text for text in warnings) == warns
+
+
+def test_the_state_is_not_listed_as_unread():
+    lines = []
+    open_trace(Complaints("rows", tell=lines.append), rows=[slurm(User="u")]).jobs()
+    assert "  not read: User (kept for plugins and the result tables)" in lines
+
+
+@pytest.mark.parametrize(
+    "text, cause",
+    [
+        ("NAMESPACE   NAME     STATUS     COMPLETIONS   AGE\nml   job/a   Complete   1/1   9s", "add -o json"),
+        ('[{"gangsched_trace": 1}, {"t": 0}]', "a native trace as one JSON list"),
+    ],
+)
+def test_a_history_in_the_wrong_form_is_named(saved, text, cause):
+    with pytest.raises(GangschedError, match=cause):
+        replay(saved(text))
+
+
 def test_a_plain_table_warns_of_jobs_without_an_end():
     rows = [{"submit": 0, "start": 1, "end": end, "gpus": 1} for end in (500, None)]
     assert "missing from the load: 1" in told(rows)

@@ -179,6 +179,7 @@ def test_a_job_runs_on_nodes_that_differ_in_any_resource(tres, nodes, policy):
 
 
 PARTITIONS = [job(cpu=1, partition=name) for name in "aab"], ["1xcpu=1,partition=a", "1xcpu=1,partition=b"]
+QUEUES = [job(cpu=1, vc=name) for name in "aab"], [{"name": name, "cpu": 1, "vc": name} for name in "ab"]
 
 
 @pytest.mark.parametrize(
@@ -186,6 +187,7 @@ PARTITIONS = [job(cpu=1, partition=name) for name in "aab"], ["1xcpu=1,partition
     [
         (*PARTITIONS, "easy", "across all partitions"),
         (*PARTITIONS, "strict-fifo", "across all partitions"),
+        (*QUEUES, "easy", "replay each queue alone"),
         ([job(cpu=13, nodes=2)], nodes_with("cpu", 4, 8), "fifo", "another split"),
         (*PARTITIONS, "fairshare", None),
         ([job(cpu=5), job(cpu=5), job(cpu=6)], "2xcpu=8", "fifo", "enough CPUs were free"),

@@ -30,6 +30,7 @@ _FORMATS = {
     f"submit times; export the jobs with {_SACCT}",
     r"JOBID\b.*\bNODELIST\(REASON\)": f"the output of Slurm's squeue; export the finished jobs with {_SACCT}",
     r"(?!.*JOBID)[A-Z_:/() |]*\b(NODELIST|HOSTNAMES)\b[A-Z_:/() |]*$": "the output of sinfo; give it to --nodes",
+    r"(NAMESPACE +)?NAME +(READY +STATUS|(STATUS +)?COMPLETIONS) ": "a table of kubectl get; add -o json",
     r"JobId=\d+ ": f"the output of Slurm's scontrol, or its job completion log; export the jobs with {_SACCT}",
     r"([^:]*:){5}\d+:[^:]*:-?\d+:\d+:\d+:\d+:": f"a Grid Engine (SGE) accounting file; {_CSV}, "
     "from the fields 6, 9, 10, 11, 35 and 1 of each line",

@@ -34,6 +34,8 @@ class Layout:
     """Columns that are neither read nor passed on."""
     window: bool = False
     """A missing time lies outside the recorded period: the job was there before it, or is still there after it."""
+    state: str = ""
+    """The column by which ``adapt`` tells whether a job ran. It is passed on too."""
 
     @property
     def preset(self) -> dict[str, str]:
@@ -103,8 +105,8 @@ _ALL = (
         _LARGE_NODES,
         kubernetes=True,
     ),
-    Layout("sacct", columns=slurm.COLUMNS, adapt=slurm.adapt, counts_nodes=True, dropped=slurm.DROPPED),
-    Layout("swf", columns=swf.COLUMNS, adapt=swf.adapt, dropped=("cpu_time", "used_memory")),
+    Layout("sacct", columns=slurm.COLUMNS, adapt=slurm.adapt, counts_nodes=True, dropped=slurm.DROPPED, state="State"),
+    Layout("swf", columns=swf.COLUMNS, adapt=swf.adapt, dropped=("cpu_time", "used_memory"), state="status"),
     Layout("batsim", columns="submit=subtime:s,duration=delay:s,cpu=res,name=id,time_limit=walltime:s"),
     Layout("table"),
 )

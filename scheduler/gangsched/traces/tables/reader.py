@@ -33,13 +33,14 @@ from gangsched.traces.tables.layouts import Layout
 from gangsched.traces.tables.pools import Pools
 from gangsched.traces.tables.rows import Row, Table, is_statistic, is_totals
 from gangsched.traces.tables.sizes import SizeReader
-from gangsched.traces.tables.slurm import fitted_memory
+from gangsched.traces.tables.slurm import fitted_memory, is_runaway
 from gangsched.traces.times import SECOND
 from gangsched_framework.errors import InputError
 
 MOST_ROWS = 5_000_000
 
 _TELL_EVERY = 250_000
+_RUNAWAY = "runaway"
 _LIMIT_WORDS = {
     **dict.fromkeys(("unlimited", "infinite", "inf"), UNLIMITED),
     "partition_limit": PARTITION_LIMIT,
@@ -179,6 +180,8 @@ class JobReader:
         limit = None
         if word := cells.get("time_limit", "").lower():
             limit = _LIMIT_WORDS[word] if word in _LIMIT_WORDS else self._fields.span(cells, "time_limit") or None
+        if STILL_RUNNING in cells and is_runaway(duration, limit):
+            raise _CannotRun(_RUNAWAY)
         size = self._sizes.of(cells)
         priority = self._fields.whole(cells, "priority", -(2**31), 2**31 - 1) or 0 if "priority" in cells else None
         name, queue = self._fields.text(cells, "name") if "name" in cells else "", self._queue(cells)
@@ -335,7 +338,7 @@ class JobReader:
         yield f"columns: {', '.join(f'{field}={column.name}' for field, column in self._columns.items())}"
         if self._dates_read:
             yield f"dates: {', '.join(f'{field}={name}' for field, name in self._dates_read.items())}"
-        yield from self.extras.notes(jobs, self._read_columns(), self._switched_off)
+        yield from self.extras.notes(jobs, {*self._read_columns(), self._layout.state}, self._switched_off)
         if self._layout.columns:
             covered = {"", "duration", "start", "end", "wait"}
             covered.update(field.removesuffix("_per_pod") for field in self._columns)
@@ -364,6 +367,9 @@ class JobReader:
             yield f"rows left out: {', '.join(f'{rows:,} {why}' for why, rows in self.left_out.items())}"
         if endless := self.left_out["still running"]:
             yield as_warning(f"jobs without an end, which may be still running, are missing from the load: {endless:,}")
+        if runaway := self.left_out[_RUNAWAY]:
+            what = "jobs that are listed as running long after their time limit, and are left out"
+            yield as_warning(f"{what}: {runaway:,} (see sacctmgr show runawayjobs)")
         if self._running:
             yield as_warning(f"jobs still running at the export, which run only as long as they had: {self._running:,}")
 

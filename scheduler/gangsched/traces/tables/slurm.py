@@ -11,7 +11,8 @@ from math import ceil
 from gangsched.traces.tables.cells import is_missing
 from gangsched.traces.tables.columns import ALIASES, meaning_of, normal, parse_columns
 from gangsched.traces.tables.extras import NOT_MODELLED
-from gangsched.traces.tables.jobs import STILL_RUNNING, Size
+from gangsched.traces.tables.jobs import PARTITION_LIMIT, STILL_RUNNING, Size
+from gangsched.traces.times import DAY
 
 COLUMNS = (
     "submit=Submit,duration=ElapsedRaw Elapsed,start=Start,end=End,eligible=Eligible,wait=Planned Reserved,"
@@ -95,6 +96,16 @@ def _never_started(row: Mapping[str, str], cells: Mapping[str, str], is_running:
     # Older versions give a job that is removed while it waits that moment as its start, and its request as AllocTRES.
     took_no_time = not has_elapsed if "duration" in cells else cells.get("start") == cells.get("end")
     return took_no_time and state.startswith(("CANCELLED", "DEADLINE", "REVOKED"))
+
+
+def is_runaway(elapsed: int | None, limit: int | None) -> bool:
+    """Whether the database has missed the end of a job that it lists as running. Every later export has such a job.
+
+    OverTimeLimit lets a job run past its limit, so only a wide margin counts.
+    """
+    if elapsed is None or limit is None or limit == PARTITION_LIMIT:
+        return False
+    return elapsed > 2 * limit + DAY
 
 
 def gpus_in(text: str) -> tuple[int, str] | None:

@@ -30,7 +30,7 @@ from gangsched.traces.tables.topology import Topology
 from gangsched.traces.tables.variation import Variation
 from gangsched_framework.containers import ContainerPort
 from gangsched_framework.errors import InputError
-from gangsched_framework.gpus import GPU_MILLI
+from gangsched_framework.gpus import GPU, GPU_MILLI
 from gangsched_framework.hypernodes import NetworkTopology
 from gangsched_framework.job_columns import COLUMN
 from gangsched_framework.job_rules import VOLCANO_JOB_NAME
@@ -180,10 +180,19 @@ class TableTrace:
             yield as_warning(f"jobs with roles are no trees while the feature gate {_TREES} is off")
         if self._pod_per_gpu and any(size.distinct_nodes and size.pods and size.gpus for size in sizes):
             yield "--pod-per-gpu ignores the number of nodes of jobs with GPUs"
+        if self._may_hide_gpus(sizes):
+            cause = "sacct lists GPUs in AllocTRES, and only if AccountingStorageTRES has gres/gpu"
+            yield as_warning(f"the nodes have GPUs, but no job does; {cause}")
         yield from self.pools.notes(sizes)
         if wide := sum(count for size, count in sizes.items() if self._lacks_nodes(size)):
             yield as_warning(f"jobs that never start, because they ask for more nodes than they may use: {wide:,}")
             yield "(--columns nodes= ignores the number of nodes)"
+
+    def _may_hide_gpus(self, sizes: Collection[Size]) -> bool:
+        """By default, Slurm's accounting does not track GPUs."""
+        if self._layout.name != "sacct" or self._on_default_nodes or not sizes:
+            return False
+        return not any(size.gpus for size in sizes) and any(node.allocatable.get(GPU) for node in self._nodes)
 
     def _set_partition_limits(self, jobs: Sequence[Job]) -> None:
         unknown = 0
