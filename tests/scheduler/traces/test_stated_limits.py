@@ -186,4 +186,4 @@ def test_partition_limit_is_the_limit_that_sinfo_lists(saved, limit, wait, full_
 
 def test_sacct_columns_that_repeat_another_draw_no_warning():
     row = {"JobID": 1, "Submit": 0, "Elapsed": 5, "AllocTRES": "cpu=2,node=2", "ReqTRES": "cpu=2,node=2"}
-    assert warnings([row | dict.fromkeys(("NNodes", "AllocNodes", "ReqNodes"), 2)], "2x8gpu") == ""
+    assert warnings([row | dict.fromkeys(("NNodes", "AllocNodes", "ReqNodes"), 2)], "2xcpu=8") == ""
