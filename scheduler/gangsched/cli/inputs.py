@@ -13,6 +13,7 @@ from gangsched.cli.progress import Progress
 from gangsched.manifests import read_files
 from gangsched.manifests.context import OperatorGangs
 from gangsched.manifests.facts import Facts
+from gangsched.manifests.observations import OBSERVED_KINDS
 from gangsched.manifests.times import epoch_nanoseconds
 from gangsched.notes import NoteLog, as_warning, print_note
 from gangsched.why.input_notes import dump_summary, unheeded_by_volcano, unheeded_groups, unheeded_queues
@@ -92,6 +93,6 @@ def warn(warnings: Iterable[str]) -> None:
 
 def tell_skipped(skipped: Mapping[str, int]) -> None:
     """One line for all objects of kinds that are not read."""
-    if skipped:
-        kinds = ", ".join(f"{kind} ({count})" for kind, count in sorted(skipped.items()))
+    if unread := sorted(item for item in skipped.items() if item[0] not in OBSERVED_KINDS):
+        kinds = ", ".join(f"{kind} ({count})" for kind, count in unread)
         click.echo(f"skipped objects of other kinds: {kinds}", err=True)
