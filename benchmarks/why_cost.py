@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import json
 import os
+import random
 import subprocess
 import sys
 import tempfile
@@ -20,30 +21,46 @@ BACKLOG, BACKLOG_GOAL = 500, 4
 GPU = "nvidia.com/gpu"
 
 
-def cluster(nodes: int, scheduler: str, waiting: int = 1) -> Iterator[dict[str, Any]]:
-    """Every node runs two pods. A tenth have all 8 GPUs free, and the gang needs twice as many such nodes.
+def manifest(kind: str, name: str, version: str = "v1", **parts: Any) -> dict[str, Any]:
+    return {"apiVersion": version, "kind": kind, "metadata": {"name": name}, **parts}
 
-    The other ``waiting`` jobs are gangs of two that came later, and find no node with enough CPUs.
-    """
 
-    def manifest(kind: str, name: str, version: str = "v1", **parts: Any) -> dict[str, Any]:
-        return {"apiVersion": version, "kind": kind, "metadata": {"name": name}, **parts}
+def node(name: str) -> dict[str, Any]:
+    return manifest("Node", name, status={"allocatable": {"cpu": 64, "memory": "512Gi", "pods": 110, GPU: 8}})
 
-    def pod(name: str, gpus: int, cpus: int = 4, **spec: Any) -> dict[str, Any]:
-        container = {"name": "main", "image": "app", "resources": {"limits": {"cpu": cpus, GPU: gpus}}}
-        return manifest("Pod", name, spec={"containers": [container], "schedulerName": scheduler, **spec})
 
+def pod(name: str, scheduler: str, gpus: int, **spec: Any) -> dict[str, Any]:
+    container = {"name": "main", "image": "app", "resources": {"limits": {"cpu": 4, GPU: gpus}}}
+    return manifest("Pod", name, spec={"containers": [container], "schedulerName": scheduler, **spec})
+
+
+def gang(name: str, scheduler: str, size: int, gpus: int) -> Iterator[dict[str, Any]]:
+    yield manifest(
+        "PodGroup", name, "scheduling.k8s.io/v1beta1", spec={"schedulingPolicy": {"gang": {"minCount": size}}}
+    )
+    yield from (pod(f"{name}-{at}", scheduler, gpus, schedulingGroup={"podGroupName": name}) for at in range(size))
+
+
+def cluster(nodes: int, scheduler: str) -> Iterator[dict[str, Any]]:
+    """Every node runs two pods. A tenth have all 8 GPUs free, and the gang needs twice as many such nodes."""
     for at in range(nodes):
-        yield manifest("Node", f"n{at}", status={"allocatable": {"cpu": 64, "memory": "512Gi", "pods": 110, GPU: 8}})
-        yield from (pod(f"old-{at}-{each}", 2 if at % 10 else 0, nodeName=f"n{at}") for each in "ab")
-    policy = {"schedulingPolicy": {"gang": {"minCount": nodes // 5}}}
-    yield manifest("PodGroup", "train", "scheduling.k8s.io/v1beta1", spec=policy)
-    yield from (pod(f"train-{at}", 8, schedulingGroup={"podGroupName": "train"}) for at in range(nodes // 5))
-    for job in (f"wait-{at}" for at in range(waiting - 1)):
-        yield manifest(
-            "PodGroup", job, "scheduling.k8s.io/v1beta1", spec={"schedulingPolicy": {"gang": {"minCount": 2}}}
-        )
-        yield from (pod(f"{job}-{at}", 8, 60, schedulingGroup={"podGroupName": job}) for at in range(2))
+        yield node(f"n{at}")
+        yield from (pod(f"old-{at}-{each}", scheduler, 2 if at % 10 else 0, nodeName=f"n{at}") for each in "ab")
+    yield from gang("train", scheduler, nodes // 5, 8)
+
+
+def full_cluster(nodes: int, scheduler: str, waiting: int) -> Iterator[dict[str, Any]]:
+    """No GPU is free. The gang is in the middle of the ``waiting`` ones, which compete for any new room."""
+    draw = random.Random(1)
+    for at in range(nodes):
+        yield node(f"n{at}")
+        yield pod(f"old-{at}", scheduler, 8, nodeName=f"n{at}")
+    for at in range(waiting):
+        if at == waiting // 2:
+            yield from gang("train", scheduler, 4, 8)
+        else:  # Volcano orders jobs of one age by name
+            name = f"{'ahead' if at < waiting // 2 else 'upcoming'}-{at}"
+            yield from gang(name, scheduler, draw.choice((1, 2, 4, 8)), draw.choice((1, 2, 4, 8)))
 
 
 def written(folder: str, objects: Iterator[dict[str, Any]]) -> str:
@@ -62,8 +79,9 @@ def with_backlog(nodes: int) -> int:
     ratios = []
     for scheduler in ("default-scheduler", "volcano"):
         with tempfile.TemporaryDirectory() as folder:
-            alone, _ = measure("why", "podgroup/train", "-f", written(folder, cluster(nodes, scheduler)))
-            busy, answer = measure("why", "podgroup/train", "-f", written(folder, cluster(nodes, scheduler, BACKLOG)))
+            ask = ("why", "podgroup/train", "-f")
+            alone, _ = measure(*ask, written(folder, full_cluster(nodes, scheduler, 1)))
+            busy, answer = measure(*ask, written(folder, full_cluster(nodes, scheduler, BACKLOG)))
         ratios.append(busy / alone)
         times = f"1 waiting {alone:.1f} s, {BACKLOG} waiting {busy:.1f} s in {answer['trials']} trials"
         print(f"{scheduler}: {times}, ratio {busy / alone:.1f} (goal {BACKLOG_GOAL})", flush=True)
