@@ -7,7 +7,7 @@ import pytest
 from attrs import evolve
 
 from gangsched import Engine
-from gangsched.why.remedies.proof import first_true
+from gangsched.why.remedies.sizes import first_true
 from gangsched_framework.objects import QUEUE_NAME, Queue
 from gangsched_framework.testing import make_composite_pod_group, make_node, make_pod, make_pod_group, make_pods
 

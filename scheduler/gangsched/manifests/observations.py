@@ -21,6 +21,7 @@ _BAD_CONDITIONS = ("Unschedulable", "ReplicaFailure")
 _FAULT_IF_TRUE = re.compile(r"Fail|Error|Unschedulable|Stalled|Degraded")
 _SAYS_NOTHING = ("PodScheduled", "Ready", "ContainersReady")
 """Conditions of a Pending pod. The first is part of the pod itself, and the others only follow from its phase."""
+NO_STATUS = "NoStatus"
 _PREEMPTED_BY = re.compile(r"Preempted by pod (\S+) on node")
 OBSERVED_KINDS = ("Event", "Workload", "CronJob", *_OF_KUEUE)
 """Answers read these, although they become no object of the engine."""
@@ -82,6 +83,9 @@ def note_pod_signs(context: Context, pod: Raw) -> None:
         texts += [
             _condition_text(each) for each in false if each.get("type") not in _SAYS_NOTHING and each.get("message")
         ]
+        # A pod that was created with its nodeName gets its first condition from the kubelet.
+        if (node := text_at(pod, "spec", "nodeName")) and not texts and not dig(pod, "status", "conditions"):
+            texts.append(f"{NO_STATUS}: the kubelet of {node} has not reported on it")
     Facts(context.facts).note_signs(key_of_manifest(pod), texts)
 
 

@@ -19,6 +19,7 @@ from gangsched.why.causes.hypernodes import surprises
 from gangsched.why.causes.not_started import not_started, stuck_pods
 from gangsched.why.causes.podless import ended_text, named_without_pods, waiting_without_pods
 from gangsched.why.causes.preemption import why_no_preemption
+from gangsched.why.causes.suspension import with_held_pods
 from gangsched.why.diagnosis import before_attempt, diagnose
 from gangsched.why.evidence.assumptions import assuming, assumptions, unknown_coschedulers
 from gangsched.why.evidence.labelled_gangs import too_few_bound
@@ -45,7 +46,7 @@ from gangsched.why.state.cluster import Cluster, Finding
 from gangsched.why.state.jobs import Goal, Job
 from gangsched.why.state.queues import never_admits
 from gangsched.why.wording import listed
-from gangsched_framework.errors import GangschedError
+from gangsched_framework.errors import GangschedError, InputError
 from gangsched_framework.objects import COMPOSITE_POD_GROUP, POD, POD_GROUP, EntityKey, Pod
 from gangsched_framework.volcano.tiers import DEFAULT_VOLCANO, VOLCANO
 
@@ -57,6 +58,18 @@ def why(engine: Simulator, text: str | None, namespace: str | None) -> Answer | 
     given = Cluster(engine)
     if text is None:
         return _Question(given).every_job(namespace)
+    answer = _one_job(given, text, namespace)
+    if answer.cause == "gated" and not answer.pods and (held := with_held_pods(given, text, namespace)):
+        try:
+            tried = _one_job(assuming(given, (held,)), text, namespace)
+        except InputError as error:  # nobody has read the template of a suspended workload yet
+            return evolve(answer, details=(f"Once it is resumed, its template is refused: {error}",))
+        remedies = tuple(evolve(remedy, assumes=(held, *remedy.assumes)) for remedy in tried.remedies)
+        return evolve(answer, details=tried.details, remedies=remedies, trials=tried.trials)
+    return answer
+
+
+def _one_job(given: Cluster, text: str, namespace: str | None) -> Answer:
     try:
         name, jobs = given.jobs.find(text, namespace)
     except GangschedError:
@@ -68,7 +81,7 @@ def why(engine: Simulator, text: str | None, namespace: str | None) -> Answer | 
         name, owners = workload
         jobs = [job for job in given.jobs.by_name.values() if not job.names().isdisjoint(owners)]
         if len(owners) == 1 or not jobs:
-            return why(engine, str(owners[0]), namespace)
+            return _one_job(given, str(owners[0]), namespace)
     return _Question(given, jobs).one_job(name, jobs)
 
 

@@ -7,12 +7,13 @@ from typing import Any
 from attrs import asdict
 
 from gangsched.why.wording import BINARY_UNITS, in_bytes
-from gangsched_framework.claims.volumes import PersistentVolumeClaim
+from gangsched_framework.claims.volumes import PersistentVolume, PersistentVolumeClaim
 from gangsched_framework.objects import ClusterObject, Node, Pod, PriorityClass, Queue, Taint
 from gangsched_framework.pod_spec import Toleration
-from gangsched_framework.resources import CPU, PODS, REQUESTED, Resources
+from gangsched_framework.resources import CPU, MEMORY, PODS, REQUESTED, Resources
 
 NEW_CLAIM_SIZE = "1Gi"
+LOCAL_DISKS = "/mnt/disks"
 
 
 def amounts_of(resources: Resources) -> dict[str, int]:
@@ -49,6 +50,8 @@ def manifest_of(obj: ClusterObject) -> dict[str, Any]:
         return {**head, "metadata": {"name": obj.name}, "value": obj.value}
     if isinstance(obj, PersistentVolumeClaim):
         return claim_manifest(obj.namespace, obj.name, obj.request.storage_class or "")
+    if isinstance(obj, PersistentVolume):
+        return _volume_manifest(obj)
     if isinstance(obj, Pod):
         return {**reference(obj), "podGroup": obj.group_name}
     assert isinstance(obj, Node)
@@ -59,6 +62,24 @@ def manifest_of(obj: ClusterObject) -> dict[str, Any]:
         "spec": {"taints": [fields_of(taint) for taint in obj.taints]} if obj.taints else {},
         "status": {"allocatable": {name: quantity(name, value) for name, value in amounts_of(obj.allocatable).items()}},
     }
+
+
+def _volume_manifest(volume: PersistentVolume) -> dict[str, Any]:
+    """A local volume. Nothing in the input tells where its disk is mounted."""
+    terms = [
+        {"matchExpressions": [{**asdict(line), "values": list(line.values)} for line in term.match_expressions]}
+        for term in volume.node_affinity or ()
+    ]
+    spec = {
+        "storageClassName": volume.storage_class,
+        "capacity": {"storage": quantity(MEMORY, volume.capacity)},
+        "accessModes": list(volume.access_modes),
+        "volumeMode": volume.volume_mode,
+        "local": {"path": f"{LOCAL_DISKS}/{volume.name}"},
+        "nodeAffinity": {"required": {"nodeSelectorTerms": terms}},
+    }
+    metadata = {"name": volume.name, **({"labels": dict(volume.labels)} if volume.labels else {})}
+    return {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": metadata, "spec": spec}
 
 
 def claim_manifest(namespace: str, name: str, storage_class: str) -> dict[str, Any]:

@@ -42,6 +42,7 @@ Cause = Literal[
     "not-started",
     "unknown",
 ]
+_NOT_IN_LINE = ("pod-too-large", "constraint")
 MAX_LINES = 22
 """With the command and the next prompt, one screen of 24 lines."""
 Command = tuple[str, ...]
@@ -180,6 +181,11 @@ class Remedy:
     who: Literal["owner", "administrator"] = "owner"
     commands: tuple[Command, ...] = ()
 
+    @property
+    def parts(self) -> tuple[Remedy, ...]:
+        """The single changes that it consists of. The second step of a pair may be a pair again."""
+        return tuple(part for step in self.steps for part in step.parts) or (self,)
+
     def shell_lines(self) -> list[str]:
         """The commands for a POSIX shell."""
         lines: list[str] = []
@@ -294,7 +300,7 @@ class Answer:
         lines = [f"{head}: {self.cause}" if self.cause else head]
         lines += [f"  {line}" for line in (self.summary, *self.details, self.preemption) if line]
         lines += [f"  The cluster says of {text}" for text in self.reported[:3]]
-        if self.forecast is not None and (outlook := self.forecast.text()):
+        if outlook := self._outlook():
             lines.append(f"  {outlook}")
         shortened = len(lines)
         if rules := [rule for rule in self.not_modelled if rule not in self.beside_the_point]:
@@ -304,6 +310,12 @@ class Answer:
         remedies = self._remedy_lines(width)
         diagnosis = fitted([*map(self.titled, lines)], width, max(MAX_LINES - len(remedies), 12), shortened)
         return "\n".join((*diagnosis, *remedies))
+
+    def _outlook(self) -> str:
+        """A place in the queue says nothing about a job that a rule holds, whoever is ahead of it."""
+        if self.forecast is None or (self.forecast.starts_in_seconds is None and self.cause in _NOT_IN_LINE):
+            return ""
+        return self.forecast.text()
 
     def _remedy_lines(self, width: int) -> list[str]:
         """A command is never wrapped or cut, so that it can be copied."""

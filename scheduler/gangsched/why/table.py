@@ -15,6 +15,7 @@ from gangsched.why.causes.kueue import held_by_kueue
 from gangsched.why.causes.shortage import Shortage
 from gangsched.why.causes.suspension import suspended
 from gangsched.why.model import Remedy
+from gangsched.why.remedies.add_volumes import add_volumes
 from gangsched.why.remedies.create_pods import create_claims, resume, set_resources
 from gangsched.why.remedies.edit_config import change_config
 from gangsched.why.remedies.edit_hypernodes import widen_topology
@@ -44,6 +45,7 @@ from gangsched.why.remedies.edit_queue import (
 from gangsched.why.remedies.edit_quota import raise_quota
 from gangsched.why.remedies.kueue import delete_jobs_ahead, raise_borrowing_limit, raise_nominal_quota, wait_for_quota
 from gangsched.why.remedies.proof import Prover
+from gangsched.why.remedies.rollout import raise_max_unavailable
 from gangsched.why.remedies.wait import delete_quota_holders, delete_stuck, wait_for
 from gangsched.why.state.cluster import Cluster, Finding
 from gangsched.why.state.jobs import Goal
@@ -68,7 +70,9 @@ class Row:
 _WHERE = (details.tree, details.rules)
 _OF_ROOM = (details.session, details.terminating, details.requests, details.queue_limit)
 _FOR_EVICTIONS = (change_config, raise_deserved, allow_reclaim, raise_weight, raise_priority)
-_FOR_RESOURCES = (add_nodes, *_FOR_EVICTIONS, wait_for, lower_minimum)
+_FOR_RESOURCES = (raise_max_unavailable, raise_quota, add_nodes, *_FOR_EVICTIONS, wait_for, lower_minimum)
+"""A quota may also hold some pods of a job whose other pods lack room. Then raising it begins a pair."""
+_FOR_RULES = (create_claims, add_volumes, uncordon, relax_node_rules, relax_pod_rules, allow_node_group)
 _FOR_QUEUES = (open_queue, lower_min_resources, delete_stuck, raise_limit, raise_quota, lower_guarantee)
 
 TABLE: Mapping[str, Row] = {
@@ -76,7 +80,9 @@ TABLE: Mapping[str, Row] = {
         held_by_kueue, remedies=(raise_borrowing_limit, raise_nominal_quota, wait_for_quota, delete_jobs_ahead)
     ),
     "suspended": Row(suspended, remedies=(resume,)),
-    "quota": Row(not_created, remedies=(raise_quota, delete_quota_holders, wait_for, lower_minimum)),
+    "quota": Row(
+        not_created, remedies=(raise_max_unavailable, raise_quota, delete_quota_holders, wait_for, lower_minimum)
+    ),
     "no-scheduler": Row(no_scheduler, _WHERE, (set_scheduler, change_config)),
     "invalid": Row(broken_group, remedies=(align_priority, set_resources)),
     "quorum": Row(below_quorum, remedies=(create_in_parallel, add_members, lower_minimum)),
@@ -89,7 +95,7 @@ TABLE: Mapping[str, Row] = {
     "eviction-loop": Row(in_eviction_loop, remedies=_FOR_RESOURCES),
     "pod-too-large": Row(
         details=(details.tree, details.session, details.requests, details.queue_limit),
-        remedies=(add_nodes, relax_node_rules, lower_minimum),
+        remedies=(raise_quota, add_nodes, relax_node_rules, lower_minimum),
     ),
     "queue": Row(
         details=(*_WHERE, details.shares, details.session),
@@ -99,7 +105,7 @@ TABLE: Mapping[str, Row] = {
     "fragmentation": Row(details=(*_WHERE, *_OF_ROOM), remedies=_FOR_RESOURCES),
     "constraint": Row(
         details=(*_WHERE, details.session, details.behind_rules, details.queue_limit),
-        remedies=(create_claims, uncordon, relax_node_rules, relax_pod_rules, allow_node_group, *_FOR_RESOURCES),
+        remedies=(*_FOR_RULES, *_FOR_RESOURCES),
     ),
 }
 """``find`` is called in this order. A key is a cause, or the ``row`` of a finding that has remedies of its own."""

@@ -97,7 +97,8 @@ def test_a_rollout_that_a_quota_blocks_is_not_called_running():
     answer = loaded(
         node("n"), quota(4), deployment, old, running("d-old-1", 4, owned_by("apps/v1", "ReplicaSet", "d-old"))
     ).why("deploy/d")
-    assert (answer.state, answer.cause, kinds(answer)) == ("partly running", "quota", ["raise-quota"])
+    assert (answer.state, answer.cause) == ("partly running", "quota")
+    assert kinds(answer) == ["raise-max-unavailable", "raise-quota"]
     assert "replicaset/d-old stay" in answer.text(200)
 
 

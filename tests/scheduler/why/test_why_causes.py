@@ -88,9 +88,17 @@ def test_two_causes_take_a_pair_of_changes(scheduler):
 
 
 @both
+def test_three_causes_take_three_changes(scheduler):
+    (pair,) = cluster(*gang("g", 5, scheduler, "missing", scheduling_gates=("hold",))).why("g").remedies
+    assert sorted(part.kind for part in pair.parts) == ["add-nodes", "create-queue", "remove-gates"]
+
+
+@both
 def test_a_search_without_result_says_so_and_names_the_next_cause(scheduler):
-    answer = cluster(*gang("g", 5, scheduler, "missing", scheduling_gates=("hold",))).why("g")
-    assert "the next cause is capacity" in answer.text(200)
+    group, *pods = gang("g", 2, scheduler, scheduling_gates=("hold",))
+    windows = evolve(pods[0].spec, node_selector={"kubernetes.io/os": "windows"})  # no remedy removes this
+    answer = cluster(group, *(evolve(pod, spec=windows) for pod in pods)).why("g")
+    assert "the next cause is constraint" in answer.text(200)
     assert answer.text(200).endswith(f"no change, and no pair of changes, that starts it ({answer.trials} tried).")
 
 

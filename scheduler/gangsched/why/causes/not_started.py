@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from contextlib import suppress
 
-from gangsched.manifests.facts import text_at
+from gangsched.manifests.facts import keys_of, text_at
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.server import is_from_server
 from gangsched.why.evidence.observed import is_starting
@@ -23,13 +23,14 @@ _PATIENCE = 300 * SECOND
 
 def stuck_pods(given: Cluster, pods: Sequence[Pod]) -> list[Pod]:
     """Those that a cluster has bound and that do not start."""
-    starting = (pod for pod in pods if pod.node_name and not pod.deleting and is_starting(pod))
+    bound = (pod for pod in pods if pod.node_name and not pod.deleting)
+    starting = (pod for pod in bound if is_starting(pod) or given.facts.signs(keys_of(pod)[0]))
     return [pod for pod in starting if shows_fault(given, pod) or _is_long_ago(given, _bound_at(pod))]
 
 
 def _bound_at(pod: Pod) -> int:
     scheduled = pod.condition("PodScheduled")
-    return (scheduled.last_transition_time if scheduled else 0) or pod.status.start_time or 0
+    return (scheduled.last_transition_time if scheduled else 0) or pod.status.start_time or pod.creation_timestamp
 
 
 def _is_long_ago(given: Cluster, time: int) -> bool:

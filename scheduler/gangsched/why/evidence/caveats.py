@@ -28,6 +28,7 @@ _DEFAULT_CONF = "the cluster's own volcano-scheduler.conf: the default is assume
 _BEFORE_NODES = ("gated", "quota", "no-scheduler", "not-started")
 """The causes that hold whatever the nodes have free."""
 _OF_SCHEDULER = re.compile(r"^the scheduler \S+ is not modelled$|has no fair sharing")
+_OF_SUSPENSION = "suspend: is true, so no pods are created"
 _FOR_ALL = ("Kustomization", "Table")
 _OF_HAMI = ("nvidia.com/gpumem", "nvidia.com/gpucores")
 GPU_SHARES = (*_OF_HAMI, "volcano.sh/vgpu-memory", "volcano.sh/vgpu-cores")
@@ -101,7 +102,9 @@ class Caveats:
         return tuple(
             rule
             for rule in answer.not_modelled
-            if rule in (*about_room, *only_worse) or (names_scheduler and _OF_SCHEDULER.search(rule))
+            if rule in (*about_room, *only_worse)
+            or (names_scheduler and _OF_SCHEDULER.search(rule))
+            or (answer.cause == "gated" and rule.endswith(_OF_SUSPENSION))
         )
 
     def of_volumes(self, pods: Sequence[Pod]) -> list[str]:

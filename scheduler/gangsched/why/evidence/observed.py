@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import textwrap
 from collections.abc import Sequence
 
 from attrs import evolve
 
 from gangsched.manifests.facts import ORDERED, dig, has_server_uid, key_of, text_at, workload_key
-from gangsched.why.evidence.reports import reports
+from gangsched.why.evidence.reports import refusal_to_create, reports
 from gangsched.why.evidence.victims import failure_lines
 from gangsched.why.model import Cause
 from gangsched.why.remedies.proof import S
@@ -84,6 +85,10 @@ def blame_controller(given: Cluster, goal: Goal) -> Finding:
         return Finding(
             "gated", "it is paused (spec.paused), so its controller starts no rollout that would create its pods."
         )
+    # A quota that the model finds room in may have refused them long ago.
+    if (refusal := refusal_to_create(given, goal)) and "quota" not in refusal:
+        gist = textwrap.shorten(refusal, 100, placeholder=" ...")
+        return Finding("unknown", f"the API server refuses its pods, by a rule that is not modelled: {gist}")
     summary = "its controller has not created its pods, for a reason that the model does not see."
     reasons = (
         "Likely reasons: the API server or a webhook refuses them; or the controller is not running, or backs off."
@@ -174,13 +179,22 @@ def unread_usage(given: Cluster, goal: Goal) -> list[str]:
     return [f"pods of queue {name} that the input lacks: {usage}"]
 
 
+def old_pods_of_rollout(given: Cluster, pods: Sequence[Pod]) -> list[Pod]:
+    """Of a Deployment with more pods than replicas: those of the oldest ReplicaSet that has no waiting pod."""
+    if not pods or not (key := workload_key(pods[0])).startswith("Deployment/"):
+        return []
+    if not isinstance(wanted := dig(given.manifest(key), "spec", "replicas"), int) or len(pods) <= wanted:
+        return []
+    waiting = {pod.owner for pod in given.jobs.pending(pods)}
+    others = [pod for pod in pods if pod.owner and pod.owner not in waiting and not pod.deleting]
+    others.sort(key=lambda pod: pod.creation_timestamp)
+    return [pod for pod in others if pod.owner == others[0].owner]
+
+
 def _rollout(given: Cluster, pods: Sequence[Pod], cause: Cause | None) -> list[str]:
     """A line on a Deployment whose old pods stay until the new pods, which they may keep out, are ready."""
-    if not cause or not pods or not (key := workload_key(pods[0])).startswith("Deployment/"):
+    old = old_pods_of_rollout(given, pods) if cause else []
+    if not old or old[0].owner is None:
         return []
-    manifest, waiting = given.manifest(key), {pod.owner for pod in given.jobs.pending(pods)}
-    if not isinstance(wanted := dig(manifest, "spec", "replicas"), int) or len(pods) <= wanted:
-        return []
-    old = sorted({pod.owner[1] for pod in pods if pod.owner and pod.owner not in waiting and not pod.deleting})
-    text = f"It is in a rollout: the pods of replicaset/{listed(old)} stay until new ones are ready."
-    return [f"{text} With a higher maxUnavailable, old pods go first."] if old else []
+    text = f"It is in a rollout: the pods of replicaset/{old[0].owner[1]} stay until new ones are ready."
+    return [f"{text} With a higher maxUnavailable, old pods go first."]

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Sequence
 
 from gangsched.engine.kube.placement_algorithm import GROUP_UNSCHEDULABLE
 from gangsched.manifests.facts import key_of, keys_of, text_at
+from gangsched.manifests.observations import NO_STATUS
 from gangsched.why.evidence.kueue import Queued
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.jobs import Goal
@@ -13,9 +15,11 @@ from gangsched_framework.claims.of_pod import volume_claims
 from gangsched_framework.objects import Group, Pod
 
 MAX_REPORTS = 3
-_ROUTINE = ("ContainerCreating", "PodInitializing")
+_ROUTINE = ("ContainerCreating", "PodInitializing", NO_STATUS)
 """The waiting reasons of every pod that is about to start."""
 _FOLLOW_FROM_WAITING = (*_ROUTINE, "ContainersNotInitialized", "ProgressDeadlineExceeded", "BackOff")
+_REFUSED_POD = re.compile(r'^.*?"[^"]*" is (?=forbidden: |invalid: )')
+"""An event and a condition repeat the API server's refusal, each for a pod of another name."""
 
 
 def reports(given: Cluster, goal: Goal, starting: Sequence[Pod] = ()) -> tuple[str, ...]:
@@ -27,7 +31,8 @@ def reports(given: Cluster, goal: Goal, starting: Sequence[Pod] = ()) -> tuple[s
     objects: list[Pod | Group] = [*pods[:1], *starting, *goal.job.groups, *goal.job.pods[:1], *pods[1:]]
     found: dict[str, tuple[str, str]] = {}
     for key, text, obj in _gathered(given, objects, starting):
-        found.setdefault(text.partition(": ")[2].replace(obj.key, ""), (key, text))
+        message = text.partition(": ")[2].replace(obj.key, "")
+        found.setdefault(_REFUSED_POD.sub("", message), (key, text))
         if len(found) > 4 * MAX_REPORTS:  # the other pods of a large job say the same
             break
     # A group's message often repeats that of its pod.
@@ -35,6 +40,12 @@ def reports(given: Cluster, goal: Goal, starting: Sequence[Pod] = ()) -> tuple[s
     whole.sort(key=lambda each: _rank(each[1]))
     quoted = [f"{key.partition('/')[0].lower()}/{key.rpartition('/')[2]}: {text}" for key, text in whole]
     return (*Queued.of(given, goal.job).conditions(), *quoted[:MAX_REPORTS])
+
+
+def refusal_to_create(given: Cluster, goal: Goal) -> str:
+    """Why the API server has refused a pod of the job, in its own words; '' if the input does not say."""
+    refusals = (_REFUSED_POD.split(text, maxsplit=1) for text in reports(given, goal))
+    return next((parts[1].partition(": ")[2] for parts in refusals if len(parts) > 1), "")
 
 
 def _rank(text: str) -> tuple[bool, bool]:

@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
-from gangsched.manifests.facts import dig, key_of_manifest, text_at, workload_key
+from gangsched.manifests.facts import dig, items_at, key_of_manifest, keys_of, text_at, workload_key
 from gangsched.why.documents import manifest_of
 from gangsched.why.model import FROM_PIPE, Change, Command, Remedy, WorkloadEdit
 from gangsched.why.state.cluster import Cluster
+from gangsched.why.state.jobs import Job
 from gangsched_framework.claims.volumes import PersistentVolumeClaim
-from gangsched_framework.objects import ClusterObject, Group, Node, Pod, Queue
+from gangsched_framework.objects import KUBE_GROUP_API, ClusterObject, Group, Node, Pod, Queue
 
 _ROLLING = ("Deployment", "StatefulSet", "DaemonSet", "LeaderWorkerSet")
 """They replace their pods when the template changes. Other workloads refuse the edit, or keep their pods."""
@@ -26,32 +27,52 @@ _API_GROUPS = {"Queue": "scheduling.volcano.sh", "HyperNode": "topology.volcano.
 def needs_administrator(remedy: Remedy) -> bool:
     """A job's owner can change the job and its claims, or wait. Everything else is shared with other users."""
     change = remedy.change
-    if change.configs or any(step.kind == "delete-jobs" for step in (remedy, *remedy.steps)):
+    if change.configs or any(step.kind == "delete-jobs" for step in remedy.parts):
         return True
     return not all(isinstance(obj, Pod | Group | PersistentVolumeClaim) for obj in change.put)
 
 
-def commands_of(given: Cluster, remedy: Remedy) -> tuple[Command, ...]:
+def commands_of(given: Cluster, job: Job, remedy: Remedy) -> tuple[Command, ...]:
     """Shared objects come first, so that the job finds them when it is submitted again."""
     change = remedy.change
     commands = [command for obj in change.add for command in _create(obj)]
-    for step in remedy.steps or (remedy,):
+    for step in remedy.parts:
         if step.kind == "delete-jobs":
             commands += _delete(given, step.change.delete)
-    for obj, patch in change.patch:
-        if not (isinstance(obj, Pod | Group) and obj.workload):  # its controller would undo the edit
-            commands += _patch(obj, patch)
+    for objects, patch in _by_patch(change):
+        if (patching := _patch(given, objects, patch)) is None:
+            return ()
+        commands += patching
     for edit in _merged(change.workloads):
         commands += _edit_workload(given, edit)
+    if not change.workloads and any(step.kind in ("raise-quota", "delete-jobs") for step in remedy.parts):
+        commands += _retry_now(given, job)
     return tuple(commands)
+
+
+def edited_key(obj: Pod | Group) -> str:
+    """The key of the workload to edit for the object. An edit of a CronJob would not reach the Job that waits."""
+    key = workload_key(obj)
+    return keys_of(obj)[1] if key.startswith("CronJob/") else key
+
+
+def restarts_job(change: Change) -> bool:
+    """Whether the commands delete the running pods of a workload too. A StatefulSet's are orphaned and adopted."""
+    return any(_is_replaced(edit) and edit.manifest["kind"] != "StatefulSet" for edit in _merged(change.workloads))
 
 
 def disruption(given: Cluster, change: Change) -> str:
     """What the commands delete beside making the edit; '' if nothing."""
     for edit in _merged(change.workloads):
         if _is_replaced(edit):
-            running = any(pod.node_name for pod in _pods_of(given, edit)) and edit.manifest["kind"] != "StatefulSet"
-            return "delete the job and submit it again" + ("; its running pods start anew" if running else "")
+            losses = ["delete the job and submit it again"]
+            if restarts_job(change) and any(pod.node_name for pod in _pods_of(given, edit)):
+                losses.append("its running pods start anew")
+            if dig(edit.manifest, "status", "succeeded"):
+                losses.append("its completed pods run again")
+            if _without_generated_claims(edit.manifest):
+                losses.append("the claims that Volcano has created for it are deleted")
+            return "; ".join(losses)
         if _stale_pods(given, edit):
             return "and delete its Pending pods, which the StatefulSet does not replace"
     alone = (patch for obj, patch in change.patch if isinstance(obj, Pod | Group) and not _has_manifest(given, obj))
@@ -59,7 +80,7 @@ def disruption(given: Cluster, change: Change) -> str:
 
 
 def _has_manifest(given: Cluster, obj: Pod | Group) -> bool:
-    return obj.workload is not None and (obj.workload[0] in _ROLLING or given.manifest(workload_key(obj)) is not None)
+    return obj.workload is not None and (obj.workload[0] in _ROLLING or given.manifest(edited_key(obj)) is not None)
 
 
 def _merged(edits: Sequence[WorkloadEdit]) -> list[WorkloadEdit]:
@@ -88,6 +109,13 @@ def _target_of(obj: ClusterObject) -> Command:
     return _target(kind, api_group, getattr(obj, "namespace", ""), obj.name)
 
 
+def _targets(objects: Sequence[ClusterObject]) -> Command:
+    """Of one namespace."""
+    targets = dict.fromkeys(map(_target_of, objects))
+    _, *namespace = next(iter(targets))
+    return (*(name for name, *_ in targets), *namespace)
+
+
 def _target_of_manifest(manifest: Mapping[str, Any]) -> Command:
     kind, namespace, name = key_of_manifest(manifest).split("/", 2)
     return _target(kind, manifest["apiVersion"].rpartition("/")[0], namespace, name)
@@ -111,18 +139,53 @@ def _delete(given: Cluster, objects: Sequence[ClusterObject]) -> list[Command]:
     return [("kubectl", "delete", *target) for target in dict.fromkeys(targets)]
 
 
+def _retry_now(given: Cluster, job: Job) -> Iterator[Command]:
+    """After a quota has refused its pods, a controller backs off for up to 16 minutes. Any edit ends that."""
+    refused = next((pod for pod in job.pods if pod.key in given.held), None)
+    manifest = given.manifest(edited_key(refused)) if refused is not None else None
+    version = text_at(manifest, "metadata", "resourceVersion")
+    if manifest is not None and version and manifest["apiVersion"] in ("apps/v1", "batch/v1"):
+        yield "kubectl", "annotate", *_target_of_manifest(manifest), "--overwrite", f"retried-at-version={version}"
+
+
 def _is_immutable(patch: Mapping[str, Any]) -> bool:
     return not _MUTABLE_IN_PLACE.issuperset(patch.get("spec", ()))
 
 
-def _patch(obj: ClusterObject, patch: Mapping[str, Any]) -> Iterator[Command]:
-    if isinstance(obj, Node):
-        yield "kubectl", "uncordon", f"node/{obj.name}"
-    elif isinstance(obj, Queue) and "status" in patch:  # Volcano's controller owns a queue's state
-        yield "vcctl", "queue", "operate", "--action=open", f"--name={obj.name}"
-    else:
-        command = ("kubectl", "patch", *_target_of(obj), "--type=merge", "-p", _json(patch))
-        yield from _replace(command) if isinstance(obj, Pod | Group) and _is_immutable(patch) else [command]
+def _by_patch(change: Change) -> Iterable[tuple[list[ClusterObject], Mapping[str, Any]]]:
+    """Objects of a namespace with the same patch share a command. Those of a workload are edited there."""
+    found: dict[tuple[str, str], tuple[list[ClusterObject], Mapping[str, Any]]] = {}
+    for obj, patch in change.patch:
+        if not (isinstance(obj, Pod | Group) and obj.workload):
+            objects, _ = found.setdefault((getattr(obj, "namespace", ""), _json(patch)), ([], patch))
+            objects.append(obj)
+    return found.values()
+
+
+def _patch(given: Cluster, objects: Sequence[ClusterObject], patch: Mapping[str, Any]) -> list[Command] | None:
+    """None if kubectl cannot make the edit."""
+    first = objects[0]
+    if isinstance(first, Node):
+        return [("kubectl", "uncordon", *_targets(objects))]
+    if isinstance(first, Queue) and "status" in patch:  # Volcano's controller owns a queue's state
+        return [("vcctl", "queue", "operate", "--action=open", f"--name={queue.name}") for queue in objects]
+    if (
+        isinstance(first, Pod)
+        and (present := given.pods[first.key].spec.tolerations)
+        and "tolerations" in patch["spec"]
+    ):
+        # A merge patch would replace the list, and lose the tolerationSeconds that the API server has added.
+        added = patch["spec"]["tolerations"][len(set(present)) :]
+        operations = [{"op": "add", "path": "/spec/tolerations/-", "value": each} for each in added]
+        return [("kubectl", "patch", *_targets(objects), "--type=json", "-p", _json(operations))]
+    if not (isinstance(first, Pod | Group) and _is_immutable(patch)):
+        return [("kubectl", "patch", *_targets(objects), "--type=merge", "-p", _json(patch))]
+    # A finalizer keeps a PodGroup of Kubernetes until its pods have gone, so they are replaced with it.
+    protected = (obj for obj in objects if isinstance(obj, Group) and obj.api_group == KUBE_GROUP_API)
+    members = [pod for group in protected for pod in given.jobs.below(group.key)]
+    if any(pod.workload for pod in members):
+        return None
+    return _replace(("kubectl", "patch", *_targets([*objects, *members]), "--type=merge", "-p", _json(patch)))
 
 
 def _replace(patch: Command, cascade: str = "foreground") -> list[Command]:
@@ -142,7 +205,7 @@ def _is_replaced(edit: WorkloadEdit) -> bool:
 
 def _pods_of(given: Cluster, edit: WorkloadEdit) -> list[Pod]:
     key = key_of_manifest(edit.manifest)
-    return [pod for pod in given.view.pods.values() if workload_key(pod) == key]
+    return [pod for pod in given.view.pods.values() if edited_key(pod) == key]
 
 
 def _stale_pods(given: Cluster, edit: WorkloadEdit) -> list[Pod]:
@@ -156,7 +219,7 @@ def _stale_pods(given: Cluster, edit: WorkloadEdit) -> list[Pod]:
 def _edit_workload(given: Cluster, edit: WorkloadEdit) -> Iterator[Command]:
     manifest, operations = edit.manifest, list(edit.operations)
     if _is_replaced(edit):
-        operations += _without_generated_selector(manifest)
+        operations += [*_without_generated_selector(manifest), *_without_generated_claims(manifest)]
     command = ("kubectl", "patch", *_target_of_manifest(manifest), "--type=json", "-p", _json(operations))
     if _is_replaced(edit):
         yield from _replace(command, "orphan" if manifest["kind"] == "StatefulSet" else "foreground")
@@ -177,4 +240,14 @@ def _without_generated_selector(manifest: Mapping[str, Any]) -> list[Mapping[str
     return [
         {"op": "add", "path": "/spec/selector", "value": None},
         {"op": "add", "path": "/spec/template/metadata/labels", "value": own},
+    ]
+
+
+def _without_generated_claims(manifest: Mapping[str, Any]) -> list[Mapping[str, Any]]:
+    """Volcano's controller writes the name of each claim that it creates, and its webhook refuses that in a new Job."""
+    volumes = items_at(manifest, "spec", "volumes") if manifest["apiVersion"].startswith("batch.volcano.sh/") else []
+    return [
+        {"op": "remove", "path": f"/spec/volumes/{at}/volumeClaimName"}
+        for at, volume in enumerate(volumes)
+        if volume.get("volumeClaim") and volume.get("volumeClaimName")
     ]

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from gangsched.documents.patch import apply_merge_patch
 from gangsched.manifests.facts import dig, workload_key
+from gangsched.why.causes.suspension import resumed
 from gangsched.why.documents import NEW_CLAIM_SIZE, claim_manifest, quantity
 from gangsched.why.model import Change, Remedy
 from gangsched.why.remedies.edits import CONTAINER_RESOURCES
@@ -26,8 +26,7 @@ def resume(cluster: Cluster, _finding: Finding, prover: Prover) -> Iterator[Reme
     manifest = cluster.manifest(workload_key(pending[0])) if pending else None
     if manifest is None or dig(manifest, "metadata", "ownerReferences"):  # its owner would suspend it again
         return
-    patch = {"suspend": False} if dig(manifest, "spec", "suspend") else {"runPolicy": {"suspend": False}}
-    edit = workload_edit(manifest, apply_merge_patch(manifest, {"spec": patch}))
+    edit = workload_edit(manifest, dict(resumed(manifest)))
     yield prover.proved(Remedy("resume", "set suspend to false", Change(workloads=(edit,))))
 
 
@@ -80,4 +79,6 @@ def create_claims(cluster: Cluster, _finding: Finding, prover: Prover) -> Iterat
     decoder = prover.engine.fork().decoder
     claims = tuple(claim for key in missing for claim in decoder.decode(claim_manifest(*key, default.name)))
     text = f"create the claim {listed(name for _, name in missing)} (empty, {NEW_CLAIM_SIZE}; put in the size it needs)"
+    if len(prover.goal.job.pods) > 1:
+        text += "; pods on several nodes need it to be ReadWriteMany"
     yield prover.proved(Remedy("create-claim", text, Change(add=claims)))

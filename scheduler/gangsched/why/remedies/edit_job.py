@@ -200,10 +200,8 @@ def raise_priority(cluster: Cluster, _finding: Finding, prover: Prover) -> Itera
         return
     for chosen in _higher_classes(cluster, prover):
         fields: dict[str, Any] = {"priority": chosen.value, "priority_class_name": chosen.name}
-        spec = {"priority": None, "priorityClassName": chosen.name}
-        pods = _recreated(
-            prover, job.pods, {**spec, "preemptionPolicy": None}, preemption_policy=chosen.preemption_policy, **fields
-        )
+        spec = {"priority": None, "priorityClassName": chosen.name, "preemptionPolicy": None}
+        pods = _recreated(prover, job.pods, spec, preemption_policy=chosen.preemption_policy, **fields)
         if _exceeds_quota(cluster, job.pods, [obj for obj in pods.put if isinstance(obj, Pod)]):
             continue
         groups = (evolve(_group_as_given(prover, each.key), uid=f"{each.uid}+", **fields) for each in job.groups)

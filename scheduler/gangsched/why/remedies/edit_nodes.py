@@ -75,7 +75,7 @@ def add_nodes(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Re
         kind = "add-larger-nodes" if larger else "add-nodes"
         for where, labels_of in _placements(cluster, finding, model):
             make = partial(_added, cluster, kind, model, like, daemons, where, labels_of)
-            yield prover.smallest(make, ceil(guess), most)
+            yield prover.smallest(make, ceil(guess), most, per_node=1)
 
 
 def _placements(cluster: Cluster, finding: Finding, model: Node) -> Iterator[tuple[Callable[[int], str], _Labels]]:

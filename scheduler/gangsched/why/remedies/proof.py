@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Hashable
 from functools import cache
+from math import ceil
 from typing import TypeVar
 
-from attrs import evolve
+from attrs import evolve, frozen
 
 from gangsched.host.owners import belongs_to_node
 from gangsched.why.model import Change, Remedy, Simulator
+from gangsched.why.remedies.arrival import apply_with_job_last, late_pods
 from gangsched.why.remedies.rewriting import as_written
+from gangsched.why.remedies.sizes import Demand, demand_up_to, first_true, first_true_near
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.jobs import Goal, role_of
 from gangsched.why.state.nodes import requests_of
@@ -27,20 +31,48 @@ _SCANNED = 16
 
 def settled(engine: S, change: Change | None = None) -> S:
     """A fork with the change, on which the scheduler has done all it can."""
-    fork = engine.fork()
-    fork.core.tracer.on = False
-    fork.lifecycle.clock.switch_off()  # the question is about now, so no job ends
+    fork = _quiet_fork(engine)
     if change is not None:
         change.apply(fork)
     fork.run()
     return fork
 
 
+def _quiet_fork(engine: S) -> S:
+    fork = engine.fork()
+    fork.core.tracer.on = False
+    fork.lifecycle.clock.switch_off()  # the question is about now, so no job ends
+    return fork
+
+
+def _is_bound(engine: Simulator, pod: Pod) -> bool:
+    now = engine.core.pod(pod.key)
+    return now is not None and bool(now.node_name)
+
+
+@frozen
+class _Trial:
+    """``remedy`` is the candidate as the user would make it, with its costs; None if no workload has a field for it.
+
+    It is ``usable`` if the job ``starts``, and the job and the cluster can then do their work. ``progress`` counts the
+    job's pods that are bound, and those that exist.
+    """
+
+    remedy: Remedy | None = None
+    starts: bool = False
+    usable: bool = False
+    progress: tuple[int, int] = (0, 0)
+    demand: Demand | None = None
+
+
 class Prover:
     """Trials start from the cluster as the user has ``given`` it, so they show what changing the input would do."""
 
     def __init__(self, given: Cluster, after_run: Simulator, goal: Goal) -> None:
-        self.given, self.engine, self.goal, self.trials = given, given.engine, goal, 0
+        self.given, self.engine, self.goal = given, given.engine, goal
+        self._earlier = Change()
+        """The steps of a pair that ``given`` already holds."""
+        self._tally: Counter[str] = Counter()
         own = {pod.key for pod in goal.pending}
         self.alone = after_run.evicted == self.engine.evicted and all(
             pod.node_name or key in own for key, pod in given.pods.items()
@@ -48,48 +80,133 @@ class Prover:
         """Nothing else was pending, so the run only wrote statuses. Trials start after it and need not repeat that."""
         self.small = len(given.view.nodes) + len(given.pods) <= SMALL_CLUSTER
         self._start = after_run if self.alone and not self.small else self.engine
+        self._after_run = after_run
         self._evicted_anyway = after_run.evicted
         self._failed_anyway = after_run.lifecycle.victims.failed
         self._loop_anyway = after_run.lifecycle.loops.current
         self._bound_anyway = [given.pods[key] for key in after_run.bindings if key not in self.engine.bindings]
-        self.failed: dict[str, Remedy] = {}
-        """The first candidate of each kind that did not start the job. A pair begins with one of them."""
+        self._failures: dict[str, _Trial] = {}
+
+    def after(self, first: Remedy, after_run: Simulator, goal: Goal) -> Prover:
+        """The prover of the next step of a pair. Its trials count as this one's."""
+        changed = self.engine.fork()
+        first.apply(changed)
+        inner = Prover(Cluster(changed), after_run, goal)
+        inner._earlier, inner._tally = self._earlier.then(first.change), self._tally
+        return inner
+
+    @property
+    def trials(self) -> int:
+        return self._tally["trials"]
 
     @property
     def exhausted(self) -> bool:
         return self.trials >= MAX_TRIALS * (5 if self.small else 1)
 
+    @property
+    def failed(self) -> list[Remedy]:
+        """Of each kind, the candidate that came closest without starting the job. A pair begins with one of them."""
+        return [trial.remedy for trial in self._failures.values() if trial.remedy is not None]
+
     def proved(self, remedy: Remedy, start: Simulator | None = None) -> Remedy | None:
         """The remedy as the user would make it, with its evictions; None if it does not start the job."""
-        found, usable = self._trial(remedy, start)
-        return found if usable else None
+        return self._result(self._trial(remedy, start))
 
-    def smallest(self, make: Callable[[int], Remedy], guess: int, most: int) -> Remedy | None:
-        """The remedy of the smallest size from 1 to ``most`` that works."""
+    def smallest(self, make: Callable[[int], Remedy], guess: int, most: int, *, per_node: float = 0) -> Remedy | None:
+        """The remedy of the smallest size from 1 to ``most`` that works.
+
+        If the remedy makes room, ``per_node`` says how many of its steps make that of one node.
+        """
+        if most < 1:
+            return None
         trial = cache(lambda size: self._trial(make(size)))
-        size = first_true(lambda size: trial(size)[0] is not None, guess, most)
-        if size is not None and self.small:
+        guess = max(1, min(guess, most))
+        size = self._first_start(trial, guess, most, per_node)
+        if size is None:
+            if (best := trial(most).progress) > trial(guess).progress:
+                size = first_true(lambda size: trial(size).progress >= best, guess, most)
+        elif self.small:
             # More is not always better: two new nodes may go to a larger job that one would not have started.
-            size = next((less for less in range(1, min(size, _SCANNED)) if trial(less)[1]), size)
-        return trial(size)[0] if size is not None and trial(size)[1] else None
+            size = next((less for less in range(1, min(size, _SCANNED)) if trial(less).usable), size)
+        return self._result(trial(size or guess))
 
-    def _trial(self, remedy: Remedy, start: Simulator | None = None) -> tuple[Remedy | None, bool]:
-        """The remedy if the job reaches its minimum, and whether the job and the cluster can then do their work."""
+    def smallest_after_run(
+        self, make: Callable[[int], Remedy], guess: int, most: int, *, per_node: float
+    ) -> tuple[int, Remedy] | None:
+        """The size and the remedy, for a change that happens when the scheduler has placed all it can."""
+        trial = cache(lambda size: self._trial(make(size), self._after_run))
+        size = self._first_start(trial, max(1, min(guess, most)), most, per_node) if most else None
+        remedy = None if size is None else self._result(trial(size))
+        return None if size is None or remedy is None else (size, remedy)
+
+    def _first_start(self, trial: Callable[[int], _Trial], guess: int, most: int, per_node: float) -> int | None:
+        """A guess counts only the job. If it fails, the largest size shows what the jobs ahead take."""
+
+        def starts(size: int) -> bool:
+            return trial(size).starts
+
+        has_backlog = not self.alone and not self.small
+        if per_node and has_backlog and not starts(guess) and (demand := trial(most).demand):
+            lower, upper = ceil(demand.packed * per_node), ceil(demand.spread * per_node)
+            return first_true_near(starts, guess, most, lower, upper)
+        return first_true(starts, guess, most)
+
+    def outcome(self, change: Change) -> Simulator:
+        """The fork by which a change is judged. In a real cluster, the job's new pods come after all waiting ones."""
+        self._tally["trials"] += 1
+        return self._with_job_last(change) or settled(self._start, change)
+
+    def _result(self, trial: _Trial) -> Remedy | None:
+        if trial.remedy is not None and not trial.starts:
+            closest = self._failures.setdefault(trial.remedy.kind, trial)
+            if trial.progress > closest.progress:
+                self._failures[trial.remedy.kind] = trial
+        return trial.remedy if trial.usable else None
+
+    def _trial(self, remedy: Remedy, start: Simulator | None = None) -> _Trial:
         change = remedy.change if remedy.steps else as_written(self.given, remedy.change)
         if change is None:
-            return None, False
-        self.trials += 1
-        remedy, fork = evolve(remedy, change=change), settled(start or self._start, change)
-        if not self.goal.is_met(fork.lifecycle.jobs) or self._starts_loop(fork):
-            self.failed.setdefault(remedy.kind, remedy)
-            return None, False
-        shrinks = any(step.kind == "lower-minimum" for step in (remedy, *remedy.steps))
+            return _Trial()
+        self._tally["trials"] += 1
+        remedy = evolve(remedy, change=change)
+        job_last = self._with_job_last(change) if start is None else None
+        fork = job_last or settled(start or self._start, change)
+        starts = self._starts(fork, change)
+        if starts and job_last is not None:  # the job may also come first, as it does after ``Remedy.apply``
+            starts = self._starts(settled(self._start, change), change)
+        if not starts:
+            pods = [now for pod in self.goal.job.pods if (now := fork.core.pod(pod.key)) is not None]
+            return _Trial(remedy, progress=(sum(bool(pod.node_name) for pod in pods), len(pods)))
+        shrinks = any(step.kind == "lower-minimum" for step in remedy.parts)
         victims = self._victims(fork)
         evicted = filter(None, map(self.given.pods.get, victims))
         harms_cluster = any(belongs_to_node(pod) or pod.namespace == "kube-system" for pod in evicted)
         fails = tuple(sorted(fork.lifecycle.victims.failed.keys() - self._failed_anyway.keys()))
         remedy = evolve(remedy, evicts=victims, fails=fails, displaces=self._displaced(fork))
-        return remedy, not harms_cluster and (not shrinks or self._every_role_runs(fork))
+        usable = not harms_cluster and (not shrinks or self._every_role_runs(fork))
+        return _Trial(remedy, starts=True, usable=usable, demand=demand_up_to(self.goal, start or self._start, fork))
+
+    def _with_job_last(self, change: Change) -> Simulator | None:
+        """None if the order cannot matter."""
+        whole = self._earlier.then(change)
+        # A job that waits alone still competes with its own old pods, if it is edited and gets new room.
+        order_matters = not self.alone or bool(whole.workloads and whole.add)
+        late = late_pods(self.given, self.goal.job, whole) if order_matters else []
+        if not late:
+            return None
+        fork = _quiet_fork(self.engine)
+        apply_with_job_last(fork, change, late)
+        fork.run()
+        return fork
+
+    def _starts(self, fork: Simulator, change: Change) -> bool:
+        if not self.goal.is_met(fork.lifecycle.jobs) or self._starts_loop(fork):
+            return False
+        # Without a minimum to reach, the pods that have a node without the change, and new ones, need one too.
+        placed = [pod for pod in self.goal.job.pods if pod.node_name]
+        new = [obj for obj in change.add if isinstance(obj, Pod)]
+        others = (fork.api_server.admission.pod(pod.key) for pod in (*placed, *new))
+        return self.goal.group is not None or all(now is None or now.node_name for now in others)
 
     def _starts_loop(self, fork: Simulator) -> bool:
         """A loop between other jobs that runs without the change too is no fault of the remedy."""
@@ -119,25 +236,5 @@ class Prover:
             return role_of(pod) or (pod.workload, *requests_of(pod.spec).items(), *images)
 
         pods = self.goal.job.pods
-        bound = (pod for pod in pods if (now := fork.core.pod(pod.key)) is not None and now.node_name)
+        bound = (pod for pod in pods if _is_bound(fork, pod))
         return set(map(role, bound)) == set(map(role, pods))
-
-
-def first_true(test: Callable[[int], bool], guess: int, most: int) -> int | None:
-    """A number from 1 to ``most`` that passes while the one before it fails. None if ``guess`` and ``most`` both fail.
-
-    The steps double away from the guess, so a right guess costs two tests.
-    """
-    if most < 1:
-        return None
-    guess = max(1, min(guess, most))
-    downwards = test(guess)
-    if not downwards and (guess == most or not test(most)):
-        return None
-    low, high, step = (0, guess, 1) if downwards else (guess, most, 1)
-    while high - low > 1:
-        middle = (low + high) // 2
-        probe = max(high - step, middle) if downwards else min(low + step, middle)
-        low, high = (low, probe) if test(probe) else (probe, high)
-        step *= 2
-    return high

@@ -13,10 +13,10 @@ from typing import Any
 
 from attrs import evolve, fields
 
-from gangsched.manifests.facts import workload_key
 from gangsched.manifests.server import is_from_server
 from gangsched.manifests.uncreated import expand_apart
 from gangsched.why.model import Change, WorkloadEdit
+from gangsched.why.remedies.commands import edited_key, restarts_job
 from gangsched.why.remedies.edits import (
     CONTAINER_RESOURCES,
     Manifest,
@@ -38,7 +38,7 @@ _READ_ONCE = {"priority", "scheduler_name", "preemption_policy"}
 
 def as_written(given: Cluster, change: Change) -> Change | None:
     """None if a workload has no field for the change, or would be refused with it."""
-    keys = dict.fromkeys(workload_key(obj) for obj in change.put if isinstance(obj, Pod | PodGroup))
+    keys = dict.fromkeys(edited_key(obj) for obj in change.put if isinstance(obj, Pod | PodGroup))
     for key in keys:
         if (manifest := given.manifest(key)) is not None:
             try:
@@ -74,7 +74,16 @@ def _rewritten(given: Cluster, change: Change, key: str, manifest: Manifest) -> 
     patch_of_kind = {type(obj): patch for obj, patch in patches if CONTAINER_RESOURCES not in patch["spec"]}
     made = [(obj, patch_of_kind.get(type(obj), {})) for obj in _changed(_replaceable(given, key), before, after)]
     others = [(obj, patch) for obj, patch in change.patch if not _belongs_to(key, obj)]
-    return evolve(change, patch=(*others, *made), workloads=(*change.workloads, workload_edit(manifest, edited)))
+    written = evolve(change, patch=(*others, *made), workloads=(*change.workloads, workload_edit(manifest, edited)))
+    return evolve(written, add=(*written.add, *_returning(given, key, after))) if restarts_job(written) else written
+
+
+def _returning(given: Cluster, key: str, expanded: Sequence[ClusterObject]) -> list[Pod]:
+    """A Job that is submitted again has all its pods, also those that it now lacks as they have failed or succeeded."""
+    pods = [obj for obj in expanded if isinstance(obj, Pod) and not obj.group_name]
+    existing = [pod for pod in given.pods.values() if _belongs_to(key, pod)]
+    absent = [evolve(pod, workload=existing[0].workload) for pod in pods if pod.key not in given.pods]
+    return absent[: max(len(pods) - len(existing), 0)]
 
 
 def workload_edit(manifest: Manifest, edited: Manifest) -> WorkloadEdit:
@@ -82,7 +91,7 @@ def workload_edit(manifest: Manifest, edited: Manifest) -> WorkloadEdit:
 
 
 def _belongs_to(key: str, obj: ClusterObject) -> bool:
-    return isinstance(obj, Pod | PodGroup) and workload_key(obj) == key
+    return isinstance(obj, Pod | PodGroup) and edited_key(obj) == key
 
 
 def _with_patches(

@@ -2,21 +2,23 @@
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterator
-from itertools import islice
+from collections.abc import Collection, Iterable, Iterator
+from itertools import chain, islice
 
-from attrs import evolve
+from attrs import evolve, frozen
 
+from gangsched.manifests.facts import workload_key
 from gangsched.why.diagnosis import diagnose
 from gangsched.why.model import Remedy
 from gangsched.why.remedies.commands import commands_of, disruption, needs_administrator
-from gangsched.why.remedies.proof import Prover, settled
+from gangsched.why.remedies.proof import Prover
 from gangsched.why.state.cluster import Cluster, Finding
 from gangsched.why.table import row_of
 from gangsched.why.wording import counted, listed
 from gangsched_framework.objects import EntityKey
 
 MAX_REMEDIES = 4
+_MAX_CHANGES = 4
 _LAST_RESORTS = ("lower-minimum", "wait-for-jobs")
 """In a pair, their size follows from the other change, so no pair begins with them."""
 
@@ -54,34 +56,66 @@ def _search(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Reme
 
 
 def _find_pair(
-    finding: Finding, prover: Prover, part: EntityKey | None, known: Container[str]
+    finding: Finding, prover: Prover, part: EntityKey | None, known: Collection[str]
 ) -> tuple[tuple[Remedy, ...], list[str]]:
-    """A job may wait for two reasons. Make a change that failed alone, ask again, and prove both changes together.
+    """A job may wait for several reasons. Make a change that failed alone, ask again, and prove both together.
 
     Returns one pair, or none and a sentence on the cause that shows after the first change. The ``known`` kinds
-    work alone, so they end no pair.
+    work alone, so they end no pair. While each change uncovers another cause, the second step may be a pair itself.
     """
-    next_causes = []
-    for first in [remedy for kind, remedy in prover.failed.items() if kind not in _LAST_RESORTS]:
-        changed = prover.engine.fork()
-        first.apply(changed)
-        cluster = Cluster(settled(changed))
+    lines: list[str] = []
+    sequels: Iterable[_Sequel] = _sequels(prover, finding, part)
+    for _ in range(1 if known else _MAX_CHANGES - 1):
+        promising = []
+        for sequel in sequels:
+            if pair := sequel.completed(known):
+                return (pair,), []
+            if sequel.uncovers_cause:
+                promising.append(sequel)
+        if promising and not lines:
+            first, then = promising[0].first, promising[0].finding
+            lines.append(f"If you {first.text}, the next cause is {then.cause}: {then.summary}")
+        sequels = chain.from_iterable(_sequels(each.inner, each.finding, part, each) for each in promising)
+    return (), lines
+
+
+@frozen
+class _Sequel:
+    """What is left to do after a ``first`` change that is not enough. That change may itself follow one ``before``."""
+
+    first: Remedy
+    cluster: Cluster
+    finding: Finding
+    uncovers_cause: bool
+    outer: Prover
+    inner: Prover
+    before: _Sequel | None
+
+    def completed(self, known: Collection[str]) -> Remedy | None:
+        seconds = _search(self.cluster, self.finding, self.inner)
+        return self._joined(next((each for each in seconds if each.kind not in known), None))
+
+    def _joined(self, second: Remedy | None) -> Remedy | None:
+        if second is None:
+            return None
+        text, change = f"{self.first.text}, and {second.text}", self.first.change.then(second.change)
+        pair = self.outer.proved(Remedy("pair", text, change, steps=(self.first, second)))
+        return pair if self.before is None else self.before._joined(pair)
+
+
+def _sequels(
+    prover: Prover, finding: Finding, part: EntityKey | None, before: _Sequel | None = None
+) -> Iterator[_Sequel]:
+    for first in prover.failed:
+        if first.kind in (*_LAST_RESORTS, "pair") or prover.exhausted:
+            continue
+        cluster = Cluster(prover.outcome(first.change))
         job = cluster.jobs.by_name.get(prover.goal.job.name)
         if job is None or not (goal := cluster.jobs.goal(job, part)).pending:
             continue
-        then, inner = diagnose(cluster, goal), Prover(Cluster(changed), cluster.engine, goal)
-        inner.trials = prover.trials + 1
-        second = next((each for each in _search(cluster, then, inner) if each.kind not in known), None)
-        prover.trials = inner.trials
-        if second is not None:
-            both = Remedy("pair", f"{first.text}, and {second.text}", first.change.then(second.change))
-            if pair := prover.proved(evolve(both, steps=(first, second))):
-                return (pair,), []
-        if then.cause not in (None, finding.cause):
-            next_causes.append(f"If you {first.text}, the next cause is {then.cause}: {then.summary}")
-        if prover.exhausted:
-            break
-    return (), next_causes[:1]
+        then = diagnose(cluster, goal)
+        uncovers_cause = then.cause not in (None, finding.cause)
+        yield _Sequel(first, cluster, then, uncovers_cause, prover, prover.after(first, cluster.engine, goal), before)
 
 
 def _for_user(prover: Prover, remedy: Remedy) -> Remedy:
@@ -90,6 +124,8 @@ def _for_user(prover: Prover, remedy: Remedy) -> Remedy:
     in_cluster = any(map(prover.given.facts.is_observed, prover.goal.job.pods[:1]))
     if in_cluster and (deletion := disruption(prover.given, remedy.change)):
         text += f" ({deletion})"
+    if remedy.change.workloads and any(workload_key(pod).startswith("CronJob/") for pod in prover.goal.job.pods[:1]):
+        text += "; edit the CronJob too, for its next Jobs"
     if remedy.evicts:
         text += f"; this evicts {counted(len(remedy.evicts), 'pod')}: {listed(remedy.evicts, 4)}"
         if any(map(prover.given.view.has_disruption_budget, filter(None, map(prover.given.pods.get, remedy.evicts)))):
@@ -98,5 +134,5 @@ def _for_user(prover: Prover, remedy: Remedy) -> Remedy:
         text += f"; {listed(remedy.fails)} then fails for good, as it has no retry left"
     if remedy.displaces:
         text += f"; it takes the room of {listed(remedy.displaces)}"
-    remedy = evolve(remedy, text=text, commands=commands_of(prover.given, remedy))
+    remedy = evolve(remedy, text=text, commands=commands_of(prover.given, prover.goal.job, remedy))
     return evolve(remedy, who="administrator") if needs_administrator(remedy) else remedy

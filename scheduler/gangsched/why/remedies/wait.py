@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from functools import cache
 
 import numpy as np
 from attrs import evolve
@@ -12,7 +11,7 @@ from attrs import evolve
 from gangsched.manifests.facts import workload_key
 from gangsched.why.forecast import never_ends
 from gangsched.why.model import Change, Remedy
-from gangsched.why.remedies.proof import Prover, first_true
+from gangsched.why.remedies.proof import Prover
 from gangsched.why.state.cluster import Cluster, Finding
 from gangsched.why.state.jobs import Job, size_of
 from gangsched.why.state.nodes import requests_of
@@ -28,17 +27,19 @@ def wait_for(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Rem
     if not finding.needed:
         return
     jobs, guess = _candidates(cluster, finding, prover)
-    trial = cache(lambda chosen: prover.proved(_ended(chosen), cluster.engine))
-    count = first_true(lambda count: trial(tuple(jobs[:count])) is not None, guess, len(jobs))
-    if count is None:
+    nodes = {pod.node_name for job in jobs for pod in job.pods}
+    per_node = len(jobs) / max(len(nodes), 1)
+    found = prover.smallest_after_run(lambda count: _ended(jobs[:count]), guess, len(jobs), per_node=per_node)
+    if found is None:
         return
-    chosen = tuple(jobs[:count])
+    count, remedy = found
+    chosen = jobs[:count]
     for job in chosen[:-1] if prover.small and count <= _MAX_PRUNED else ():
-        others = tuple(each for each in chosen if each is not job)
-        if trial(others):
+        others = [each for each in chosen if each is not job]
+        if prover.proved(_ended(others), cluster.engine):
             chosen = others
     # The jobs end after the scheduler has placed all it can. The change must also work if it is made before that.
-    yield trial(chosen) if prover.alone and not prover.small else prover.proved(_ended(chosen))
+    yield remedy if prover.alone and not prover.small else prover.proved(_ended(chosen))
 
 
 def delete_stuck(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+NO_FREE_VOLUME = "node(s) didn't find available persistent volumes to bind"
 _BY_RULE = {
     "pod affinity": ("node(s) didn't match pod affinity rules",),
     "pod anti-affinity": ("node(s) didn't match pod anti-affinity rules",),
@@ -14,7 +15,7 @@ _BY_RULE = {
         "pod has unbound immediate PersistentVolumeClaims",
         "node(s) exceed max volume count",
         "node(s) didn't match PersistentVolume's node affinity",
-        "node(s) didn't find available persistent volumes to bind",
+        NO_FREE_VOLUME,
         "node(s) did not have enough free storage",
         "node(s) had no available volume zone",
         "node(s) unavailable due to PersistentVolumeClaim with ReadWriteOncePod access mode "

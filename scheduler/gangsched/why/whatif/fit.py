@@ -17,7 +17,8 @@ from gangsched.manifests.sources import STDIN, open_sources
 from gangsched.why.diagnosis import diagnose
 from gangsched.why.evidence.caveats import Caveats
 from gangsched.why.model import Change
-from gangsched.why.remedies.proof import first_true, settled
+from gangsched.why.remedies.proof import settled
+from gangsched.why.remedies.sizes import first_true
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.nodes import Nodes, shapes_of
 from gangsched.why.wording import counted

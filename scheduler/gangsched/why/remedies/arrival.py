@@ -1,0 +1,67 @@
+"""A change as it reaches a real cluster: other jobs see new room before the job's new pods exist."""
+
+from __future__ import annotations
+
+from attrs import evolve
+
+from gangsched.manifests.facts import has_server_uid, workload_key
+from gangsched.why.model import Change, Simulator
+from gangsched.why.remedies.commands import restarts_job
+from gangsched.why.state.cluster import Cluster
+from gangsched.why.state.jobs import Job, role_of
+from gangsched_framework.objects import ClusterObject, Group, Pod, PodStatus
+
+_GATE = "gangsched.dev/not-submitted-yet"
+
+
+def late_pods(given: Cluster, job: Job, change: Change) -> list[Pod]:
+    """The job's pods that its cluster creates only after the change, as they are then.
+
+    Kueue and Volcano's enqueue keep a job's place while it has no pods, so the pods that they hold are not late.
+    """
+    pods = [given.pods[pod.key] for pod in job.pods if pod.key in given.pods]
+    if not any(map(given.facts.is_observed, pods[:1])):
+        return []
+    obstacles = (given.rules.obstacle(pod) for pod in pods if pod.key in given.held)
+    if any(obstacle is not None and obstacle.kind in ("kueue", "enqueue") for obstacle in obstacles):
+        return []
+    edited = {obj.key: obj for obj in change.put if isinstance(obj, Pod)}
+    spec_of_role = {role_of(pod): pod.spec for pod in edited.values()}
+    restarts = restarts_job(change)
+    late = []
+    for pod in pods:
+        if pod.node_name:
+            if restarts and not pod.deleting:
+                spec = spec_of_role.get(role_of(pod), pod.spec)
+                late.append(evolve(pod, uid=f"{pod.uid}+", spec=spec, node_name="", status=PodStatus()))
+        elif pod.key in edited or not has_server_uid(pod):
+            late.append(edited.get(pod.key, pod))
+    return late
+
+
+def apply_with_job_last(engine: Simulator, change: Change, late: list[Pod]) -> None:
+    """Let the scheduler give away all it can without the ``late`` pods, and then make the job's part of the change."""
+    for pod in late:
+        if (old := engine.api_server.admission.pod(pod.key)) is None:
+            continue
+        if not has_server_uid(old):
+            engine.delete(old)
+        elif not workload_key(old).startswith("Deployment/"):  # a rollout's old pods go on competing, and may win
+            # It keeps its part of a ResourceQuota, as its successor follows within a second.
+            engine.apply(evolve(old, uid=f"{old.uid}-", scheduling_gates=(_GATE,), node_name="", status=PodStatus()))
+    shared = evolve(
+        change,
+        add=tuple(obj for obj in change.add if not _is_of_job(obj)),
+        patch=tuple((obj, patch) for obj, patch in change.patch if not _is_of_job(obj)),
+        workloads=(),
+    )
+    shared.apply(engine)
+    engine.run()
+    late_keys = {pod.key for pod in late}
+    others = (obj for obj in change.put if _is_of_job(obj) and not (isinstance(obj, Pod) and obj.key in late_keys))
+    unbound = (pod for pod in late if (old := engine.core.pod(pod.key)) is None or not old.node_name)
+    Change(add=(*others, *unbound), workloads=change.workloads).apply(engine)
+
+
+def _is_of_job(obj: ClusterObject) -> bool:
+    return isinstance(obj, Pod | Group)

@@ -1,0 +1,69 @@
+"""Finds the size of a remedy in few trials, since each one schedules the whole backlog again."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from math import ceil
+
+from attrs import frozen
+
+from gangsched.why.model import Simulator
+from gangsched.why.state.jobs import Goal
+from gangsched.why.state.nodes import total_of
+
+
+@frozen
+class Demand:
+    """The nodes that the job and all jobs ahead of it need: ``packed`` tightly, or ``spread`` as they were placed."""
+
+    packed: int
+    spread: int
+
+
+def demand_up_to(goal: Goal, before: Simulator, fork: Simulator) -> Demand | None:
+    """Read from a ``fork`` that had room for the job. Its bindings are in the order in which they were made."""
+    own = {pod.key for pod in goal.pending}
+    new = [pod for key in fork.bindings if key not in before.bindings and (pod := fork.core.pod(key)) is not None]
+    last = max((at for at, pod in enumerate(new) if pod.key in own), default=-1)
+    pods = new[: last + 1]
+    nodes = list(filter(None, map(fork.core.node, dict.fromkeys(pod.node_name for pod in pods))))
+    if not nodes:
+        return None
+    fill = max(
+        requested / max(sum(node.allocatable.get(name) for node in nodes), 1)
+        for name, requested in total_of(pods).items()
+    )
+    return Demand(packed=ceil(fill * len(nodes)), spread=len(nodes))
+
+
+def first_true_near(test: Callable[[int], bool], fails: int, passes: int, lower: int, upper: int) -> int:
+    """As ``first_true``, between two known results, for a number that is likely ``upper`` or else near ``lower``.
+
+    Large pods need the nodes that the jobs ahead leave empty, and small ones fill the gaps. ``test`` must be cached.
+    """
+    for probe in (upper, upper - 1):
+        if fails < probe < passes:
+            fails, passes = (fails, probe) if test(probe) else (probe, passes)
+    offset = fails
+    found = first_true(lambda size: test(offset + size), lower - offset, passes - offset)
+    return passes if found is None else offset + found
+
+
+def first_true(test: Callable[[int], bool], guess: int, most: int) -> int | None:
+    """A number from 1 to ``most`` that passes while the one before it fails. None if ``guess`` and ``most`` both fail.
+
+    The steps double away from the guess, so a right guess costs two tests.
+    """
+    if most < 1:
+        return None
+    guess = max(1, min(guess, most))
+    downwards = test(guess)
+    if not downwards and (guess == most or not test(most)):
+        return None
+    low, high, step = (0, guess, 1) if downwards else (guess, most, 1)
+    while high - low > 1:
+        middle = (low + high) // 2
+        probe = max(high - step, middle) if downwards else min(low + step, middle)
+        low, high = (low, probe) if test(probe) else (probe, high)
+        step *= 2
+    return high
