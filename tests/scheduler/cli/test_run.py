@@ -172,8 +172,9 @@ def test_bad_nodes_are_one_line(tmp_path: Path, nodes: str, want: str) -> None:
 
 def test_other_kinds_are_counted_and_warnings_named_on_stderr(tmp_path: Path) -> None:
     config_map = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "x"}}
-    result = gangsched("run", "-f", manifests(tmp_path / "w.yaml", node("n1"), config_map, config_map))
-    assert "skipped objects of other kinds: ConfigMap (2)" in result.stderr
+    event = {**config_map, "kind": "Event"}  # answers quote events
+    result = gangsched("run", "-f", manifests(tmp_path / "w.yaml", node("n1"), config_map, config_map, event))
+    assert "skipped objects of other kinds: ConfigMap (2)\n" in result.stderr
     assert "ConfigMap" not in result.stdout
 
 
