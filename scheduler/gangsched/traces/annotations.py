@@ -1,4 +1,4 @@
-"""What the annotations of a trace's objects say about the replay; whatever is wrong is named by its object."""
+"""Reads the annotations that control a replay. An error names the object that has the bad annotation."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ def tidied(group: Group) -> bool:
 
 def duration_of(identity: Identity, pod: Pod) -> int | None:
     """How long the pod runs, in nanoseconds; None = for ever. Raises InputError."""
-    time_limit_of(identity, pod)  # only checked here: a Backfill plugin reads it
+    time_limit_of(identity, pod)  # check it now; a Backfill plugin reads it later
     return _annotated(identity, pod, DURATION)
 
 

@@ -1,4 +1,4 @@
-"""What is wrong with a trace: an error that ends the replay, or a count when the user asked for leniency."""
+"""Handles the faults of a trace. A fault ends the replay or, with ``--lenient``, is counted and skipped."""
 
 from __future__ import annotations
 
@@ -19,10 +19,10 @@ def _as_log(write: Callable[[str], object]) -> NoteLog:
 
 @define
 class Complaints:
-    """Where complaints about one trace go: raised at once, or counted if ``lenient``.
+    """Collects the faults of one trace. It raises them at once, or counts them if ``lenient`` is set.
 
-    ``skipped`` counts what was left out, ``first`` is the complaint about the first of it. The function given as
-    ``tell`` gets the lines that say how the trace was read, as text.
+    ``skipped`` counts the skipped faults, and ``first`` is the message of the first one. The function given as ``tell``
+    receives the notes on how the trace was read, as text.
     """
 
     path: str
@@ -34,16 +34,16 @@ class Complaints:
 
     @property
     def name(self) -> str:
-        """How errors call the trace."""
+        """The trace's name in error messages."""
         return shown(self.path)
 
     def at(self, line: int, problem: InputError) -> InputError:
-        """``problem``, placed in this trace. To be raised where leniency does not help."""
+        """Return ``problem`` with this trace's name and the line. Raise the result if ``lenient`` cannot skip it."""
         problem.where = problem.where or (f"{self.name}:{line}" if line else self.name)
         return problem
 
     def warn(self, line: int, problem: InputError, consequence: str) -> None:
-        """Tell of a fault that does not end the replay."""
+        """Warn of a fault that does not end the replay."""
         self._warnings += 1
         if self._warnings <= _MOST_WARNINGS:
             self.tell(as_warning(f"{self.at(line, problem)} ({consequence})"))
@@ -51,13 +51,16 @@ class Complaints:
             self.tell(as_warning(f"{self.name}:{line}: further faults of this sort are not shown"))
 
     def add(self, line: int, problem: GangschedError, *, optional: bool = False) -> None:
-        """Raise ``problem``, placed in this trace, or count it. That of an optional event is a warning."""
+        """Raise ``problem`` with its line, or count it if ``lenient``.
+
+        A fault in an ``optional`` event is a warning.
+        """
         if optional and isinstance(problem, InputError):
             self.warn(line, problem, "the event is skipped")
             return
         if isinstance(problem, InputError):
             problem = self.at(line, problem)
-        if not self.lenient or isinstance(problem, PluginError):  # a plugin's fault is not the line's
+        if not self.lenient or isinstance(problem, PluginError):  # skipping a line cannot fix a plugin
             raise problem
         self.skipped += 1
         self.first = self.first or str(problem)

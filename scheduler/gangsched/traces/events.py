@@ -34,7 +34,7 @@ class Identity(NamedTuple):
 
 @value
 class TraceEvent:
-    """One event. ``time`` in engine nanoseconds, ``line`` where it stands. A deletion carries no object."""
+    """One event. ``time`` is in engine nanoseconds, and ``line`` is its line in the trace. A deletion has no object."""
 
     time: int
     line: int
@@ -44,7 +44,7 @@ class TraceEvent:
     optional: bool = False
     """Whether the replay warns and goes on if the event cannot be applied."""
     workload: Mapping[str, Any] | None = None
-    """On the first object that a workload is expanded to: its manifest, which says how its controller acts."""
+    """The workload's manifest, which configures its controller. Only the workload's first object carries it."""
     after_pod_of: str = ""
     """If set, the pod does not arrive at ``time``, but when the next pod of this controller has ended."""
 
@@ -63,7 +63,7 @@ class TraceHeader:
 
 
 class EventSource(Protocol):
-    """A trace being read. Times never decrease; events of one time stand in the order of the file."""
+    """A trace being read. Times never decrease, and events with equal times keep the order of the file."""
 
     @property
     def header(self) -> TraceHeader: ...
@@ -73,9 +73,9 @@ class EventSource(Protocol):
         ...
 
     def sha256(self) -> str:
-        """SHA-256 of all bytes of the trace as they came; to be asked after the last event."""
+        """SHA-256 of the trace's raw bytes. Call it after reading the last event."""
         ...
 
     def events(self) -> Iterator[TraceEvent]:
-        """Every event, read as it is asked for; once only."""
+        """Yield the events lazily. This can be called only once."""
         ...

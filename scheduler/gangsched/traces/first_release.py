@@ -1,6 +1,7 @@
-"""What gangsched 0.1.0 read of a manifest. A trace that it replayed must keep opening, whatever the rest holds.
+"""Describes which parts of a manifest gangsched 0.1.0 read.
 
-A new check on a field that 0.1.0 accepted needs an entry here. A new kind needs none.
+A trace that 0.1.0 replayed must keep opening, even if the parts that it ignored are invalid. A new check on a field
+that 0.1.0 accepted needs an entry here. A new kind needs none.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ _OTHER_KINDS = (
 
 
 def was_skipped(manifest: Raw) -> bool:
-    """Whether 0.1.0 skipped this kind, among those that are read today."""
+    """True if 0.1.0 skipped manifests of this kind. Only meaningful for the kinds that are read today."""
     api, kind = manifest.get("apiVersion"), manifest.get("kind")
     if not (api and kind and isinstance(api, str) and isinstance(kind, str)):
         return False
@@ -38,7 +39,7 @@ def was_skipped(manifest: Raw) -> bool:
 
 
 def was_created(obj: ClusterObject, manifest: Raw) -> bool:
-    """Whether 0.1.0, too, made ``obj`` of this valid manifest."""
+    """True if 0.1.0 also created ``obj`` from this valid manifest."""
     if was_skipped(manifest):
         return False
     spec = manifest.get("spec") or {}
@@ -80,11 +81,12 @@ def _job_spec(raw: Raw) -> Raw:
         *("activeDeadlineSeconds", "backoffLimit", "backoffLimitPerIndex", "manualSelector", "maxFailedIndexes"),
         *("podFailurePolicy", "successPolicy", "ttlSecondsAfterFinished"),
     )(raw)
-    if spec.get("suspend"):  # 0.1.0 made no pods, in a JobSet or a Kueue queue either
+    if spec.get("suspend"):  # 0.1.0 created no pods for a suspended Job, even in a JobSet or a Kueue queue
         spec["completions"] = 0
     gang = ((spec.get("scheduling") or {}).get("schedulingPolicy") or {}).get("gang") or {}
     parallelism = 1 if spec.get("parallelism") is None else spec["parallelism"]
-    if (gang.get("minCount") or 0) > parallelism >= 0:  # this valid form has the same pods and the same minimum
+    # 0.1.0 accepted a minCount above parallelism. Rewrite it as a valid Job with the same pods and minimum.
+    if (gang.get("minCount") or 0) > parallelism >= 0:
         pods = parallelism if spec.get("completions") is None else min(parallelism, spec["completions"])
         spec |= {"parallelism": gang["minCount"], "completions": pods}
     return spec

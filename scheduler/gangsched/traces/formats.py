@@ -116,7 +116,7 @@ def _describes_jobs(table: Table, known: Format | None, given: Mapping[str, str]
 
 
 def _noting(lines: Iterator[Line], first: list[Line]) -> Iterator[Line]:
-    """``lines``; the beginnings of those that may hold the header are added to ``first`` as they are read."""
+    """Yield ``lines``. Also append the start of each line that may be the header to ``first``."""
     for number, text in islice(lines, HEADER_WITHIN):
         first.append((number, text[:2000]))
         yield number, text

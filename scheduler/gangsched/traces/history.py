@@ -2,7 +2,7 @@
 
 Much of a cluster's history follows from its scheduler's decisions: a victim's replacement exists because of the
 eviction, and a Volcano Job's pods appear when the job is admitted. Another scheduler would decide otherwise. So this
-module takes those consequences out, and the replay's host brings about its own.
+module takes those consequences out, and the replay's host simulates them again.
 """
 
 from __future__ import annotations
@@ -32,15 +32,15 @@ SERVICE_OWNERS = ("DaemonSet", "Node", "ReplicaSet", "ReplicationController", "S
 """Their pods run until somebody deletes them, and not until their work is done."""
 
 OWNERS_MIN_MEMBER = f"{PREFIX}owners-min-member"
-"""On a decoded pod: the minimum that its Job asks of Volcano, where the history has the Job."""
+"""An annotation on a decoded pod: the minimum that its Job asks of Volcano, if the history has the Job."""
 
 _SUBMISSION = f"{PREFIX}submission"
-"""On a decoded pod: tells its job from an earlier or later one of the same name."""
+"""An annotation on a decoded pod. It distinguishes two submissions of a job with the same name."""
 _JOBSET_UID = "jobset.sigs.k8s.io/jobset-uid"
 _OBSERVED = (DURATION, INTERRUPTED, RECORDED_WAIT)
 _COMPLETION_INDEX = "batch.kubernetes.io/job-completion-index"
 _CONTROLLER_DELAY = 60 * SECOND
-"""A controller that reacts at once has created its pods by then."""
+"""The longest time that a controller needs to create its pods, if nothing holds it back."""
 _PREEMPTOR_DELAY = 10 * SECOND
 """kube-scheduler's longest default backoff: a preemptor is bound within this time after its victim has left."""
 
@@ -59,7 +59,7 @@ class _Life:
     interruption: str = ""
     interrupted: int | None = None
     withdrawal: TraceEvent | None = None
-    """Its deletion, if it never ran to an end."""
+    """The event that deleted the pod, if the pod never ran to completion."""
     is_replacement: bool = False
     is_later_pod: bool = False
     """Its Job created it because an earlier pod had ended."""
@@ -74,7 +74,7 @@ class _Life:
 
 
 def controller_key(pod: Pod) -> str:
-    """The same for all pods that one submission has brought about through one controller. '' without a controller."""
+    """A key shared by the pods of one controller within one submission. '' if the pod has no controller."""
     if pod.owner is None or belongs_to_node(pod):
         return ""
     return "/".join((pod.namespace, *pod.owner, pod.annotations.get(_SUBMISSION, "")))
@@ -85,9 +85,12 @@ def controller_of(manifest: Raw) -> Raw | None:
 
 
 def with_submission(event: TraceEvent, manifest: Raw) -> TraceEvent:
-    """A decoded pod knows only its controller's name, which users submit again. Its manifest has the uid."""
+    """Annotate the pod with its controller's uid, taken from the manifest.
+
+    A decoded pod has only its controller's name, and users submit the same name again.
+    """
     pod = event.obj
-    # A LeaderWorkerSet restarts a group by creating its StatefulSet again, so a service goes by its name.
+    # Identify a service by its name alone, because a LeaderWorkerSet restarts a group by recreating its StatefulSet.
     if not isinstance(pod, Pod) or pod.owner is None or is_service(pod):
         return event
     if jobset := pod.labels.get(_JOBSET_UID):  # a JobSet restarts by creating its Jobs again
@@ -135,7 +138,10 @@ def as_submitted(events: Iterable[TraceEvent], tell: Tell) -> list[TraceEvent]:
 
 
 def _read(events: Iterable[TraceEvent]) -> tuple[list[TraceEvent | _Life], list[_Life]]:
-    """The history with each pod's events gathered at its arrival, and those pods alone."""
+    """Merge each pod's events into one ``_Life``.
+
+    Returns the history with each ``_Life`` at its pod's arrival, and a list of only those pods.
+    """
     story: list[TraceEvent | _Life] = []
     latest: dict[Identity, _Life] = {}
     deleted: set[Identity] = set()
@@ -148,7 +154,7 @@ def _read(events: Iterable[TraceEvent]) -> tuple[list[TraceEvent | _Life], list[
                 life.withdrawal = event
                 _note_interruption(life, DELETED, event.time)
         elif not isinstance(pod, Pod) or exists != (event.verb == "update"):
-            story.append(event)  # the player names the fault of a pod's event that does not apply
+            story.append(event)  # pass on invalid pod events too; the player reports them
         elif life is not None and exists:
             _note_update(life, event, pod)
         else:
@@ -200,7 +206,7 @@ def _note_interruption(life: _Life, kind: str, time: int) -> None:
 
 
 def _infer_starts(lives: Sequence[_Life]) -> None:
-    """The last line of a pod that has ended stands at its end, and has its duration."""
+    """Infer each finished pod's start: its last line was written when it ended, and gives its duration."""
     for life in lives:
         if life.bound is not None or life.duration is None:
             continue
@@ -209,10 +215,10 @@ def _infer_starts(lives: Sequence[_Life]) -> None:
 
 
 def _infer_evictions(lives: Sequence[_Life]) -> None:
-    """A pod was a victim if its controller created it again.
+    """Mark a pod as evicted if its controller created it again.
 
-    Where pods have no name or index of their own, the next one may as well be new work. Then two signs must agree: a
-    more important pod started as this one ended, and a later pod of the controller ran clearly longer.
+    If the pods have no stable name or index, the next pod may also be new work. Then both of these must hold: a pod of
+    higher priority started as this pod ended, and a later pod of the controller ran clearly longer.
     """
     starts = sorted((life.bound, life.pod.priority) for life in lives if life.bound is not None)
 
@@ -233,7 +239,7 @@ def _infer_evictions(lives: Sequence[_Life]) -> None:
 
 
 def _grace(life: _Life) -> int:
-    """A replacement may come while its victim terminates, which by default takes up to 30 s."""
+    """How long the victim may have been terminating, at most the default 30 s. Its replacement may come then."""
     return min(30 * SECOND, (life.duration or 0) // 2)
 
 
@@ -241,7 +247,7 @@ def _grace(life: _Life) -> int:
 
 
 def _place(pod: Pod) -> tuple[str, ...] | None:
-    """What a pod shares with its replacement. The last part is '' if the controller's pods are interchangeable."""
+    """A key that a pod shares with its replacement. Its last part is '' if the pods are interchangeable."""
     controller = controller_key(pod)
     if not controller or pod.owner is None:
         return None
@@ -253,7 +259,7 @@ def _place(pod: Pod) -> tuple[str, ...] | None:
 
 
 def _merge_replacements(lives: Sequence[_Life]) -> int:
-    """Give each interrupted pod the end of its last replacement. Returns how many replacements there were."""
+    """Merge each replacement into the interrupted pod that it replaced. Returns the number of replacements."""
     unreplaced: defaultdict[tuple[str, ...], list[tuple[int, int, _Life]]] = defaultdict(list)
     pairs: list[tuple[_Life, _Life]] = []
     for order, life in enumerate(lives):
@@ -262,7 +268,7 @@ def _merge_replacements(lives: Sequence[_Life]) -> int:
         victims = unreplaced[place]
         while victims and victims[0][0] <= life.arrived and not life.is_replacement:
             victim = heappop(victims)[2]
-            # A service that was scaled down gets its next pod only when it is scaled up.
+            # If a service's next pod comes much later, it is a scale-up and not a replacement.
             if not is_service(life.pod) or life.arrived <= (victim.ended or victim.last_seen) + _CONTROLLER_DELAY:
                 life.is_replacement = True
                 pairs.append((victim, life))
@@ -274,7 +280,10 @@ def _merge_replacements(lives: Sequence[_Life]) -> int:
 
 
 def _take_over(victim: _Life, replacement: _Life) -> None:
-    """A job starts again from the beginning, so its last run is the whole work. A service needs all its runs."""
+    """Give the victim the duration and the end of its replacement.
+
+    A job restarts from the beginning, so only its last run counts. For a service, the runs add up.
+    """
     duration = replacement.duration
     if duration is not None and is_service(victim.pod):
         duration += victim.duration or 0
@@ -285,7 +294,10 @@ def _take_over(victim: _Life, replacement: _Life) -> None:
 
 
 def _mark_later_pods(lives: Sequence[_Life]) -> None:
-    """A Job with more completions than parallelism, or with a failed pod, creates a pod when another has ended."""
+    """Mark the pods that a Job created because an earlier pod had ended.
+
+    A Job does that if it has more completions than parallelism, or after a pod has failed.
+    """
     ends: defaultdict[str, list[int]] = defaultdict(list)
     for life in lives:
         if life.is_replacement or not _is_of_batch_job(life.pod):
@@ -303,8 +315,8 @@ def _mark_later_pods(lives: Sequence[_Life]) -> None:
 
 def _submissions(story: Sequence[TraceEvent | _Life]) -> Iterator[TraceEvent]:
     groups: dict[EntityKey | None, tuple[int, PodGroup]] = {}
-    admitted: dict[str, int] = {}  # by the uid of the group
-    submitted: dict[str, int] = {}  # by controller_key
+    admitted: dict[str, int] = {}  # group uid -> when its first pod was created
+    submitted: dict[str, int] = {}  # controller_key -> when its first pod arrived
     for each in story:
         if isinstance(each, TraceEvent):
             if isinstance(each.obj, PodGroup) and each.verb == "add":
@@ -316,7 +328,7 @@ def _submissions(story: Sequence[TraceEvent | _Life]) -> Iterator[TraceEvent]:
             continue
         job_arrival = submitted.setdefault(controller_key(pod), life.arrived)
         if life.is_later_pod:
-            # Its updates have no time in the replay, so it arrives as it was in the end.
+            # The replay decides when this pod arrives, so its updates cannot be timed. Use its final state.
             latest = life.changes[-1].obj if life.changes else pod
             assert isinstance(latest, Pod)
             pod = _annotated(latest, life, life.arrived)
@@ -326,7 +338,7 @@ def _submissions(story: Sequence[TraceEvent | _Life]) -> Iterator[TraceEvent]:
         if is_created_on_admission(pod) and not pod.node_name and pod.group_key in groups:
             group_arrival, group = groups[pod.group_key]
             if life.arrived <= admitted.setdefault(group.uid, life.arrived) + _CONTROLLER_DELAY:
-                # Admission holds a pod only if no API server has created it yet.
+                # The replay's admission holds back only pods that have no uid from an API server, so replace the uid.
                 arrival = group_arrival
                 pod = evolve(pod, uid=f"Pod|{pod.key}#{pod.uid}", creation_timestamp=group.creation_timestamp)
         yield evolve(life.first, time=arrival, obj=_annotated(pod, life, arrival))
@@ -347,7 +359,7 @@ def _annotated(pod: Pod, life: _Life, arrival: int) -> Pod:
 
 
 def _with_names_freed(events: Sequence[TraceEvent]) -> list[TraceEvent]:
-    """A pod that has ended stays in the trace until another one takes its name."""
+    """Insert a deletion before each pod that reuses the name of an earlier pod that is still in the trace."""
     uids: dict[Identity, str] = {}
     result = []
     for event in events:
@@ -362,7 +374,7 @@ def _with_names_freed(events: Sequence[TraceEvent]) -> list[TraceEvent]:
 
 
 def _caveats(story: Sequence[TraceEvent | _Life], lives: Sequence[_Life], inferred: int | None) -> Iterator[str]:
-    """``inferred`` counts the replacements of a recording that does not mark its victims."""
+    """The warnings. ``inferred`` counts the inferred replacements; it is None if the recording marks its victims."""
     work = [life for life in lives if not life.is_replacement and not is_service(life.pod)]
     if inferred is not None and any(life.ended is not None for life in lives):
         yield (

@@ -60,7 +60,7 @@ def is_job_list(text: TraceText) -> bool:
 
 
 class _Step(NamedTuple):
-    """A line of the recording that would have been made. ``time`` is nanoseconds since 1970."""
+    """One event, as a recording of the cluster would have it. ``time`` is nanoseconds since 1970."""
 
     time: int
     manifest: Raw
@@ -101,7 +101,7 @@ class JobList:
         return iter(as_submitted(events, self._complaints.tell))
 
     def _arrival_times(self) -> dict[str, int]:
-        """By uid. A Job's first pods count from its own creation, whatever kept its controller from creating them."""
+        """Each pod's arrival time, by uid. A Job's first pods arrive with the Job, even if they were created later."""
         arrivals = {}
         earlier_pods: Counter[str] = Counter()
         for pod in self._pods:
@@ -136,7 +136,10 @@ class JobList:
                 yield with_submission(event, manifest)
 
     def _other_step(self, manifest: Raw) -> _Step:
-        """Groups arrive undecided. Everything else is there from the start."""
+        """The event of an object that is no pod.
+
+        A PodGroup arrives without its status, when it or its Job was created. Other objects exist from time 0.
+        """
         if not text_at(manifest, "kind").endswith("PodGroup"):
             return _Step(self._zero, manifest)
         job = self._jobs.get(text_at(controller_of(manifest), "uid"))
@@ -229,7 +232,7 @@ def _is_service(pod: Raw) -> bool:
 
 
 def _pods_at_once(job: Raw) -> int:
-    """Of a batch Job, or of a Volcano Job with its tasks."""
+    """How many pods a batch Job or a Volcano Job runs in parallel."""
     counts = [task.get("replicas") for task in items_at(job, "spec", "tasks")] or [dig(job, "spec", "parallelism")]
     at_once = sum(count if isinstance(count, int) else 1 for count in counts)
     completions = dig(job, "spec", "completions")
@@ -273,7 +276,7 @@ def _has_ended(pod: Raw) -> bool:
 
 
 def _lacks_times(pod: Raw) -> bool:
-    """Whether the pod has ended, but does not show when it ran. One that the kubelet rejected never did."""
+    """True if the pod has ended but lacks a start or end time, as when the kubelet rejected it."""
     return _has_ended(pod) and (_bound(pod) is None or _ended(pod) is None)
 
 

@@ -66,7 +66,7 @@ class NativeTrace:
         return self._text.sha256()
 
     def events(self) -> Iterator[TraceEvent]:
-        """Every event of the trace; what leniency skips is left out."""
+        """Every event of the trace, except the bad ones that ``--lenient`` skips."""
         if self._header.recorded:  # a pod's last line says how long it runs, so a recording is read to its end first
             return iter(as_submitted(self._events_as_written(), self._complaints.tell))
         return self._events_as_written()
@@ -89,7 +89,7 @@ class NativeTrace:
             yield from events
 
     def _whole_lines(self) -> Iterator[tuple[int, str]]:
-        """The lines of a recording, without a last one that a kill has cut."""
+        """The lines of a recording. The last one is dropped if it is incomplete, as after the recorder was killed."""
         lines = self._text.rest()
         if (last := next(lines, None)) is None:
             return
@@ -168,7 +168,7 @@ def _measure_depth(value: Any) -> None:
 
 
 def _check_unicode(value: Any) -> None:
-    """JSON can spell halves of characters (``\\ud800``), which no text holds."""
+    """Reject a lone surrogate such as ``\\ud800``. JSON can express it, but it is not valid Unicode."""
     try:
         json.dumps(value, ensure_ascii=False).encode("utf-8")
     except UnicodeEncodeError:

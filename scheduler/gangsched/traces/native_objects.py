@@ -1,7 +1,8 @@
 """Turns the manifests and deletions of a native trace into events.
 
-A fault in what 0.1.0 did not read is a warning, so that its traces keep opening. An object that it did not create is
-optional: its events may fail, and it gives way to an object of the same name that the trace adds itself.
+Traces that gangsched 0.1.0 replayed must keep opening. So a fault in a part that 0.1.0 did not read is only a warning.
+An object that 0.1.0 did not create is optional: its events may fail, and the trace may replace it by adding an object
+of the same name.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ class NativeObjects:
         self._decoder, self._complaints = decoder, complaints
         self._newest: dict[Identity, ClusterObject] = {}
         self._optional: set[Identity] = set()
-        # Manifests that are no object themselves but may be deleted, with the objects they were expanded to.
+        # Manifest -> the objects that it was expanded to. Such a manifest is not an object, but a trace may delete it.
         self._expanded: dict[Identity, dict[Identity, None]] = {}
         self._pods_of: dict[Identity, list[Identity]] = {}
 
@@ -68,7 +69,10 @@ class NativeObjects:
                 workload = None
 
     def _warn_of_kept_pods(self, line: int, workload: Identity, wanted: Sequence[Identity]) -> None:
-        """A trace lists the events of pods itself, and stored traces rely on that, so none is scaled away."""
+        """Warn if an update or deletion of a workload leaves some of its earlier pods behind.
+
+        Those pods are not deleted. A trace lists its pod deletions itself, and stored traces rely on that.
+        """
         if (set(self._pods_of.pop(workload, ())) - set(wanted)) & self._newest.keys():
             problem = at(workload, invalid("a trace scales no workload down"))
             self._complaints.warn(line, problem, "its earlier pods stay until they end or the trace deletes them")
@@ -85,7 +89,7 @@ class NativeObjects:
         elif not event.optional and event.verb == "add" and identity in self._optional:
             self._complaints.warn(event.line, at(identity, invalid("exists already")), "this one replaces it")
             self._optional.remove(identity)
-            self._expanded[identity] = {}  # the trace may delete both
+            self._expanded[identity] = {}  # allow a second deletion of this name
             yield evolve(event, verb="delete", obj=None, optional=True)
         if isinstance(obj, Pod):
             obj = self._checked_pod(event, obj, current)
@@ -106,7 +110,7 @@ class NativeObjects:
         return pod
 
     def _had_no_group(self, pod: Pod) -> bool:
-        """0.1.0 knew neither the labels of coscheduling nor the gangs of operators."""
+        """True if 0.1.0 saw no group for this pod. It knew neither coscheduling labels nor operators' gangs."""
         labelled = (text for key, text in pod.labels.items() if "pod-group" in key)
         group = Identity("PodGroup", pod.namespace, pod.group_name)
         return pod.group_name in ("", *labelled) or group in self._optional
@@ -131,14 +135,15 @@ class NativeObjects:
         return decoded
 
     def _decode(self, time: int, line: int, manifest: Raw, current: ClusterObject | None) -> list[ClusterObject]:
-        """Today's reading of the manifest, or else that of 0.1.0."""
+        """Decode the manifest. If it is invalid today, warn and read it as 0.1.0 did."""
         context = self._decoder.context
 
         def decode(raw: Raw) -> list[ClusterObject]:
             return self._decoder.decode(raw, where=context.where, now=time, current=current)
 
         if manifest.get("kind") == "PodGroup" and (named := _named(manifest)) in self._optional:
-            self._decoder.forget(named.kind, named.name, named.namespace)  # another API may take the name
+            # The new PodGroup may be of another API group.
+            self._decoder.forget(named.kind, named.name, named.namespace)
         reduced = None if was_skipped(manifest) else as_read(manifest)
         if reduced == manifest:
             return decode(manifest)
@@ -156,7 +161,7 @@ class NativeObjects:
 
 
 def _named(body: Raw) -> Identity:
-    """The identity a manifest claims; whatever is wrong with it is the decoder's to find."""
+    """The kind, namespace and name in a manifest. They are not validated here; the decoder does that."""
     meta = body.get("metadata")
     meta = meta if isinstance(meta, Mapping) else {}
     kind = str(body.get("kind"))

@@ -41,13 +41,14 @@ _PLAIN = (CPU, MEMORY, PODS, EPHEMERAL_STORAGE)
 
 
 def nodes_of(text: str, *, limit_pods: bool = True) -> list[Node] | None:
-    """The nodes of ``COUNTxSHAPE``, None when the text has not this form (then it names a file).
+    """The nodes of ``COUNTxSHAPE``, or None if the text has another form. Raises InputError.
 
-    SHAPE is a list ``NAME=QUANTITY,…``; ``8gpu`` stands for ``nvidia.com/gpu=8``; what is not named is ``AMPLE``.
-    Examples: ``80x8gpu``, ``10xcpu=32,memory=128Gi,nvidia.com/gpu=8``. Nodes are named ``node-01`` … so that the
-    order of names is the order of numbers. ``model=a100`` and ``partition=gpu`` label the nodes, and ``rack=4``
-    gives each four of them a value of the label ``rack``. Without
-    ``limit_pods``, a node has a pod slot for each CPU and GPU unless the shape says otherwise. Raises InputError.
+    SHAPE is a list ``NAME=QUANTITY,…``, and ``8gpu`` is short for ``nvidia.com/gpu=8``. Resources that it omits come
+    from ``AMPLE``. Examples: ``80x8gpu``, ``10xcpu=32,memory=128Gi,nvidia.com/gpu=8``.
+
+    Node numbers are padded, as in ``node-01``, so that the names sort by number. ``model=a100`` and ``partition=gpu``
+    label the nodes. ``rack=4`` gives every four nodes their own value of the label ``rack``. Without ``limit_pods``, a
+    node has a pod slot for each CPU and GPU, unless the shape sets ``pods``.
     """
     match = _COUNT.fullmatch(text)
     if match is None:
@@ -91,7 +92,7 @@ def named_nodes(
 
 
 def _joined(parts: Sequence[tuple[str, list[Node]]]) -> list[Node]:
-    """The nodes of several ``--nodes``. Those of shapes are numbered on, past the names that the files use."""
+    """Join the nodes of several ``--nodes``. Nodes from shapes are renumbered, skipping names that the files use."""
     if len(parts) == 1:
         return parts[0][1]
     listed = [node for name, nodes in parts if os.path.exists(name) for node in nodes]
@@ -154,14 +155,14 @@ def _read_only(kind: type[Present], path: str, decoder: Decoder, option: str) ->
 
 
 def with_shared_gpus(node: Node) -> Node:
-    """The node, offering its GPUs in thousandths too, unless it already says how many of those it has."""
+    """Add the node's GPUs to its allocatable as milli-GPUs too, unless it lists milli-GPUs already."""
     scalars = node.allocatable.scalars
     offered = {GPU_MILLI: scalars.get(GPU, 0) * WHOLE_GPU, **scalars}
     return evolve(node, allocatable=evolve(node.allocatable, scalars=offered))
 
 
 def shape_of(text: str, limit_pods: bool = True) -> Resources:
-    """Allocatable amounts of one node of a shape, as strict as the manifest of a node."""
+    """The allocatable amounts of one node of a shape. They are validated like those in a Node manifest."""
     named: dict[str, int] = {}
     for item in text.split(","):
         name, equals, quantity = item.partition("=")
@@ -184,7 +185,7 @@ def _allocatable(named: dict[str, int], limit_pods: bool) -> Resources:
 
 
 def _amount(name: str, quantity: str) -> int:
-    """Nano-units; parts of a milli-CPU count as a whole one."""
+    """The quantity in nano-units, rounded up to a whole milli-unit."""
     if "/" not in name and name not in _PLAIN:
         raise found(f'resource "{printable(name)}"', ", ".join((*_PLAIN, GPU)), hint=closest(name, _PLAIN))
     require_qualified(name)

@@ -61,7 +61,7 @@ def _known_columns(header: Sequence[str]) -> int:
 
 
 def _notation(times: Iterable[str], separator: str) -> Notation:
-    """Any cell of the table may settle whether ``1,500`` has decimals or thousands."""
+    """Scan all times first, because any cell may show whether the comma in ``1,500`` marks decimals or thousands."""
     notation = Notation()
     for text in times:
         with suppress(ValueError):
@@ -94,9 +94,9 @@ def _time(text: str, column: str, notation: Notation) -> int:
 
 def drawn_outages(node: str, since: int, mtbf: int, repair: int, seed: int) -> Iterator[Outage]:
     """Endless outages with exponential times between them. They depend on no other node, and on no policy."""
-    draw = random.Random(f"{seed}/{node}").random  # the one method that Python keeps the same in every version
+    draw = random.Random(f"{seed}/{node}").random  # only random() gives the same sequence in every Python version
     while True:
-        # Whole milliseconds hide the last digits of log, in which machines may differ.
+        # Round to whole milliseconds, because the last digits of log() may differ between machines.
         down = since + math.ceil(-math.log(1 - draw()) * mtbf / _MILLISECOND) * _MILLISECOND
         since = down + repair
         yield Outage(node, down, since)

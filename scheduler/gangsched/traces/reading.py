@@ -45,11 +45,11 @@ _BINARY = {
 
 
 class TraceText:
-    """The text of one trace, read once from its beginning, so that it may come through a pipe.
+    """The text of one trace. It is read only once, so it may come from a pipe.
 
-    A native trace is read with ``first`` and ``rest``, a table with ``table_lines``. ``beginning`` is the first line
-    that is not blank, for telling them apart. Raises InputError when the trace cannot be opened and, with and without
-    leniency, when it is empty or the lines up to its first cannot be read.
+    Read a native trace with ``first`` and ``rest``, and a table with ``table_lines``. ``beginning`` is the first
+    non-blank line, which shows the format. Raises InputError, even with ``--lenient``, if the trace cannot be opened,
+    is empty, or is unreadable up to that line.
     """
 
     def __init__(self, complaints: Complaints) -> None:
@@ -74,16 +74,16 @@ class TraceText:
         return number, self.beginning
 
     def head(self, count: int) -> str:
-        """The beginnings of the first ``count`` lines that are not blank. They are still to be read."""
+        """The start of each of the first ``count`` non-blank lines. This does not consume them."""
         ahead = list(islice(self._lines, count - 1))
         self._lines = chain(ahead, self._lines)
         return "\n".join(text[:2000] for _, text in (self._first, *ahead))
 
     def rest(self) -> Iterator[tuple[int, str]]:
-        """(number, text without its end) of every line after the first that is not blank; once only.
+        """Yield (number, stripped text) for each non-blank line after the first. Call it only once.
 
-        A line that is no UTF-8 or too long is a complaint; so is a gzip file that is damaged or cut, which ends the
-        reading.
+        A line that is too long or not UTF-8 is reported to ``complaints``. So is a damaged or truncated gzip file,
+        which also ends the reading.
         """
         for number, text in self._lines:
             if problem := _not_utf8(text):
@@ -92,7 +92,7 @@ class TraceText:
                 yield number, text.strip()
 
     def table_lines(self) -> Iterator[tuple[int, str]]:
-        """Every line that is not blank, with its outer tabs. One that is not UTF-8 is read as Excel's Windows-1252."""
+        """Every non-blank line, keeping its outer tabs. A line that is not UTF-8 is read as Excel's Windows-1252."""
         path, size = Path(self.complaints.path), 0
         too_large = self.complaints.path != STDIN and path.is_file() and path.stat().st_size > LARGEST_TABLE
         for number, text in chain([self._first], self._lines):
@@ -107,14 +107,15 @@ class TraceText:
             yield number, text
 
     def sha256(self) -> str:
-        """SHA-256 of all bytes of the trace as they came; what is still unread is read for it."""
+        """SHA-256 of the trace's raw bytes. This consumes the rest of the trace."""
         return self._bytes.sha256()
 
     def _read(self) -> Iterator[tuple[int, str]]:
         complaints = Complaints(self.complaints.path)  # a bad header is never skipped
         number = blank = 0
         try:
-            self._stream = _as_text(self._bytes, complaints.name)  # kept, as dropping it would close the bytes
+            # Keep a reference, or garbage collection closes the byte stream.
+            self._stream = _as_text(self._bytes, complaints.name)
             for number, text in enumerate(_raw_lines(self._stream), start=1):
                 if len(text) > LONGEST_LINE:
                     complaints.add(
@@ -132,7 +133,7 @@ class TraceText:
 
 
 class _Digested(io.RawIOBase):
-    """The bytes of ``stream`` and their SHA-256 so far; ``zipped`` tells whether they begin as gzip does."""
+    """Reads ``stream`` and hashes its bytes on the way. ``zipped`` is true if it starts like a gzip file."""
 
     def __init__(self, stream: BinaryIO) -> None:
         self._stream = stream
@@ -152,19 +153,19 @@ class _Digested(io.RawIOBase):
         return len(block)
 
     def sha256(self) -> str:
-        """The digest of everything, read to its end for it."""
+        """Read the rest of the stream, and return the digest of all its bytes."""
         while self.read(_BLOCK):
             pass
         return self._sum.hexdigest()
 
     def close(self) -> None:
-        """Also of ``stream``."""
+        """Close the wrapped stream too."""
         self._stream.close()
         super().close()
 
 
 def sha256_of(path: str | Path) -> str:
-    """SHA-256 of the bytes of a file as it lies there."""
+    """SHA-256 of a file's raw bytes."""
     with Path(path).open("rb") as stream:
         return hashlib.file_digest(stream, "sha256").hexdigest()
 

@@ -22,12 +22,12 @@ _GAP = re.compile(r"(?<=[a-z]) (?=[0-9.])")
 def parse_seconds(text: str) -> int:
     """Nanoseconds of a decimal number of seconds, rounded to the nearest one (half to even).
 
-    Raises ValueError with the reason for what is no finite number, negative or beyond ``LATEST``.
+    Raises ValueError if the text is not a finite number, is negative, or exceeds ``LATEST``.
     """
     if len(text) > LONGEST:
         raise ValueError(f"more than {LONGEST} characters")
     try:
-        # Decimal by itself takes the digits of any script, and underscores.
+        # Decimal would also accept non-ASCII digits and underscores.
         amount = Decimal(text if text.isascii() and "_" not in text else "")
     except InvalidOperation:
         raise ValueError("not a decimal number") from None

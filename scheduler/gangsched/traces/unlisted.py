@@ -1,4 +1,4 @@
-"""Frees the pods of a list from the groups and claims that it lacks. Such a pod would wait for ever."""
+"""Removes pods' references to groups and claims that a kubectl list lacks. Such pods would wait for ever."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _NO_DEVICES = (
 
 
 def without_unlisted(events: Sequence[TraceEvent], tell: Tell) -> Iterator[TraceEvent]:
-    """The same events. After the last one, ``tell`` gets a warning for each kind that was missing."""
+    """The events without those references. At the end, ``tell`` gets a warning for each kind of missing object."""
     listed = {event.identity for event in events}
     missing: dict[str, set[Identity]] = {_NO_GANGS: set(), _NO_VOLUMES: set(), _NO_DEVICES: set()}
     # Specs compare by identity, so pods that shared one must share the new one too.

@@ -1,4 +1,4 @@
-"""Rejoin users' text that a bar has split. ``sacct -P`` separates its fields with bars and escapes none."""
+"""Rejoins free text that contains ``|``. ``sacct -P`` separates its fields with ``|`` and does not escape it."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from collections.abc import Sequence
 FREE_TEXT = ("JobName", "Comment", "AdminComment", "SystemComment", "Constraints", "SubmitLine", "WorkDir", "Extra")
 
 _MOST_BARS = 100
-"""In one row. The search for its splits grows with the square of this."""
+"""The most extra ``|`` in one row. The time to rejoin a row is quadratic in this number."""
 _FORMS = {
     "Submit Eligible Start End": r"\d[-\d/.:TZ+ ]{7,}|Unknown|None",
     "Elapsed Timelimit Suspended Planned Reserved CPUTime TotalCPU UserCPU SystemCPU": r"[-\d.]+:[\d:.]+|"
@@ -27,7 +27,7 @@ _FORM_OF = {name: re.compile(form) for names, form in _FORMS.items() for name in
 
 
 def rejoined(cells: list[str], header: Sequence[str]) -> list[str] | None:
-    """One cell for each column, if the surplus cells can be part of the free text in just one way."""
+    """Merge the surplus cells into the free-text columns. None unless there is exactly one way to do that."""
     surplus = len(cells) - len(header)
     texts = [at for at, name in enumerate(header) if name in FREE_TEXT]
     if len(texts) == 1:
@@ -35,7 +35,7 @@ def rejoined(cells: list[str], header: Sequence[str]) -> list[str] | None:
         return [*cells[:start], "|".join(cells[start:end]), *cells[end:]]
     if surplus > _MOST_BARS:
         return None
-    # Cells used so far -> the ways to fill the columns so far with them. Two ways are enough to know of a doubt.
+    # Number of cells consumed -> the ways to fill the columns so far. Two ways prove ambiguity, so no more are needed.
     ways: dict[int, list[list[str]]] = {0: [[]]}
     for at, name in enumerate(header):
         longer: dict[int, list[list[str]]] = {}
@@ -57,5 +57,5 @@ def is_valid(cells: Sequence[str], header: Sequence[str]) -> bool:
 
 def _may_hold(column: str, cell: str) -> bool:
     if column in FREE_TEXT:
-        return not cell.startswith("|")  # that is an empty field, and then the text of the next one
+        return not cell.startswith("|")  # a leading | belongs to an empty field before the text
     return column not in _FORM_OF or _FORM_OF[column].fullmatch(cell) is not None

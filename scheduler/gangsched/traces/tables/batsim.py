@@ -22,9 +22,9 @@ def is_workload(document: Mapping[str, Any]) -> bool:
 
 
 def read(workload: Mapping[str, Any], text: str, complaints: Complaints) -> tuple[Table, str | None]:
-    """The jobs, and ``--nodes`` for the machine: like SWF, one pool with a CPU for each resource. Raises InputError.
+    """The jobs, and the ``--nodes`` value for the machine. Raises InputError.
 
-    ``text`` is what ``workload`` was decoded from.
+    As for SWF, the machine is one node with a CPU for each Batsim resource. ``text`` is the JSON text of ``workload``.
     """
     jobs, profiles = workload.get("jobs"), workload.get("profiles")
     if not jobs or not isinstance(jobs, list) or not isinstance(profiles, dict):

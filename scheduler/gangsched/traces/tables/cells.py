@@ -36,7 +36,7 @@ MEMORY_UNITS: dict[str, int] = {
 """Bytes per unit. ``G`` and ``Gi`` mean what they do in Kubernetes; ``GB`` means GiB, as it does on a memory module."""
 
 UNIX_FROM = 300_000_000
-"""Seconds from which a time is a Unix time (1979). No trace waits nine years for its first job."""
+"""A time of at least this many seconds is a Unix time (1979 or later). No trace waits nine years for its first job."""
 
 _MISSING = frozenset(("", "nan", "nat", "na", "n/a", "<na>", "none", "null", "unknown"))
 _LONGEST = 60
@@ -86,10 +86,10 @@ def may_be_packed_date(text: str) -> bool:
 
 @define
 class Notation:
-    """How one table writes numbers and dates. The first cell with a single reading settles it for all others.
+    """How one table writes numbers and dates. The first unambiguous cell decides for the whole table.
 
-    ``decimal`` is ``point`` or ``comma``, ``dates`` is ``dmy``, ``mdy`` or ``ymd``; empty while unknown.
-    ``prefer_point`` reads ``1.234`` as a decimal although nothing has settled it.
+    ``decimal`` is ``point`` or ``comma``, and ``dates`` is ``dmy``, ``mdy`` or ``ymd``. Each is empty while unknown.
+    With ``prefer_point``, ``1.234`` is read as a decimal while ``decimal`` is unknown.
     """
 
     decimal: str = ""
@@ -208,7 +208,7 @@ class Notation:
 
 
 def _with_point(text: str) -> Fraction | None:
-    """The value if the point is the decimal mark, None if the text is then no number."""
+    """The value with the point as decimal mark. None if the text is not a number in that notation."""
     if grouped := _GROUPED.fullmatch(text):
         text = text.replace(grouped[1], "")
     return Fraction(text) if _PLAIN.fullmatch(text) else None

@@ -58,7 +58,7 @@ _UNITS = {
 
 @frozen
 class Column:
-    """``unit`` is what a bare number is multiplied by; None if neither the header nor the user named one."""
+    """A column of the table. ``unit`` multiplies a plain number; it is None if neither header nor user gave one."""
 
     index: int
     name: str
@@ -107,12 +107,12 @@ def meaning_of(name: str) -> tuple[str, int | None]:
 
 
 def rank_of(name: str) -> int:
-    """The place of a known column name among the aliases of its field."""
+    """The position of a known column name in its field's list of aliases. The lowest wins."""
     return _KNOWN[normal(name)][1]
 
 
 def count_known(header: Sequence[str], given: Mapping[str, str]) -> int:
-    """How many different cells of a line are names of columns that could be read."""
+    """How many distinct cells of a line are known column names, or names given in ``--columns``."""
     named = {normal(name) for text in given.values() for name in (text, text.rpartition(":")[0])}
     return sum(name in _KNOWN or name in named for name in set(map(normal, header)) if name)
 
@@ -169,7 +169,7 @@ def _chosen_by_name(
 
 
 def _superseded(chosen: Mapping[str, Column], given: Mapping[str, str]) -> set[str]:
-    """The fields that would only repeat what another one says."""
+    """The fields to ignore, because another chosen field gives the same information."""
     unused = {f"{name}_per_pod" for name in RESOURCES if name in chosen}
     if "duration" in chosen:
         unused.add("end")
@@ -181,7 +181,7 @@ def _superseded(chosen: Mapping[str, Column], given: Mapping[str, str]) -> set[s
 
 
 def _with_shared_units(columns: Mapping[str, Column]) -> dict[str, Column]:
-    """The times of a job are on one clock, and its wait is measured like its duration."""
+    """Fill in missing units: start, end and eligible use the unit of submit, and wait that of duration."""
     shared = dict(columns)
     for field, model in (("start", "submit"), ("end", "submit"), ("eligible", "submit"), ("wait", "duration")):
         if field in columns and model in columns and columns[field].unit is None:
@@ -190,7 +190,7 @@ def _with_shared_units(columns: Mapping[str, Column]) -> dict[str, Column]:
 
 
 def likely_columns(names: Sequence[str], fields: Iterable[str]) -> dict[str, str]:
-    """Field -> the first of ``names`` that sounds like it. This is a guess for a hint, and nothing is read by it."""
+    """Field -> the first of ``names`` that resembles it. The guess is used only in hints, never to read a column."""
     likely: dict[str, str] = {}
     for field in fields:
         for name in names:

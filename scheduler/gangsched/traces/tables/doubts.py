@@ -12,12 +12,12 @@ from gangsched.traces.times import DAY, SECOND
 _MINUTE = 60 * SECOND
 _YEAR = 365 * DAY
 _MANY = 20
-"""Fewer jobs than this may be an example that somebody typed, with any small numbers."""
+"""A table with fewer jobs may be a typed example, in which small numbers are no sign of a wrong unit."""
 _LARGER_UNITS = {"min": 60, "h": 3600, "d": 86_400}
 
 
 class UnitDoubts:
-    """``bare`` are the fields whose cells are plain numbers that were read as seconds for want of a unit."""
+    """Finds signs of a wrong time unit. ``bare`` lists the fields that name no unit and were read as seconds."""
 
     def __init__(self, jobs: Sequence[Job], columns: Mapping[str, Column], bare: Collection[str]) -> None:
         self._columns, self._bare = columns, bare
@@ -32,7 +32,7 @@ class UnitDoubts:
         ]
 
     def too_long(self) -> str | None:
-        """What suggests that the times are milliseconds."""
+        """Describe a sign that the times are milliseconds, or return None."""
         ran = "duration" if "duration" in self._columns else "end"
         if "submit" in self._bare and self._last_arrival > 5 * _YEAR:
             return f"jobs arrive over {self._last_arrival / _YEAR:.1f} years"
@@ -43,7 +43,7 @@ class UnitDoubts:
         return None
 
     def too_short(self) -> Iterator[str]:
-        """Times that may be minutes, hours or days."""
+        """Warn of times that are so small that they may be minutes, hours or days."""
         count = len(self._durations)
         if "duration" in self._bare and 0 < self._longest < 5 * _MINUTE:
             all_brief = count >= _MANY and self._median < 30 * SECOND
@@ -55,7 +55,10 @@ class UnitDoubts:
             yield f"all jobs arrive within {self._arrivals / SECOND:g} s; {self._if_larger('submit')}"
 
     def of_limits(self) -> Iterator[str]:
-        """Schedulers stop a job soon after its limit, and some jobs of any real log come near theirs."""
+        """Warn if the durations and the time limits seem to have different units.
+
+        A scheduler stops a job soon after its limit, and in any real log some jobs come near their limit.
+        """
         if not self._limited:
             return
         name, count = self._columns["time_limit"].name, len(self._limited)
@@ -80,7 +83,7 @@ class UnitDoubts:
 
 
 def about_empty_requests(jobs: Sequence[Job], unread: Sequence[str], columns: Collection[str]) -> Iterator[str]:
-    """Such a job fits anywhere, so it never waits and delays nobody. ``columns`` are the fields that were read."""
+    """Warn of jobs that request nothing, and so never wait. ``columns`` are the fields that were read."""
     count = sum(not (job.size.gpus or job.size.milli_cpu or job.size.memory) for job in jobs)
     if not count:
         return

@@ -1,4 +1,4 @@
-"""The columns of a job table that are no field of a job. Plugins and the result tables get them as text."""
+"""The columns of a job table that map to no job field. Plugins and the result tables get them as text."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from gangsched.traces.tables.columns import meaning_of, normal
 from gangsched.traces.tables.jobs import Job
 
 NOT_MODELLED = "not_modelled"
-"""The cell in which a format's ``adapt`` lists, with commas, what a job asks for and a replay ignores."""
+"""The key of the cell where a format's ``adapt`` lists a job's unmodelled requests, separated by commas."""
 
 _READ_AS_TEXT = ("role", "topology")
 """The replay obeys these columns, and plugins get them too."""
@@ -32,7 +32,10 @@ _NOTHING = ("0", "0.0", "-1", "00:00:00", "(null)", "[]", "false", "no")
 
 
 class Extras:
-    """``names`` are the columns of ``header`` other than those ``read``; after ``drop_empty``, those with a value."""
+    """The extra columns.
+
+    ``names`` lists the columns of ``header`` not in ``read``; ``drop_empty`` removes empty ones.
+    """
 
     def __init__(self, header: Sequence[str], read: Collection[str]) -> None:
         named = (name for name in header if name and not name.startswith("Unnamed: "))  # pandas' name for an index
@@ -52,7 +55,7 @@ class Extras:
                 job.extra = filled(job.extra)
 
     def notes(self, jobs: Sequence[Job], read: Collection[str], switched_off: Collection[str]) -> Iterator[Note | str]:
-        """Name the columns, except those that were ``read`` too, and warn of those that a real scheduler obeys."""
+        """List the extra columns that are not in ``read``, and warn of columns that a real scheduler would obey."""
         if unread := [name for name in self.names if name not in read and normal(name) not in _READ_AS_TEXT]:
             yield f"not read: {', '.join(unread)} (kept for plugins and the result tables)"
         relevant = [

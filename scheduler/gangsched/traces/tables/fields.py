@@ -32,13 +32,13 @@ class FieldParser:
         self.notation = notation
         self.last_pass = False
         self.dated: dict[bool, int] = {}
-        """The first line whose submit time is a date, and the first where it is not."""
+        """True -> the first line whose submit time is a date. False -> the first line where it is not."""
 
     def text(self, cells: dict[str, str], field: str) -> str:
         text = cells.get(field, "")
         if len(text) > LONGEST_NAME:
             raise self.bad(cells, field, f"at most {LONGEST_NAME} characters")
-        if self._layout.name != "philly":  # there, "1.0" has always named a queue
+        if self._layout.name != "philly":  # in a Philly trace, "1.0" stays a queue name, as in earlier releases
             text = without_float_ending(text)
         return unicodedata.normalize("NFC", text)
 

@@ -40,7 +40,7 @@ _FORMATS = {
 
 
 def refuse_known_format(head: Sequence[Line], complaints: Complaints) -> None:
-    """Raise InputError if the first lines of a file that is no job table show what it is instead."""
+    """Raise InputError, with advice, if the first lines match a known format that gangsched does not read."""
     for number, text in head:
         for pattern, advice in _FORMATS.items():
             if re.match(pattern, text.strip()):
@@ -51,7 +51,7 @@ def refuse_known_format(head: Sequence[Line], complaints: Complaints) -> None:
 
 
 def name_json(document: Mapping[str, Any]) -> str:
-    """What a JSON object is that no format reads, and what to give instead."""
+    """The error text for a JSON object in no supported format: what it seems to be, and what to give instead."""
     jobs = document.get("jobs")
     if "kind" in document and "apiVersion" in document:
         kind = printable(str(document["kind"]))

@@ -41,7 +41,8 @@ def gang_of(
 ) -> Gang:
     """The pods of a job that may use the nodes of ``pool``. Raises InputError.
 
-    ``largest_milli_cpu`` is that of any node. ``by_name``: the scheduler tries pod 10 before pod 2.
+    ``largest_milli_cpu`` is the CPU of the cluster's largest node. ``by_name`` means that the scheduler tries pods in
+    name order, so pod 10 comes before pod 2.
     """
     apart = False
     if size.gpus and pod_per_gpu:
@@ -63,26 +64,26 @@ def gang_of(
     if size.minimum > stated:
         raise found(str(size.minimum), f"at most the number of pods, {stated}", "minimum")
     specs = {pod: _spec(*pod, size.gpu_milli if shares_gpus else 0, pool.rule) for pod in dict.fromkeys(pods)}
-    # Where the table's pods are cut further, the minimum stays the same part of the job.
+    # If the job was split into more pods than the table states, scale the minimum in proportion.
     minimum = -(-size.minimum * len(pods) // stated) or len(pods)
     apart = apart and _may_share_a_node(specs.values(), pool)
     return Gang(tuple([specs[pod] for pod in pods]), minimum, pool.names, apart)
 
 
 def pieces(amount: int, most: int) -> tuple[int, ...]:
-    """What each pod of a job gets: as many full pods as go in, then the rest. Raises InputError."""
+    """Split ``amount`` into pieces of size ``most``, plus one for the remainder. Raises InputError."""
     if amount > most * MOST_PODS:
         raise found(f"a job of {-(-amount // most):,} pods", f"at most {MOST_PODS:,}")
     return (most,) * (amount // most) + ((amount % most,) if amount % most else ())
 
 
 def _offered(size: Size, node: Capacity) -> int:
-    """What a node has of the resource that the job is counted in."""
+    """The node's GPUs for a GPU job, otherwise its milli-CPUs."""
     return node.gpus if size.gpus else node.milli_cpu
 
 
 def _fit(amounts: Sequence[int], size: Size, pool: Pool) -> bool:
-    """Whether the empty nodes hold these pieces, of which only the last may be smaller."""
+    """True if these pieces fit on the pool's empty nodes. All pieces but the last must be equal."""
     slots, has_gap = 0, False
     for node, count in pool.capacities.items():
         whole, gap = divmod(_offered(size, node), amounts[0])
@@ -92,7 +93,11 @@ def _fit(amounts: Sequence[int], size: Size, pool: Pool) -> bool:
 
 
 def _on_any_nodes(size: Size, pool: Pool) -> tuple[int, ...] | None:
-    """Pieces that divide every node, so that the job can use them all. Larger ones if that takes too many pods."""
+    """Split the job into pieces that fit the pool's nodes. None if no size fits.
+
+    The first choice is the greatest common divisor of the node sizes, which can fill every node. If that fails, for
+    example because it needs too many pods, each node size is tried.
+    """
     amount = size.gpus or size.milli_cpu
     offered = sorted({_offered(size, node) for node in pool.capacities} - {0})
     common = gcd(*(offered if size.gpus else (each - each % 1000 for each in offered)))
@@ -110,7 +115,7 @@ def _in_proportion(weights: Sequence[int], size: Size) -> list[Share]:
 
 
 def _evenly(size: Size, *, whole_cpus: bool) -> list[Share]:
-    """The first pods get the GPUs, and the whole CPUs, that are left over."""
+    """Split the job evenly. Leftover GPUs, and with ``whole_cpus`` leftover CPUs, go to the first pods."""
     gpus, spare_gpus = divmod(size.gpus, size.pods)
     cpu, spare_cpus = size.milli_cpu // size.pods, 0
     if whole_cpus:
@@ -120,7 +125,10 @@ def _evenly(size: Size, *, whole_cpus: bool) -> list[Share]:
 
 
 def _on_distinct_nodes(size: Size, pool: Pool) -> list[Share]:
-    """Even shares or, if those never fit, shares for the largest nodes: a log records only a job's totals."""
+    """Split a job into one pod per node. A log has only the job's totals, so the split is a guess.
+
+    The split is even if that fits the empty cluster. Otherwise the pods are sized for the largest nodes.
+    """
     whole_cpus = size.milli_cpu % 1000 == 0 and size.milli_cpu >= 1000 * size.pods
     even = _evenly(size, whole_cpus=whole_cpus)
     nodes_needed = {share: count for count, share in enumerate(even[-size.minimum :], start=1)}
@@ -139,7 +147,10 @@ def _on_distinct_nodes(size: Size, pool: Pool) -> list[Share]:
 
 
 def _fill(total: int, limits: Sequence[int], unit: int) -> list[int]:
-    """As much of ``total`` as ``limits`` allow, as evenly as they allow, in whole units. The first get what is over."""
+    """Spread ``total`` evenly in multiples of ``unit``, without exceeding ``limits``.
+
+    The first shares get the remainder.
+    """
     shares = [0] * len(limits)
     for done, at in enumerate(sorted(range(len(limits)), key=lambda at: (limits[at], -at))):
         shares[at] = min(total // (len(limits) - done), limits[at]) // unit * unit

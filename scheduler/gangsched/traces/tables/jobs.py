@@ -11,17 +11,17 @@ MOST_GPUS = MOST_PODS = 65_536
 UNLIMITED = 365 * DAY
 """The time limit of a job that declares that it has none. Slurm's backfill plans with a year too."""
 PARTITION_LIMIT = -1
-"""Stands for the time limit of a job's partition until the nodes are known."""
+"""A placeholder for the time limit of the job's partition. It is replaced once the nodes are known."""
 STILL_RUNNING = "still_running"
-"""The cell by which a format's ``adapt`` says that a job was running at the export."""
+"""The key of the cell that a format's ``adapt`` sets if the job was still running when the table was exported."""
 
 
 @frozen(cache_hash=True)
 class Size:
-    """What a whole job asks for. ``pods`` and ``minimum`` are 0 where the table does not say.
+    """The request of a whole job. ``pods`` and ``minimum`` are 0 if the table does not give them.
 
-    ``gpu_milli`` is the part of its one GPU that each pod uses, 0 for all of it. With ``distinct_nodes``, ``pods``
-    counts nodes. ``queue`` is set only where each queue keeps to its own nodes.
+    ``gpu_milli`` is the thousandths of one GPU that each pod uses, or 0 for whole GPUs. With ``distinct_nodes``, each
+    pod needs its own node. ``queue`` is set only if each queue is restricted to its own nodes.
     """
 
     gpus: int

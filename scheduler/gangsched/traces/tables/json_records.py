@@ -34,7 +34,7 @@ def is_job(line: str, given: Mapping[str, str]) -> bool:
         value = parse_line(line)
     except InputError:
         return False
-    # pandas' orients split, table and index hold jobs too. The error of ``table`` tells how to save them.
+    # Also accept pandas' JSON orients split, table and index, so that ``table`` can explain how to save them instead.
     whole_frame = any(isinstance(value.get(key), dict | list) for key in ("data", "0"))
     keys = list(value)
     return {"gangsched_trace", "apiVersion"}.isdisjoint(keys) and (whole_frame or count_known(keys, given) >= 2)
@@ -69,7 +69,7 @@ def line_items(lines: Iterator[Line], complaints: Complaints) -> Items:
 
 
 def joined(lines: Iterator[Line], complaints: Complaints) -> str:
-    """The lines as one text, each on its own line number."""
+    """Join the lines into one text, with blank lines added so that each keeps its line number."""
     text, last = StringIO(), 1
     for number, line in lines:
         text.write("\n" * (number - last) + line.strip())
@@ -80,7 +80,7 @@ def joined(lines: Iterator[Line], complaints: Complaints) -> str:
 
 
 def begins_document(line: str) -> bool:
-    """Whether a file's first line begins one JSON object that is the whole file, and so no native trace."""
+    """True if the first line starts a JSON object that spans the whole file, unlike a native trace's header."""
     if not line.startswith("{") or '"gangsched_trace"' in line:
         return False
     return line.endswith(("{", "[", ",")) or any(f'"{key}"' in line for key in _DOCUMENT_KEYS)
@@ -99,7 +99,7 @@ def document(text: str, complaints: Complaints) -> dict[str, Any]:
 
 
 def lines_of(key: str, text: str) -> Iterator[int]:
-    """The line of each place where ``key`` is a key. One that every job has once gives the lines of the jobs."""
+    """The line number of each occurrence of the JSON key. Pass a key that every job has once to locate the jobs."""
     line, start = 1, 0
     for match in re.finditer(rf'"{key}"\s*:', text):
         line += text.count("\n", start, match.start())

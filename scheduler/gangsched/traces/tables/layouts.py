@@ -14,11 +14,15 @@ PHILLY_HEADER = "submit_s,duration_s,num_gpus,vc"
 
 @frozen
 class Layout:
-    """One format.
+    """One table format.
 
-    ``signature``: the column names that identify it. ``columns``: as for ``--columns``, with alternatives separated
-    by spaces; empty = by the common aliases. ``adapt`` gets a row by normalised column name and the cells by field; it
-    may rewrite those, and returns why the row cannot run, if so. ``nodes``: the default of ``--nodes``.
+    ``signature`` lists the column names that identify the format. ``nodes`` is the default of ``--nodes``.
+
+    ``columns`` has the syntax of ``--columns``, with alternatives separated by spaces. If it is empty, the common
+    aliases apply.
+
+    ``adapt`` receives a row by normalised column name, and the cells by field. It may rewrite the cells. If the row
+    cannot run, it returns the reason.
     """
 
     name: str
@@ -33,9 +37,9 @@ class Layout:
     dropped: tuple[str, ...] = ()
     """Columns that are neither read nor passed on."""
     window: bool = False
-    """A missing time lies outside the recorded period: the job was there before it, or is still there after it."""
+    """If true, a missing time means that the job began before the recorded period, or ended after it."""
     state: str = ""
-    """The column by which ``adapt`` tells whether a job ran. It is passed on too."""
+    """The column that ``adapt`` reads to see whether a job ran. It is also kept as an extra column."""
 
     @property
     def preset(self) -> dict[str, str]:

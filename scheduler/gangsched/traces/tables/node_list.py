@@ -62,7 +62,7 @@ class ListedNode:
 
 
 def is_table(path: str) -> bool:
-    """Whether a file of nodes is a table and not manifests: by its ending or, without a usual one, its first line."""
+    """True if a node file is a table and not manifests. The file extension decides, or else the first lines."""
     name = path.lower().removesuffix(".gz")
     if name.endswith((".yaml", ".yml", ".json")) or not os.path.isfile(path):
         return False
@@ -139,7 +139,7 @@ def _described(row: Mapping[str, str], columns: Iterable[str], notation: Notatio
 
 
 def _may_name_a_label(column: str) -> bool:
-    """The labels that come from a node's name, model and partitions are not for another column to set."""
+    """True if the column name is a valid label key, and is not reserved for the hostname, model or partitions."""
     if column in ("kubernetes.io/hostname", GPU_MODEL) or column.startswith(PARTITION):
         return False
     try:
@@ -155,7 +155,7 @@ def _labels(row: Mapping[str, str], columns: Iterable[str]) -> dict[str, str]:
 
 
 def _queue_labels(row: Mapping[str, str], columns: Iterable[str]) -> dict[str, str]:
-    """A cell may list several queues, and their names need not be valid as label values."""
+    """One label for each queue in the cells. A cell may list several, and a name may be invalid as a label value."""
     cells = {column: row[column] for column in columns if not is_missing(row[column])}
     return {queue_label(column, queue): "true" for column, cell in cells.items() for queue in partition_names(cell)}
 
@@ -263,7 +263,7 @@ def _fill(node: ListedNode, column: str, text: str, notation: Notation) -> None:
     elif meaning == "partition":
         node.partitions = {} if is_missing(text) else dict.fromkeys(partition_names(text))
     elif meaning == "partition_limit":
-        with suppress(ValueError):  # sinfo may cut the value; a job that needs it then draws a warning
+        with suppress(ValueError):  # sinfo may truncate the value; the jobs that need it get a warning
             limit = UNLIMITED if text.lower() in ("infinite", "unlimited") else notation.duration(text, None)
             node.partitions = dict.fromkeys(node.partitions, limit)
     elif meaning == "count":

@@ -19,18 +19,24 @@ _ROWS_AT_ONCE = 4096
 
 
 def is_parquet(path: str) -> bool:
-    """Only a regular file can be: Parquet is read from its end, and a look into a pipe would use up its bytes."""
+    """True for a regular file that starts like Parquet.
+
+    Pipes are not checked: Parquet is read from its end, and peeking would consume the pipe's bytes.
+    """
     try:
         if path == STDIN or not Path(path).is_file():
             return False
         with Path(path).open("rb") as stream:
             return stream.read(len(PARQUET)) == PARQUET
-    except (OSError, ValueError):  # the reader of text says what is wrong with the path
+    except (OSError, ValueError):  # the text reader reports the bad path
         return False
 
 
 def table(complaints: Complaints) -> Table:
-    """The file ``complaints.path``. Errors count its rows from 1. Raises InputError, or the error for the extra."""
+    """Read the file ``complaints.path``. Errors count rows from 1.
+
+    Raises InputError, or GangschedError if pyarrow is not installed.
+    """
     try:
         arrow, parquet = import_module("pyarrow"), import_module("pyarrow.parquet")
     except ImportError:
@@ -59,7 +65,7 @@ def table(complaints: Complaints) -> Table:
 
 
 def _values(column: Any, arrow: Any) -> list[object]:
-    """Python's times end at microseconds, and some writers do not mark their text as text."""
+    """The column as Python values. Times are cut to Python's microseconds, and bytes are decoded as text."""
     if arrow.types.is_timestamp(column.type):
         column = column.cast(arrow.timestamp("us", "UTC" if column.type.tz else None), safe=False)
     elif arrow.types.is_duration(column.type):

@@ -36,7 +36,10 @@ def table(items: Iterator[tuple[int, Any]], complaints: Complaints) -> Table:
 
 
 def _run(attempts: list[Any]) -> list[str]:
-    """Duration, GPUs, servers, and why the job cannot run. It runs for all its attempts, in the shape of the last."""
+    """Cells for the duration, GPUs, servers, and why the job cannot run.
+
+    The duration is the sum of all attempts. The GPUs and servers come from the last attempt that lists them.
+    """
     if not attempts:
         return ["", "", "", "never started"]
     times = [(str(each.get("start_time")), str(each.get("end_time"))) for each in attempts]

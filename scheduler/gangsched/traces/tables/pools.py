@@ -29,7 +29,7 @@ QUEUE = ".queue.gangsched.dev/"
 """A node of a table has a label such as ``vc.queue.gangsched.dev/NAME`` for each queue in its column ``vc``."""
 
 _MIG = re.compile(r"\b\d+g\.\d+gb\b")
-"""The profile of a slice of a GPU, which does not serve a job that asks for the whole model."""
+"""Matches a MIG profile, which is a slice of a GPU. A slice does not match a job that asks for the whole GPU."""
 
 
 class Capacity(NamedTuple):
@@ -40,7 +40,11 @@ class Capacity(NamedTuple):
 
 
 class Pool(NamedTuple):
-    """``rule`` selects the nodes ``names``; both are None for the whole cluster. ``capacities`` counts usable nodes."""
+    """The nodes that a job may use.
+
+    ``rule`` is the node affinity that selects the nodes in ``names``. Both are None for the whole cluster.
+    ``capacities`` counts the usable nodes of each size.
+    """
 
     rule: NodeAffinity | None
     names: frozenset[str] | None
@@ -48,7 +52,7 @@ class Pool(NamedTuple):
 
 
 class Pools:
-    """The pools of one cluster. Partitions count only if some node has one, and so do GPU models."""
+    """The pools of one cluster. Jobs' partitions are ignored if no node has one. The same holds for GPU models."""
 
     def __init__(self, nodes: Sequence[Node] = ()) -> None:
         self._nodes = nodes
@@ -64,7 +68,7 @@ class Pools:
         self._queue_column = ""
 
     def keep_queues_apart(self, column: str, queues: Iterable[str]) -> bool:
-        """If the nodes have the jobs' queue column, and some of these queues in it, let ``Size.queue`` select nodes."""
+        """Look up ``Size.queue`` in the nodes' ``column``. Returns True if some node belongs to one of ``queues``."""
         self._queue_column = column
         return any(self._pool((), (), queue).names for queue in queues if queue)
 
@@ -87,7 +91,7 @@ class Pools:
         return len({self._pool((), partitions, queue).names for partitions, queue in asked} - {frozenset()}) > 1
 
     def notes(self, sizes: Mapping[Size, int]) -> Iterator[Note | str]:
-        """Where the jobs, counted by size, and the nodes do not match."""
+        """Notes on mismatches between the jobs and the nodes. ``sizes`` counts the jobs of each size."""
         models = sorted({model for size in sizes for model in size.gpu_models})
         partitions = {name for size in sizes for name in size.partitions}
         if models and not self._models:
@@ -134,13 +138,13 @@ class Pools:
         return Pool(rule, frozenset(node.name for node in nodes), capacities)
 
     def _queue_rule(self, queue: str) -> Requirement:
-        """A column that is not known to hold queues has become a plain label of the nodes."""
+        """Select the queue's nodes. A known queue column gives one label per queue; any other is a plain label."""
         if meaning_of(self._queue_column)[0] == "queue":
             return Requirement(queue_label(self._queue_column, queue), "Exists", ())
         return Requirement(self._queue_column, "In", (queue,))
 
     def _labels_of(self, model: str) -> list[str]:
-        """The nodes' names for a model: ``a100`` is ``A100`` or, if no node has that, ``NVIDIA-A100-SXM4``."""
+        """The label values that match a GPU model: ``a100`` matches ``A100`` or, failing that, ``NVIDIA-A100-SXM4``."""
         words = _words(model)
         same = [label for label in self._models if words in map(_words, label.split(MODEL_SEPARATOR))]
         parts = ((label, _words(part)) for label in self._models for part in label.split(MODEL_SEPARATOR))
@@ -177,5 +181,5 @@ def _words(model: str) -> str:
 
 
 def _is_usable(node: Node) -> bool:
-    """The pods of a table tolerate no taint."""
+    """True if a table's pods can run on the node. They have no tolerations."""
     return not node.unschedulable and all(taint.effect == "PreferNoSchedule" for taint in node.taints)

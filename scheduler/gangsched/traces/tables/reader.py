@@ -52,11 +52,11 @@ _SERIAL_DATES = range(36_526 * SECOND, 51_136 * SECOND)
 
 
 class _CannotRun(Exception):
-    """The row is in order but describes nothing to replay; the text says why."""
+    """The row is valid but has no job to replay. The message says why."""
 
 
 class JobReader:
-    """Finds the columns at once and reads the rows in ``read``. Both raise InputError."""
+    """Reads a table's jobs. The constructor finds the columns, and ``read`` reads the rows. Both raise InputError."""
 
     def __init__(self, table: Table, layout: Layout, given: Mapping[str, str], complaints: Complaints) -> None:
         self._table = requeues.watched(table, complaints) if layout.name == "sacct" else table
@@ -79,7 +79,7 @@ class JobReader:
         self.extras = Extras(table.header, {*read, *layout.dropped})
         self._held: list[tuple[Job, int]] = []  # jobs that became eligible after their submission, and how long after
         self._running = 0  # jobs that still ran at the export
-        self._open_ended: list[tuple[Job, int]] = []  # those of them that have no duration, and their start
+        self._open_ended: list[tuple[Job, int]] = []  # running jobs that have no duration, each with its start
         self._latest = 0  # the last start or end so far
         self._unusable: Counter[str] = Counter()
         self._not_modelled: set[str] = set()
@@ -107,7 +107,7 @@ class JobReader:
         for line, row, cells in postponed:
             self._add(jobs, line, row, cells)
         jobs.sort(key=attrgetter("row"))
-        # A bad row keeps its number, so that correcting it renames no other job.
+        # A skipped row still uses up a number, so that correcting it does not rename other jobs.
         numbers = [number + bad_before.get(job.row, 0) for number, job in enumerate(jobs, start=1)]
         jobs.sort(key=attrgetter("submit"))
         for job, start in self._open_ended:
@@ -129,7 +129,10 @@ class JobReader:
         return jobs
 
     def _rows(self) -> Iterator[Row]:
-        """All rows but the totals and averages at the end. Rows that begin like them wait until a job follows."""
+        """All rows except the totals and averages at the end.
+
+        A row that looks like a total is held back. It is yielded only if a job row follows it.
+        """
         held: list[Row] = []
         for count, row in enumerate(self._table.rows, start=1):
             if count > MOST_ROWS:
@@ -194,7 +197,7 @@ class JobReader:
         return job
 
     def _add_history(self, job: Job, cells: dict[str, str]) -> None:
-        """A job waits from when it is eligible, in the replay as in the record. Slurm counts waits that way."""
+        """Read the job's eligible time and recorded wait. As in Slurm, a wait counts from the eligible time."""
         held = (self._since_submit(job, cells, "eligible") or 0) if "eligible" in cells else 0
         if "wait" in cells:
             job.recorded_wait = self._since_submit(job, cells, "wait")
@@ -205,7 +208,10 @@ class JobReader:
             self._held.append((job, held))
 
     def _since_submit(self, job: Job, cells: dict[str, str], field: str) -> int | None:
-        """A job can be replayed without these times, so a bad one is counted and does not stop the reader."""
+        """The time from the job's submission to ``field``, or None.
+
+        A replay does not need these times, so a bad cell is only counted.
+        """
         try:
             time = self._fields.span(cells, field) if field == "wait" else self._fields.moment(cells, field)
         except InputError:
@@ -226,7 +232,7 @@ class JobReader:
             return duration
         start, end = self._fields.moment(cells, "start"), self._fields.moment(cells, "end")
         if start == 0 and (self._fields.moment(cells, "submit") or 0) >= UNIX_FROM * SECOND:
-            start = None  # among Unix times, 0 stands for none
+            start = None  # among Unix times, 0 means no start
         self._latest = max(self._latest, start or 0, end or 0)
         if start is not None and STILL_RUNNING in cells:
             return None  # it runs until the last time in the table, which is not known yet
@@ -272,7 +278,7 @@ class JobReader:
         return False
 
     def _fit(self, jobs: list[Job], pools: Pools) -> None:
-        """Settle what only the nodes can tell: whether each queue has its own, and what a rounded memory was."""
+        """Adjust the job sizes to the nodes: restrict each queue to its own nodes, and undo sacct's memory rounding."""
         column = self._columns.get("queue")
         by_queue = column is not None and pools.keep_queues_apart(column.name, self._queues.values())
         if column is not None and by_queue:
@@ -293,7 +299,10 @@ class JobReader:
                 job.size = fitted(job.size, job.queue if by_queue else "")
 
     def _check_duration_units(self) -> None:
-        """Beside Unix times in ms or finer, a duration may have their unit too. pandas writes JSON that way."""
+        """Warn if submit times are Unix times in ms or finer, and a duration names no unit.
+
+        The duration may be in that unit too. pandas writes JSON that way, so in JSON this is an error.
+        """
         line, cells = self._first_cells
         submit = cells.get("submit", "")
         if not submit.isdigit() or len(submit) not in (13, 16, 19):

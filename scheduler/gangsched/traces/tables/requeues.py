@@ -20,14 +20,14 @@ from gangsched.traces.times import SECOND
 
 _SLACK = 60 * SECOND
 _NEIGHBOURS = 10_000
-"""Ids further apart than this say nothing about each other, because Slurm's ids wrap around."""
+"""Ids further apart than this are not compared, because Slurm's ids wrap around."""
 
 JobId = tuple[str, str]
 """The cluster, and the id as sacct prints it."""
 
 
 def watched(table: Table, complaints: Complaints) -> Table:
-    """The same table, which warns after its last row if runs are missing."""
+    """Wrap the table so that, after its last row, it warns if runs of requeued jobs are missing."""
     at = {normal(name): index for index, name in enumerate(table.header)}
     if "jobid" not in at or "submit" not in at:
         return table
@@ -43,7 +43,7 @@ def watched(table: Table, complaints: Complaints) -> Table:
             if "." in job[1]:  # a step
                 continue
             runs[job] += 1
-            with suppress(ValueError):  # the reader of jobs names a bad cell
+            with suppress(ValueError):  # JobReader reports the bad cell
                 if "restarts" not in at:
                     submit = notation.moment(cells[at["submit"]], None)
                     first_submit[job] = min(submit, first_submit.get(job, submit))
@@ -62,7 +62,10 @@ def watched(table: Table, complaints: Complaints) -> Table:
 
 
 def _submitted_out_of_turn(first_submit: Mapping[JobId, int]) -> int:
-    """Slurm hands out ids in the order of submission. An array's tasks share the id before their underscore."""
+    """Count the jobs that were submitted after a job with a higher id, which suggests a requeue.
+
+    Slurm assigns ids in order of submission. The tasks of an array share the id before the underscore.
+    """
     numbered = []
     for (cluster, job), submit in first_submit.items():
         digits = job.partition("_")[0].partition("+")[0]

@@ -18,7 +18,7 @@ _NAME_PART = re.compile(r"[a-z][a-z0-9]{0,29}")
 
 @define(weakref_slot=False, kw_only=True)
 class JobWithRoles(Job):
-    """Its own fields are those of its first row, with the longest duration and time limit of all rows."""
+    """A job of several rows. Its fields come from the first row, but its duration and time limit are the longest."""
 
     roles: Mapping[str, Job]
     """The row of each role, under a name that can be part of a pod's name."""
@@ -30,12 +30,12 @@ def roles_of(job: Job) -> Mapping[str, Job]:
 
 
 def position_of(column: str, extra_columns: Sequence[str]) -> int | None:
-    """Where ``Job.extra`` has the column, however the header spells it."""
+    """The index of the column in ``Job.extra``, ignoring case and punctuation. None if there is no such column."""
     return next((at for at, name in enumerate(extra_columns) if normal(name) == column), None)
 
 
 def join_roles(rows: list[Job], extra_columns: Sequence[str], tell: Tell) -> list[Job]:
-    """Rows of one name and submit time with distinct roles become one job, in the place of the first."""
+    """Merge rows with the same name and submit time but different roles into one job, at the first row's position."""
     at = position_of("role", extra_columns)
     if at is None:
         return rows
@@ -81,5 +81,5 @@ def _joined(parts: Sequence[Job], roles: Sequence[str]) -> JobWithRoles:
 
 
 def _longest(times: Iterable[int | None]) -> int | None:
-    """None is for ever."""
+    """The longest of the times, where None means for ever."""
     return max(times, key=lambda time: (time is None, time or 0))

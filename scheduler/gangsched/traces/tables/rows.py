@@ -16,10 +16,10 @@ from gangsched.traces.complaints import Complaints
 from gangsched.traces.tables.bars import FREE_TEXT, is_valid, rejoined
 
 HEADER_WITHIN = 100
-"""Lines among which the header is looked for; those above it are titles."""
+"""The header must be within this many lines. Lines above it are titles."""
 
 MOST_EMPTY_ROWS = 2**20
-"""A spreadsheet has no more rows than this to pad a table with."""
+"""A spreadsheet has at most this many rows, so it cannot pad a table with more empty ones."""
 
 _SEPARATORS = (",", ";", "\t", "|", " ")
 _TOTALS = re.compile(r"(grand )?(totals?|sum)\W*", re.IGNORECASE)
@@ -45,7 +45,10 @@ class Table:
 
 
 def from_lines(lines: Iterator[Line], score: Callable[[Sequence[str]], int], complaints: Complaints) -> Table | None:
-    """The table under the first line with the best ``score``, the number of known column names. None if all score 0."""
+    """Find the header and return the table below it. None if no line has a known column name.
+
+    ``score`` counts the known column names in a line. The header is the first line with the highest score.
+    """
     head: list[Line] = []
     for line in islice(lines, HEADER_WITHIN):
         head.append(line)
@@ -95,7 +98,7 @@ def from_objects(source: Any, complaints: Complaints, argument: str = "trace") -
 
 
 def from_values(names: Iterable[object], rows: Iterable[Iterable[object]], complaints: Complaints) -> Table:
-    """A table of Python values. A row's number from 1 stands for its line."""
+    """A table of Python values. Errors give a row's number, from 1, in place of a line number."""
     header = [str(name) for name in names]
     records = ((number, [_text(value) for value in row]) for number, row in enumerate(rows, start=1))
     return Table(0, header, _checked(records, header, complaints))
@@ -146,7 +149,7 @@ def _split(text: str, separator: str) -> list[str] | None:
 
 
 def _records(lines: Iterator[Line], separator: str, complaints: Complaints) -> Iterator[Row]:
-    """A quoted cell may span lines. A quote that never closes costs its own line and none of those below."""
+    """Split lines into rows. A quoted cell may span lines. An unclosed quote makes only its own line invalid."""
     ahead: deque[Line] = deque()
     while line := ahead.popleft() if ahead else next(lines, None):
         number, text = line
@@ -167,7 +170,7 @@ def _records(lines: Iterator[Line], separator: str, complaints: Complaints) -> I
 
 
 def _has_row_names(head: list[Line], separator: str, width: int) -> bool:
-    """R's write.table puts a quoted number before each row, and no name for it in the quoted header."""
+    """True for output of R's write.table: each row starts with a quoted number that has no column in the header."""
     return head[0][1].startswith('"') and all(
         _ROW_NAME.match(text) and len(cells := _split(text, separator) or [""]) == width + 1 and cells[-1]
         for _, text in head[1:]
@@ -178,7 +181,7 @@ def _with_bars_in_text(records: Iterator[Row], header: Sequence[str], complaints
     """Slurm does not escape a bar in users' text, so surplus cells may be part of such text."""
     texts = [name for name in header if name in FREE_TEXT]
     first = list(islice(records, HEADER_WITHIN if texts else 0))
-    padded = all(len(cells) > len(header) for _, cells in first)  # then empty surplus cells may mean nothing
+    padded = all(len(cells) > len(header) for _, cells in first)  # then empty surplus cells may be padding
     for number, cells in chain(first, records):
         if not texts or len(cells) <= len(header):
             yield number, cells

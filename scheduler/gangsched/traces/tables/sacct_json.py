@@ -78,7 +78,8 @@ def _number(value: Any) -> Any:
     """None for a number that is unset or infinite."""
     if isinstance(value, dict):
         value = value["number"] if value.get("set") and not value.get("infinite") else None
-    if isinstance(value, Decimal) and value % 1 == 0:  # some tools save 7 as 7.0, and such an id would be a step's
+    # Some tools save 7 as 7.0, which would read as the id of a job step.
+    if isinstance(value, Decimal) and value % 1 == 0:
         value = int(value)
     return None if value in (_NO_VAL, _INFINITE, "Infinity") else value
 

@@ -68,7 +68,7 @@ def node_table(table: Table, complaints: Complaints, most: int) -> Table:
         may_be_cut |= len(row.get("memory", "")) == 6
     if "gres" not in names:
         complaints.tell(f"{complaints.name}: without a GRES column the nodes have no GPUs ({COMMAND} lists them)")
-    if may_be_cut and "availfe" in names:  # the long format has %.6m, and cuts AVAIL_FEATURES too
+    if may_be_cut and "availfe" in names:  # sinfo -l prints six digits of memory; its header has AVAIL_FE
         complaints.tell(as_warning(f"sinfo -l cuts MEMORY to six digits, so 1 TB reads as 100 GB; run {COMMAND}"))
     if not has_cpus:
         complaints.tell(as_warning(f"without a CPUS column the nodes get a default number of CPUs; run {COMMAND}"))
@@ -93,7 +93,7 @@ def _amounts(row: Mapping[str, str], hosts: int) -> dict[str, str]:
             raise invalid(f"CPUS(A/I/O/T) sums up several nodes; run {COMMAND}")
         amounts["cpu"] = str(_numbers(row["cpusaiot"], "/")[-1])
     if "memory" in row:
-        # 1 is Slurm's default, which sites keep when they do not schedule memory. A pebibyte limits nothing.
+        # Slurm reports 1 MiB if a site does not schedule memory. Use 1 PiB instead, so that memory never limits a job.
         amounts["memory_mib"] = str(2**30) if row["memory"] == "1" else row["memory"]
     if "timelimit" in row:
         amounts["partition_limit"] = with_hours(row["timelimit"])

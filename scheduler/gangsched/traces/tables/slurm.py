@@ -28,7 +28,7 @@ DROPPED = (
     *("End", "Elapsed", "Timelimit", "NCPUS", "ReqCPUS", "ReqMem"),
     *("ReqTRES", "ReqGRES", "AllocGRES", "ReqNodes", "AllocNodes"),
 )
-"""These repeat another column, or are read in the rows that lack it."""
+"""Columns that are not kept as extras. They repeat another column, or are a fallback for rows that lack it."""
 
 _OWN_NAMES = {"alloctres", "reqtres", "allocgres", "reqgres", "alloccpus", "elapsedraw", "jobidraw"}
 _FIELD_NAMES = {"priority", *map(normal, " ".join(parse_columns(COLUMNS).values()).split())}
@@ -60,7 +60,7 @@ def is_sacct(names: Set[str]) -> bool:
         return False
     if "jobid" in names and not any("gpu" in name for name in names - {"gpus"}):
         return True
-    # Other tables have such columns too. They stay plain tables if this format would leave one of their fields unread.
+    # Other tables have such columns too. Treat the table as sacct only if this format reads all its known columns.
     fits = all(name in _FIELD_NAMES for name in names if meaning_of(name)[0] not in ("", "wait"))
     return fits and not names.isdisjoint(("jobid", *_EMPTY_FOR_STEPS))
 
@@ -93,15 +93,16 @@ def _never_started(row: Mapping[str, str], cells: Mapping[str, str], is_running:
         return not (is_running and has_elapsed)
     if row.get("alloctres") == "" and not has_elapsed:
         return True
-    # Older versions give a job that is removed while it waits that moment as its start, and its request as AllocTRES.
+    # If a job is cancelled while pending, older Slurm versions record that time as its start, and its request as
+    # AllocTRES.
     took_no_time = not has_elapsed if "duration" in cells else cells.get("start") == cells.get("end")
     return took_no_time and state.startswith(("CANCELLED", "DEADLINE", "REVOKED"))
 
 
 def is_runaway(elapsed: int | None, limit: int | None) -> bool:
-    """Whether the database has missed the end of a job that it lists as running. Every later export has such a job.
+    """True for a runaway job: the database missed its end, so every later export lists it as running.
 
-    OverTimeLimit lets a job run past its limit, so only a wide margin counts.
+    OverTimeLimit lets a job run past its limit, so the job must exceed the limit by a wide margin.
     """
     if elapsed is None or limit is None or limit == PARTITION_LIMIT:
         return False
@@ -109,7 +110,10 @@ def is_runaway(elapsed: int | None, limit: int | None) -> bool:
 
 
 def gpus_in(text: str) -> tuple[int, str] | None:
-    """The number and the types of the GPUs in a list such as ``gpu:a100:2,nvme:1``; None unless it plainly has some."""
+    """The number and types of the GPUs in a list such as ``gpu:a100:2,nvme:1``.
+
+    None if the list has no GPU entry, or has one that cannot be parsed.
+    """
     resources = re.sub(r"\([^)]*\)", "", text.lower()).replace(", ", ",")
     items = [item for item in resources.split(",") if _NAMES_GPUS.match(item)]
     if not items or not all(map(_PLAIN_GPUS.fullmatch, items)):
@@ -124,7 +128,10 @@ def with_hours(span: str) -> str:
 
 @lru_cache(maxsize=4096)
 def _requests(columns: tuple[str | None, ...], fields: tuple[str | None, ...]) -> Mapping[str, str]:
-    """Plain cells for the texts of ``_SIZE_COLUMNS`` and ``_SIZE_FIELDS``, which most jobs share with another."""
+    """Convert the texts of ``_SIZE_COLUMNS`` and ``_SIZE_FIELDS`` to plain cells.
+
+    Most jobs repeat another job's texts.
+    """
     row = {name: text for name, text in zip(_SIZE_COLUMNS, columns, strict=True) if text is not None}
     cells = {name: text for name, text in zip(_SIZE_FIELDS, fields, strict=True) if text is not None}
     sources = {field: _source(field, row, cells[field]) for field in _SOURCES if field in cells}
@@ -148,9 +155,9 @@ def _requests(columns: tuple[str | None, ...], fields: tuple[str | None, ...]) -
 
 
 def _bytes(number: str, letter: str) -> int:
-    """The least memory that sacct prints like this, so that a job fits wherever it did.
+    """The smallest amount of memory that sacct would print this way, so that the job still fits its real nodes.
 
-    With ``--units``, sacct rounds whole MiB to two decimals. It prints exact halves that way too, so they stay.
+    With ``--units``, sacct rounds whole MiB to two decimals. A value that ends in ``.50`` may be exact, so it is kept.
     """
     unit: int = 1024 ** " KMGTP".index(letter)
     decimals = number.partition(".")[2]
@@ -160,7 +167,7 @@ def _bytes(number: str, letter: str) -> int:
 
 
 def fitted_memory(size: Size, node_memories: Iterable[int]) -> int:
-    """A job's memory, or that of its nodes if sacct has rounded that up to a half such as ``187.50G``."""
+    """The job's memory, lowered to its nodes' memory if sacct rounded that up to a half, such as ``187.50G``."""
     for unit in (2**30, 2**40):
         if size.memory % unit == unit // 2:
             offers = (memory * (size.pods or 1) for memory in node_memories)
@@ -190,13 +197,13 @@ def _source(field: str, row: Mapping[str, str], cell: str) -> tuple[str, str]:
 
 
 def _times(amount: str, count: str) -> str:
-    """The product of two cells. Anything but whole numbers is left to the reader, which names the fault."""
+    """The product of two cells. Unless both are whole numbers, ``amount`` is returned unchanged."""
     each, times = (re.fullmatch(r"([0-9]{1,40})(?:[.,]0)?", text) for text in (amount, count))
     return str(int(each[1]) * int(times[1])) if each and times else amount
 
 
 def _amount(field: str, text: str) -> str:
-    """What a list of resources or a single value says about ``field``; empty if nothing."""
+    """The amount of ``field`` in a list of resources or a single value. '' if it has none."""
     if field == "gpus":
         if re.search("PER_(TASK|SOCKET):gpu", text):
             return text  # the total is unknown, so the reader refuses the cell
@@ -214,7 +221,10 @@ def _gpus(resources: str) -> int:
 
 
 def _gpu_types(*lists: str) -> str:
-    """The types in the first list that has GPUs. Requests come first: a job that asked for any GPU may get any."""
+    """The GPU types in the first list that has GPUs.
+
+    Pass requests before allocations, because a job that asked for any GPU must not be tied to the type it got.
+    """
     for resources in lists:
         if entries := [match for item in resources.split(",") if (match := _GRES.fullmatch(item))]:
             return "|".join(entry[1][1:] for entry in entries if entry[1] and not entry[1][1:].isdigit())

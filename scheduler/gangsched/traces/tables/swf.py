@@ -42,7 +42,7 @@ def read_head(lines: Iterator[Line]) -> list[Line]:
 
 
 def is_swf(head: list[Line]) -> bool:
-    """A row with more than the standard's fields counts as SWF only below SWF comments."""
+    """True if the first lines look like SWF. A row with extra fields counts only if SWF comments precede it."""
     matches = _JOB.match if len(head) > 1 else _JOB.fullmatch
     return matches(head[-1][1]) is not None or machine(head) is not None
 
@@ -64,7 +64,11 @@ def machine(head: list[Line]) -> str | None:
 
 
 def table(head: list[Line], lines: Iterator[Line], complaints: Complaints) -> Table:
-    """Some tools append their own fields. The first job sets their number, so two joined lines are still an error."""
+    """The job lines as a table.
+
+    Some tools append their own fields. The first job sets the number of fields, so two lines that were joined by
+    accident are still an error.
+    """
     width = len(head[-1][1].partition(";")[0].split())
     extra = range(len(_FIELDS), width) if width < 2 * len(_FIELDS) - 1 else ()
     header = (*_FIELDS, *(f"field_{at + 1}" for at in extra))
@@ -87,10 +91,10 @@ def table(head: list[Line], lines: Iterator[Line], complaints: Complaints) -> Ta
 
 
 def _with_parts_joined(rows: Iterator[Row], complaints: Complaints) -> Iterator[Row]:
-    """An interrupted job has a line for each part, and may have one for the whole. Without that, its parts add up."""
+    """Merge the lines of an interrupted job's parts into one, unless the job also has a summary line."""
     whole: set[str] = set()
     parts: dict[str, list[list[str]]] = {}
-    held: list[Row] = []  # from the first part on, because only the end shows which jobs have a line for the whole
+    held: list[Row] = []  # buffered from the first part on, because a job's summary line may come last
     for line, cells in rows:
         if cells[_STATUS] in _PARTIAL:
             parts.setdefault(cells[0], []).append(cells)
@@ -111,13 +115,13 @@ def _with_parts_joined(rows: Iterator[Row], complaints: Complaints) -> Iterator[
 
 
 def _joined(parts: list[list[str]]) -> list[str]:
-    """Only the first part has the submit time."""
+    """One line for all parts: the first part's submit time, the total run time, and the most processors."""
     cells = list(parts[0])
     cells[_STATUS] = {"3": "1", "4": "0"}.get(parts[-1][_STATUS], "")
     for at, combine in ((_RUN_TIME, sum), (_PROCESSORS, max)):
         texts = [part[at] for part in parts if part[at]]
         if bad := [text for text in texts if not _AMOUNT.fullmatch(text)]:
-            cells[at] = bad[0]  # the reader of jobs names the fault
+            cells[at] = bad[0]  # JobReader reports the bad cell
         elif texts:
             cells[at] = str(combine(map(Decimal, texts)))
     return cells

@@ -1,4 +1,4 @@
-"""Keeps a table's job in one domain of a node label. kube-scheduler reads the label, and Volcano needs HyperNodes."""
+"""Keeps each job of a table within one topology domain. kube-scheduler uses a node label, Volcano HyperNodes."""
 
 from __future__ import annotations
 
@@ -13,11 +13,15 @@ from gangsched.traces.tables.roles import position_of, roles_of
 from gangsched_framework.objects import HyperNode, Node
 
 _ANYWHERE = "none"
-"""The cell of a job that may span domains, whatever the default is."""
+"""The cell value that lets a job span domains, even if a default topology is set."""
 
 
 class Topology:
-    """``default`` is the label for the jobs whose row names none. ``labels`` are those in use that some node has."""
+    """The topology labels of a table's jobs.
+
+    ``default`` applies to jobs whose row names no label. ``labels`` lists the labels that jobs ask for and that at
+    least one node has.
+    """
 
     def __init__(
         self,
@@ -47,12 +51,12 @@ class Topology:
         return self._default
 
     def label_of(self, job: Job) -> str:
-        """The label in which the job's nodes must agree; '' if there is none."""
+        """The label whose value must be the same on all the job's nodes, or ''."""
         label = self._asked_by(job) if self.labels else ""
         return label if label in self.labels else ""
 
     def hypernodes(self) -> list[HyperNode]:
-        """A tier for each label, the smallest domains lowest. A label that does not nest is no longer used."""
+        """One tier of HyperNodes per label, smallest domains lowest. A label whose domains do not nest is dropped."""
         domains = {label: self._domains(label) for label in self.labels}
         hypernodes: list[HyperNode] = []
         tops: dict[str, Collection[str]] = {}  # the HyperNodes without a parent so far, each with its nodes

@@ -120,7 +120,10 @@ class TableTrace:
         return named_nodes(self._layout.nodes.split(" + "), self.decoder, limit_pods=self.limits_pods)
 
     def run_on(self, nodes: Sequence[Node], profiles: Collection[str]) -> None:
-        """Take from the cluster what a table leaves open: the scheduler's name, and how jobs are split into pods."""
+        """Set the cluster.
+
+        Its profiles give the scheduler's name, and its nodes decide how jobs are split into pods.
+        """
         self.scheduler = DEFAULT_SCHEDULER if DEFAULT_SCHEDULER in profiles else next(iter(profiles))
         self._node_milli_cpu = max((node.allocatable.milli_cpu for node in nodes), default=0)
         self.pools = Pools(nodes)
@@ -144,7 +147,7 @@ class TableTrace:
             sizes = self._count_sizes(jobs)
             for note in self._notes(jobs, sizes):
                 self._complaints.tell(indented(note))
-            # Only these sizes can fail to be split, so the others need not be split ahead of time.
+            # Splitting a job into pods can fail only for these sizes, so only they are checked ahead of time.
             doubtful = {
                 size for size in sizes if size.minimum or size.milli_cpu > self._node_milli_cpu or size.gpus > MOST_PODS
             }
@@ -158,7 +161,7 @@ class TableTrace:
 
     def events(self) -> Iterator[TraceEvent]:
         jobs = self.jobs()
-        _ = self.topology  # it reads the jobs, which leave the list below
+        _ = self.topology  # compute it now, because the loop below empties the list of jobs
         jobs.reverse()
         while jobs:
             job = jobs.pop()  # frees each row as the replay's own records grow
@@ -189,7 +192,7 @@ class TableTrace:
             yield "(--columns nodes= ignores the number of nodes)"
 
     def _may_hide_gpus(self, sizes: Collection[Size]) -> bool:
-        """By default, Slurm's accounting does not track GPUs."""
+        """True if the nodes have GPUs but no sacct job has any. By default, Slurm's accounting does not track GPUs."""
         if self._layout.name != "sacct" or self._on_default_nodes or not sizes:
             return False
         return not any(size.gpus for size in sizes) and any(node.allocatable.get(GPU) for node in self._nodes)
@@ -253,7 +256,10 @@ class TableTrace:
             yield from self._pods(job, gang, prefix, prefix if is_tree else name, of_pods)
 
     def _only_group(self, name: str, job: Job, gangs: Mapping[str, Gang], annotations: Mapping[str, str]) -> PodGroup:
-        """The PodGroup of all the job's pods. Where it asks for less than the job needs, the clock is told the rest."""
+        """One PodGroup for all the job's pods.
+
+        Its minimum may not express what each role needs to run. The ``NEEDS`` annotation then gives that to the clock.
+        """
         minimums = {role: gang.minimum for role, gang in gangs.items()}
         has_roles, label = len(gangs) > 1, self.topology.label_of(job)
         if self.gangs == "none" or has_roles:
@@ -292,13 +298,13 @@ class TableTrace:
 
 
 def _group_fields(kind: str, name: str, job: Job, annotations: Mapping[str, str]) -> dict[str, Any]:
-    """What all groups of a job have alike."""
+    """The fields that all groups of a job share."""
     return {
         "namespace": "default",
         "name": name,
         "uid": f"{kind}|default/{name}#1",
         "priority": job.priority,
-        # A job stops without its minimum, so its other pods would hold their nodes in vain.
+        # Evict the group as a whole: a job below its minimum stops, and its other pods would only block nodes.
         "disruption_mode": "single" if job.priority is None else "all",
         "labels": _labels(job.queue),
         "annotations": annotations,
@@ -308,7 +314,7 @@ def _group_fields(kind: str, name: str, job: Job, annotations: Mapping[str, str]
 
 @lru_cache(maxsize=4096)
 def _min_resources(needed: tuple[tuple[Gang, int], ...]) -> Mapping[str, int]:
-    """What Volcano's Job controller writes into the PodGroup: the requests of the first so many pods of each task."""
+    """The PodGroup's minResources, as Volcano's Job controller computes it from each task's first ``count`` pods."""
     total: Counter[str] = Counter()
     for gang, count in needed:
         total[PODS] += count * UNIT
@@ -318,14 +324,17 @@ def _min_resources(needed: tuple[tuple[Gang, int], ...]) -> Mapping[str, int]:
 
 
 def _kept_apart(specs: Sequence[PodSpec], job: int) -> Sequence[PodSpec]:
-    """A host port of the job's own allows one pod per node. Unlike anti-affinity, it keeps the accelerators on."""
+    """Give the pods a host port that is unique to the job, so that each node takes only one of them.
+
+    Pod anti-affinity would do the same, but it switches the accelerators off.
+    """
     ports = (ContainerPort(job, job, JOB_PORT),)
     own = {spec: evolve(spec, containers=(evolve(spec.containers[0], ports=ports),)) for spec in dict.fromkeys(specs)}
     return [own[spec] for spec in specs]
 
 
 def _annotations(job: Job, row: Job, extra_columns: tuple[str, ...]) -> dict[str, str]:
-    """Those of one row of a job. The group and its pods share one mapping, which saves memory in long traces."""
+    """The annotations for one row of a job. The group and its pods share the mapping, to save memory."""
     every = {
         DELETE_WHEN_FINISHED: "true",
         ROW: str(row.row),

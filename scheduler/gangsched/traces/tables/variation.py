@@ -51,9 +51,12 @@ class Variation:
     resample: str = field(default="jobs", converter=_resample)
 
     def apply(self, jobs: list[Job]) -> list[Job]:
-        """``jobs``, which this may change, and the result are in order of arrival. Raises InputError."""
+        """The varied jobs, in order of arrival.
+
+        ``jobs`` must be in that order too, and may be changed. Raises InputError.
+        """
         if self.seed is not None and jobs:
-            draw = random.Random(self.seed).random  # the one method that Python keeps the same in every version
+            draw = random.Random(self.seed).random  # only random() gives the same sequence in every Python version
             if self.resample == "jobs":
                 jobs = [evolve(jobs[index]) for index in sorted(int(draw() * len(jobs)) for _ in jobs)]
             else:
