@@ -13,7 +13,7 @@ _FLAVOR, _COHORT = "default", "cluster"
 
 
 def objects_by_weight(weights: Mapping[str, int], nodes: Iterable[Node]) -> list[dict[str, Any]]:
-    """One flavor, and for each queue a ClusterQueue that borrows and reclaims in one cohort, with its LocalQueue."""
+    """One flavor, and a ClusterQueue and a LocalQueue per queue. The ClusterQueues borrow and reclaim in one cohort."""
     capacity: Counter[str] = Counter()
     for node in nodes:
         for name in (CPU, MEMORY, EPHEMERAL_STORAGE, *node.allocatable.scalars):

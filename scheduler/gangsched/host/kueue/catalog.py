@@ -1,4 +1,4 @@
-"""Kueue's objects as an engine has them now, read from the manifests that its decoder keeps."""
+"""An engine's current Kueue objects, parsed from the manifests that its decoder stores."""
 
 from __future__ import annotations
 
@@ -52,14 +52,14 @@ class Catalog:
                     self.flavors.setdefault(flavor, Flavor(flavor, {}, (), (), ()))
 
     def _are_flavors_left_out(self, queue: Raw) -> bool:
-        """Whether the queue's flavors exist in its cluster, even if the dump lacks them."""
+        """True if the dumped ClusterQueue's flavors exist in the real cluster, though the dump may lack them."""
         for condition in items_at(queue, "status", "conditions"):
             if condition.get("type") == "Active":
                 return condition.get("status") == "True"
         return is_from_server(queue) and not self._has_flavors
 
     def not_modelled(self, queue: ClusterQueue) -> list[str]:
-        """The rules of the queue and of its flavors that are left out."""
+        """Describe the settings of the ClusterQueue and of its flavors that are not modelled."""
         flavors = (self.flavors[name] for group in queue.groups for name in group.flavors if name in self.flavors)
         return list(dict.fromkeys((*queue.not_modelled, *(text for each in flavors for text in each.not_modelled))))
 
@@ -69,5 +69,5 @@ class Catalog:
 
 @lru_cache(maxsize=4096)
 def _parsed(text: str) -> Any:
-    """Each fork, and each change of one object, reads them all again."""
+    """Cached, because every fork and every change of a Kueue object reads all manifests again."""
     return json.loads(text)

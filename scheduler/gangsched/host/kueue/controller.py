@@ -4,7 +4,7 @@
                                 ^                   |
                                 +----- evicted <----+
 
-It hears of a change at once, and acts in ``reconcile``. A cycle takes no time.
+The host reports each change at once, and the controller acts on it in ``reconcile``. A cycle takes no simulated time.
 """
 
 from __future__ import annotations
@@ -54,7 +54,10 @@ class _Lifecycle(Protocol):
 
 
 class Kueue:
-    """``config`` outranks a Configuration in the input. With ``takes_all``, a job needs no label of Kueue."""
+    """Kueue's controller for one engine.
+
+    ``config`` overrides a Configuration in the input. With ``takes_all``, jobs without a Kueue label are managed too.
+    """
 
     def __init__(self, lifecycle: _Lifecycle, context: Context, config: KueueConfig | None, *, takes_all: bool) -> None:
         self._lifecycle, self._admission, self._core = lifecycle, lifecycle.admission, lifecycle.jobs.core
@@ -63,11 +66,11 @@ class Kueue:
             context, lifecycle.jobs, lifecycle.workloads.manifest, self._admission.pod, takes_all=takes_all
         )
         self.elsewhere: dict[str, Usage] = {}
-        """By ClusterQueue: what a dump reports as used beyond the Workloads that it holds."""
-        self._named_queues: dict[str, None] = {}  # those that jobs have named, if the queues share by weight
+        """By ClusterQueue: the usage that a dump reports for Workloads that are missing from the dump."""
+        self._named_queues: dict[str, None] = {}  # queue names that jobs use, if queues share by weight
         self._gone: dict[str, None] = {}
         self._timers: list[tuple[int, str]] = []
-        self._starting: dict[Workload, None] = {}  # admitted, with pods that have no node
+        self._starting: dict[Workload, None] = {}  # admitted Workloads whose pods are not ready yet
         self._admissions = 0
         self._evictions: Counter[Workload] = Counter()  # within one reconcile
         self._is_stale = True
@@ -77,7 +80,7 @@ class Kueue:
     # --- Kueue's objects ----------------------------------------------------------------------------------------------
 
     def take_changes(self) -> None:
-        """Call this after manifests are read, and before their pods are put."""
+        """Apply the changes to Kueue's objects. Call it after manifests are read, and before their pods are added."""
         changes = self._context.facts.pop(CHANGES, {})
         table = self._context.facts.get(KUEUE_OBJECTS, {})
         if any(not key.startswith("Workload/") for key in changes):
@@ -90,7 +93,7 @@ class Kueue:
                 self._delete_dumped(workload)
 
     def _delete_dumped(self, workload: Workload) -> None:
-        """Kueue stops a job whose Workload is gone, and makes it a new one."""
+        """A dumped Workload was deleted. If its job still exists, Kueue stops the job and creates a new Workload."""
         if not workload.pod_keys():
             self._remove(workload)
         elif workload.admitted_by:
@@ -110,7 +113,7 @@ class Kueue:
         self.members.use(self.catalog, self.config)
 
     def _rebuild(self, judged: Iterable[str] = ()) -> None:
-        """Every Workload is judged again, except those in ``judged``."""
+        """Rebuild the queues and requeue the pending Workloads. Workloads whose keys are in ``judged`` start parked."""
         self._is_stale = False
         if self._shares_by_weight:
             self._read_catalog()
@@ -127,14 +130,14 @@ class Kueue:
             elif workload not in self.members.changed:
                 self._enqueue(workload, was_judged=workload.key in parked)
 
-    # --- what the rest of the host tells it, and asks -----------------------------------------------------------------
+    # --- notifications and queries from the host ----------------------------------------------------------------------
 
     def note_change(self, obj: ClusterObject) -> None:
         if isinstance(obj, Namespace) or (self._shares_by_weight and isinstance(obj, Node | objects.Queue)):
             self._is_stale = True
 
     def note_pod(self, pod: Pod) -> Pod:
-        """The pod is about to be created or updated. Returns it without the flavors of an earlier admission."""
+        """Call this before a pod is created or updated. Returns the pod without the flavors of an earlier admission."""
         if pod.terminal:
             self.note_gone(pod.key)
             return pod
@@ -154,7 +157,7 @@ class Kueue:
         return self.members.as_submitted(pod) if is_new else pod
 
     def note_gone(self, key: str) -> None:
-        """A pod of the name may be back before ``reconcile`` looks."""
+        """Note that the pod is gone. ``reconcile`` checks again, because a pod of that name may be recreated first."""
         if key in self.members.of_pod:
             self._gone[key] = None
 
@@ -166,7 +169,7 @@ class Kueue:
                 self._watch_readiness(workload)
 
     def forget(self, key: str) -> None:
-        """The job is deleted."""
+        """Drop the Workload of a deleted job."""
         self.members.read_marks_again([key])
         if (workload := self.members.workloads.get(key)) is not None:
             self._remove(workload)
@@ -215,7 +218,7 @@ class Kueue:
         while (time := self.next_due()) is not None and time <= self._core.now:
             self._expire(self.members.workloads[heappop(self._timers)[1]])
         queues = self.queues
-        # Parked Workloads return a second after a release, when the heads have long had their turn.
+        # Kueue requeues parked Workloads a second after quota is released, so evaluate the current heads first.
         while (queues.to_judge or queues.to_wake) and not self.is_blocked:
             if queues.to_judge:
                 self._run_cycles(min(queues.to_judge, key=lambda root: root.name))
@@ -255,13 +258,13 @@ class Kueue:
         self._enqueue(workload, was_judged=workload.is_dumped)
 
     def _note_caveats(self, workload: Workload) -> None:
-        """Every answer about the job then names them."""
+        """Attach the unmodelled settings to the job as caveats, so that every answer about it lists them."""
         for text in self.not_modelled(workload):
             for key in {workload_key(pod) or f"Pod/{pod.key}": None for pod in self._each_pod(workload.pod_keys())}:
                 Facts(self._context.facts).note_caveat(key, text)
 
     def not_modelled(self, workload: Workload) -> list[str]:
-        """The rules of its ClusterQueue, of that queue's flavors and of the Configuration that are left out."""
+        """Describe the unmodelled settings of the Workload's ClusterQueue, its flavors, and the Configuration."""
         queue = self.queues.route(workload)[0]
         of_queue = () if queue is None else self.catalog.not_modelled(queue.spec)
         return [*of_queue, *(f"{name} of Kueue's Configuration is not modelled" for name in self.config.not_modelled)]
@@ -272,7 +275,7 @@ class Kueue:
             self.queues.enqueue(workload, was_judged=was_judged)
 
     def refusal(self, workload: Workload) -> str:
-        """Why a Workload that is not admitted is not in its line either, or ''."""
+        """Why a pending Workload cannot be queued in its ClusterQueue, or ''."""
         if not workload.is_active:
             return "its Workload is deactivated"
         if reason := self.members.never_resumed(workload):
@@ -296,7 +299,7 @@ class Kueue:
     # --- cycles -------------------------------------------------------------------------------------------------------
 
     def _run_cycles(self, root: QuotaNode) -> None:
-        """Until no head of the tree moves."""
+        """Run cycles on the cohort tree until they stop admitting, preempting or parking Workloads."""
         progress: dict[Workload, Progress] = {}
         idle_cycles = 0
         while (heads := self.queues.heads(root)) and idle_cycles <= len(self.catalog.flavors):
@@ -332,10 +335,14 @@ class Kueue:
             pod_set.pods_per_job = pods_per_job(workload, self._each_pod(pod_set.pods))
         self.queues.charge(workload)
         self._let_pods_in(workload)
-        self._admission.retry_refused()  # a dump's suspension ends too
+        self._admission.retry_refused()  # also retry pods that the dump showed as suspended
 
     def _preempt(self, entry: Assignment) -> bool:
-        """False if this has become an endless loop, which then rests until something else changes."""
+        """Evict the entry's victims. Returns True if the cycle made progress.
+
+        If a victim has been evicted too often in this reconcile, the preemptions are looping. The preemptor is then
+        parked instead.
+        """
         if any(self._evictions[victim.workload] >= EVICTIONS_IN_A_LOOP for victim in entry.victims):
             return self.queues.park(entry.workload)
         entry.queue.line.preemptor = entry.workload
@@ -364,7 +371,10 @@ class Kueue:
             self._let_pods_in(workload)
 
     def _drop_surplus(self, workload: Workload) -> None:
-        """Partial admission has made the Job smaller. Once a pod has ended, it will not have its full size again."""
+        """Drop the pods that a partial admission left out, once a pod has ended.
+
+        The Job cannot regain its full size.
+        """
         if workload.min_count and not workload.runs_surplus and workload.count < workload.size:
             surplus = [key for each in workload.pod_sets for key, is_in in each.pods.items() if not is_in]
             self._lifecycle.drop_unneeded(self._pods(surplus))
@@ -408,7 +418,10 @@ class Kueue:
         return filter(None, map(self._admission.pod, keys))
 
     def _evict(self, workload: Workload, by: EntityKey) -> None:
-        """Its quota returns at once, since a pod that is terminating is no longer active."""
+        """Evict the Workload.
+
+        Its quota is released at once, because Kueue does not count terminating pods as active.
+        """
         admitted = [key for pod_set in workload.pod_sets for key, is_in in pod_set.pods.items() if is_in]
         self.queues.release(workload)
         self._starting.pop(workload, None)
@@ -462,7 +475,10 @@ class Kueue:
         return not workload.is_dumped and any(pod is not None and _GATE not in pod.scheduling_gates for pod in pods)
 
     def _adopt(self, workload: Workload) -> None:
-        """Its pods exist, and the input has no Workload of it. It counts in the first flavors that suit them."""
+        """Treat a job as admitted if its pods exist but the input has no Workload for it.
+
+        Each pod set is charged to the first flavors that match its pods.
+        """
         self.queues.dequeue(workload)
         queue, flavors = self.queues.route(workload)[0], self.catalog.flavors
         workload.admitted_by = "?" if queue is None else queue.name
@@ -480,7 +496,10 @@ class Kueue:
         workload.usage = self._usage_of(workload, queue)
 
     def _measure_dumped_queues(self) -> None:
-        """A dump of one namespace lacks the Workloads of the others, but each ClusterQueue reports its usage."""
+        """Charge each dumped ClusterQueue for reported usage that no known Workload explains.
+
+        A dump of one namespace lacks the Workloads of the other namespaces.
+        """
         table = self._context.facts.get(KUEUE_OBJECTS, {})
         for name, queue in self.queues.all.items():
             if name not in self.elsewhere:
@@ -525,5 +544,5 @@ class Kueue:
 
 
 def _local_queue_key(workload: Workload) -> EntityKey:
-    """Who evicts a Workload that no other has preempted."""
+    """The key that is reported as the evictor if the eviction is not a preemption."""
     return EntityKey(f"localqueue/{workload.namespace}/{workload.local_queue}")

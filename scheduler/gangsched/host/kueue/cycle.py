@@ -1,4 +1,4 @@
-"""One of Kueue's scheduling cycles: it judges the head of each line in one tree, and serves them in order."""
+"""One Kueue scheduling cycle: evaluates the head of each ClusterQueue in a cohort tree, then serves them in order."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ class Decisions:
     preempting: list[Assignment] = field(factory=list)
     failed: list[Assignment] = field(factory=list)
     skipped: list[Assignment] = field(factory=list)
-    """An earlier head of the cycle has taken their quota, or one of their victims."""
+    """Heads whose quota, or one of whose victims, an earlier head of this cycle has taken."""
 
 
 def run_cycle(
@@ -65,7 +65,10 @@ def _fits_without(entry: Assignment, victims: list[Victim]) -> bool:
 
 
 def _held_back_for(entry: Assignment) -> Usage:
-    """A head without victims keeps later heads from its quota, unless it could reclaim that from any of them."""
+    """The quota to reserve for a head that needs preemption but has no victims, so that later heads cannot take it.
+
+    Nothing is reserved with ``reclaimWithinCohort: Any``, because the head can reclaim the quota later.
+    """
     queue = entry.queue
     if queue.spec.reclaim == ANY:
         return {}
@@ -77,7 +80,7 @@ def _held_back_for(entry: Assignment) -> Usage:
 
 
 def _by_share(entries: Iterable[Assignment]) -> Iterator[Assignment]:
-    """Each winner is chosen after the one before it has taken its quota."""
+    """Yield the entries in fair-sharing order. Shares are recomputed after the caller has handled each entry."""
     left: dict[QuotaNode, Assignment] = {entry.queue: entry for entry in entries}
     while left:
         winner = _winner(next(iter(left)).root, left)
@@ -86,7 +89,7 @@ def _by_share(entries: Iterable[Assignment]) -> Iterator[Assignment]:
 
 
 def _winner(node: QuotaNode, entries: Mapping[QuotaNode, Assignment]) -> Assignment | None:
-    """A Cohort chooses among the winners of its children."""
+    """The entry to serve next in this subtree. A Cohort picks among the entries that its children picked."""
     if not node.children:
         return entries.get(node)
     winners = [(child, entry) for child in node.children if (entry := _winner(child, entries)) is not None]

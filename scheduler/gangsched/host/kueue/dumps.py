@@ -21,7 +21,7 @@ from gangsched_framework.pod_spec import PodSpec
 
 
 def owners_of(key: str, manifest: Raw) -> list[str]:
-    """The keys of the job, or of the pods, that the Workload ``key`` stands for."""
+    """The keys of the job or the pods that own the dumped Workload. ``[key]`` if it has no owner."""
     namespace = text_at(manifest, "metadata", "namespace")
     references = items_at(manifest, "metadata", "ownerReferences")
     owners = [key_of(text_at(each, "kind"), namespace, text_at(each, "name")) for each in references]
@@ -98,7 +98,7 @@ def is_in_flavor(spec: PodSpec, flavor: Flavor) -> bool:
 
 
 def without_flavors(spec: PodSpec, flavors: Iterable[Flavor], own_keys: Iterable[str]) -> PodSpec:
-    """The spec as it was submitted. ``own_keys`` are those of the nodeSelector that the user wrote."""
+    """The spec without the flavors' node labels. ``own_keys``, the nodeSelector keys that the user wrote, are kept."""
     added = {key for flavor in flavors for key in flavor.node_labels}.difference(own_keys)
     if not added:
         return spec

@@ -11,13 +11,13 @@ from gangsched.host.kueue.preemption import Preemptor, Victim, restore
 from gangsched.host.kueue.quota import Queue, QuotaNode
 
 Share = tuple[bool, Fraction]
-"""Whether it borrows with a weight of 0, which ranks above every other share, and the value."""
+"""(borrows with weight 0, weighted share). A borrower with weight 0 ranks above every other share."""
 
 _NO_SHARE: Share = False, Fraction(0)
 
 
 def share_of(node: QuotaNode) -> Share:
-    """The largest part of a lendable resource that the node borrows, over its weight."""
+    """The dominant resource share: the highest ratio of borrowed to lendable amount, divided by the weight."""
     if node.parent is None or node not in node.parent.borrowers:
         return _NO_SHARE
     borrowed: Counter[str] = Counter()
@@ -31,7 +31,7 @@ def share_of(node: QuotaNode) -> Share:
 
 
 def fair_victims(preemptor: Preemptor, strategies: Sequence[str]) -> list[Victim]:
-    """Empty if all that it may evict would not make room (fairPreemptions)."""
+    """The victims under fair sharing (fairPreemptions). Empty if evicting all allowed ones would not make room."""
     own = preemptor.queue
     queues = (queue for queue in own.root.queues() if queue is own or queue.borrows(preemptor.short))
     candidates = [victim for queue in queues for victim in preemptor.candidates_in(queue)]
@@ -72,7 +72,7 @@ class _Search:
         return False
 
     def second_pass(self) -> bool:
-        """Each queue loses at most one more Workload."""
+        """Retry the candidates that the first pass refused, with LessThanInitialShare. Takes at most one per queue."""
         self._begin(self._refused)
         while (queue := self._highest(self._preemptor.queue.root)) is not None:
             victim = self._left.pop(queue)[0]
@@ -86,7 +86,10 @@ class _Search:
             self._left.setdefault(victim.queue, deque()).append(victim)
 
     def _highest(self, node: QuotaNode) -> QuotaNode | None:
-        """The queue with a candidate that is reached by always going to the child with the highest share."""
+        """The next queue to take a victim from.
+
+        At each level, descend to the highest-share child that has a candidate.
+        """
         if isinstance(node, Queue):
             return node if self._left.get(node) else None
         children = (child for child in node.children if child in node.borrowers or child in self._above)
@@ -101,7 +104,10 @@ class _Search:
         return min(tied, key=lambda queue: self._preemptor.order(self._left[queue][0]))
 
     def _allows(self, strategy: str, victim: Victim) -> bool:
-        """It compares the two children of the lowest Cohort above both queues."""
+        """Whether the strategy allows the eviction.
+
+        It compares the shares of two children of the lowest common Cohort: the preemptor's side and the victim's.
+        """
         theirs = next(node for node in victim.queue.path() if node.parent in self._above)
         ours = next(node for node in self._above if node.parent is theirs.parent)
         new_share = share_of(ours)

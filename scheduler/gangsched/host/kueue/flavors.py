@@ -1,4 +1,4 @@
-"""Judges one Workload: which flavors its pod sets get, at which size, and who must go for it (flavorassigner.go)."""
+"""Chooses one Workload's flavors, its size under partial admission, and its victims (flavorassigner.go)."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from gangsched_plugins.common.selectors import NodeTerm
 from gangsched_plugins.common.tolerations import untolerated_hard_taint
 
 Progress = dict[tuple[int, str], int]
-"""Where a search goes on: by the index of the pod set and the first resource of the group, the index of a flavor."""
+"""Where the flavor search resumes: (pod set index, first resource of the group) -> index of the next flavor."""
 
 
 class Mode(IntEnum):
@@ -36,7 +36,7 @@ class Mode(IntEnum):
 class _Verdict(NamedTuple):
     mode: Mode
     reach: int = 0
-    """How far up the tree it borrows; 0 is not at all."""
+    """The height in the cohort tree at which it borrows; 0 if it does not borrow."""
 
 
 _NO_FIT = _Verdict(Mode.NO_FIT)
@@ -44,7 +44,11 @@ _NO_FIT = _Verdict(Mode.NO_FIT)
 
 @define(eq=False)
 class Assignment:
-    """``counts`` and ``flavors`` have an entry for each pod set. ``short`` is what needs an eviction."""
+    """The flavors chosen for a Workload.
+
+    ``counts`` and ``flavors`` have one entry per pod set. ``short`` holds the (flavor, resource) pairs that need
+    preemption.
+    """
 
     workload: Workload
     queue: Queue
@@ -54,7 +58,7 @@ class Assignment:
     short: dict[FlavorResource, None] = field(factory=dict)
     reach: int = 0
     is_possible: bool = True
-    """False if some pod set has no flavor that fits or for which it may preempt."""
+    """False if some pod set has no usable flavor, even with preemption."""
     victims: Sequence[Victim] = ()
     progress: Progress = field(factory=dict)
 
@@ -64,13 +68,13 @@ class Assignment:
 
 
 class Assigner:
-    """Judges against the present usage, and leaves it as it was."""
+    """Assigns flavors against the current usage, and leaves that usage unchanged."""
 
     def __init__(self, flavors: Mapping[str, Flavor], config: KueueConfig) -> None:
         self._flavors, self._config = flavors, config
 
     def judge(self, workload: Workload, queue: Queue, progress: Progress) -> Assignment:
-        """At its full size, or else at the largest that partial admission allows."""
+        """Assign flavors at the full size or, failing that, at the largest size that partial admission allows."""
         full = self._at_size(workload, queue, [pod_set.count for pod_set in workload.pod_sets], progress)
         if full.succeeds or not workload.min_count or len(workload.pod_sets) > 1:
             return full
@@ -148,7 +152,10 @@ class Assigner:
         return bool(best_verdicts)
 
     def _verdicts(self, result: Assignment, flavor: str, amounts: Mapping[str, int]) -> dict[str, _Verdict]:
-        """By resource, on top of what the earlier pod sets take. Empty if one of them cannot fit."""
+        """The flavor's verdict for each resource, counting the earlier pod sets' usage.
+
+        Empty if a resource cannot fit.
+        """
         verdicts = {}
         for resource, amount in amounts.items():
             key = flavor, resource

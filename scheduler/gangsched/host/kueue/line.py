@@ -13,7 +13,10 @@ _rank = attrgetter("rank")
 
 
 class _Alike:
-    """The Workloads of one shape, in order. If the first cannot be admitted, none can, so they are parked together."""
+    """Pending Workloads with the same ``Workload.shape``, in order.
+
+    If the first cannot be admitted, none can, so they are parked together.
+    """
 
     def __init__(self, shape: Hashable) -> None:
         self.shape = shape
@@ -22,11 +25,14 @@ class _Alike:
 
 
 class Line:
-    """Ordered by priority and then by age. Waking it costs as much as it has shapes, however many Workloads wait."""
+    """A ClusterQueue's pending Workloads, ordered by priority and then by age.
+
+    A parked Workload is inadmissible until ``wake``. ``wake`` takes time in the number of shapes, not of Workloads.
+    """
 
     def __init__(self) -> None:
         self.preemptor: Workload | None = None
-        """It has evicted others, and stays the head until it is admitted or parked."""
+        """The Workload that has just preempted others. It stays the head until it is admitted or parked."""
         self._by_shape: dict[Hashable, _Alike] = {}
         self._alike_of: dict[Workload, _Alike] = {}
         # The first Workload of each shape that is not parked. Outdated entries are dropped when they come to the top.
@@ -40,7 +46,7 @@ class Line:
         return iter(sorted(self._alike_of, key=_rank))
 
     def add(self, workload: Workload) -> None:
-        """Its rank must not change until it is removed."""
+        """Add a Workload. Its rank must not change until it is removed."""
         shape = workload.shape()
         alike = self._by_shape.get(shape) or self._by_shape.setdefault(shape, _Alike(shape))
         self._alike_of[workload] = alike
@@ -75,7 +81,7 @@ class Line:
         return None
 
     def park(self, workload: Workload) -> None:
-        """Pass over it, and over all of its shape, until ``wake``."""
+        """Skip this Workload, and all with the same shape, until ``wake`` is called."""
         self._alike_of[workload].is_parked = True
         if self.preemptor is workload:
             self.preemptor = None

@@ -37,9 +37,10 @@ _NO_MARKS = Marks()
 
 
 class Members:
-    """``manifest_of`` finds a job's manifest by its key, and ``pod_of`` a pod, created or held.
+    """Maps an engine's pods to their Workloads.
 
-    With ``takes_all``, a job needs no label of Kueue.
+    ``manifest_of`` looks up a job's manifest by key. ``pod_of`` looks up a pod, whether created or still held. With
+    ``takes_all``, jobs without a Kueue label are managed too.
     """
 
     def __init__(
@@ -59,10 +60,10 @@ class Members:
         self.of_pod: dict[str, tuple[Workload, PodSet]] = {}
         self.changed: dict[Workload, None] = {}
         self.submitted: dict[PodSpec, PodSpec] = {}
-        """For each spec that has got flavors, the one that the user wrote."""
+        """A pod spec with flavors added -> the spec that the user submitted."""
         self._serial = 0
-        self._dumped: dict[str, str] = {}  # the key of the dumped Workload, by the key of each of its owners
-        self._own_keys: dict[str, list[str]] = {}  # of the nodeSelectors in each dumped Workload
+        self._dumped: dict[str, str] = {}  # owner key -> the key of its dumped Workload
+        self._own_keys: dict[str, list[str]] = {}  # Workload key -> the nodeSelector keys in its dump
         self._marks: dict[str, Marks | None] = {}
         self._with_flavors: dict[tuple[PodSpec, tuple[str, ...]], PodSpec] = {}
 
@@ -76,7 +77,8 @@ class Members:
         workload = self._dumped_workload_of(pod) or self._workload_of(pod)
         if workload is None:
             return None
-        if not workload.pod_sets or workload.pod_sets[0].declared:  # the pods say more than a dumped Workload
+        # Real pods replace the pod sets that a dumped Workload declared.
+        if not workload.pod_sets or workload.pod_sets[0].declared:
             workload.pod_sets = []
         marks = self._marks_of(workload.owner) or _NO_MARKS
         pod_set = pod_set_for(workload, pod, self.submitted.get(pod.spec, pod.spec), marks)
@@ -88,7 +90,7 @@ class Members:
         return workload
 
     def _priority_of(self, workload: Workload, marks: Marks, newest: Pod) -> int:
-        """That of the job's own PriorityClass, or else of the first pod set that names one."""
+        """The priority of the job's own PriorityClass, or else of the first pod set that names a class."""
         if (of_job := self._context.priority_classes.get(marks.job_priority_class)) is not None:
             return of_job.value
         firsts = (self._pod_of(next(iter(each.pods))) or newest for each in workload.pod_sets if each.pods)
@@ -128,7 +130,7 @@ class Members:
     # --- which jobs Kueue manages -------------------------------------------------------------------------------------
 
     def _owners(self, pod: Pod) -> list[tuple[str, Marks]]:
-        """From the top down to the pod itself, whose key is ''."""
+        """The pod's owners with their marks, topmost first. The pod itself comes last, with the key ''."""
         owners = [(key, marks) for key in reversed(owner_keys(pod)) if (marks := self._marks_of(key)) is not None]
         return [*owners, ("", marks_of_pod(pod))]
 
@@ -140,7 +142,7 @@ class Members:
             if not (marks.local_queue or default_queue):
                 continue
             exemption = self._exemption(owner, marks, pod.namespace)
-            if not exemption or marks.is_suspended:  # nothing resumes a suspended one, as ``never_resumed`` says
+            if not exemption or marks.is_suspended:  # a suspended exempt job waits for ever; see ``never_resumed``
                 return owner, marks if marks.local_queue else evolve(marks, local_queue=default_queue)
             if marks.local_queue:
                 warning = f"{KUEUE_QUEUE} has no effect, and the pods use no quota: {exemption}"
@@ -149,7 +151,10 @@ class Members:
         return None
 
     def _gets_default_queue(self, pod: Pod) -> bool:
-        """A cluster's webhook has labelled its own jobs already."""
+        """True if the namespace's default LocalQueue applies.
+
+        Pods from a real cluster have passed its webhook already.
+        """
         has_queue = (pod.namespace, KUEUE_DEFAULT_QUEUE) in self.catalog.local_queues
         return has_queue and not self._takes_all and not has_server_uid(pod)
 
@@ -165,7 +170,7 @@ class Members:
         return ""
 
     def never_resumed(self, workload: Workload) -> str:
-        """Why a suspended job waits for a Kueue that leaves it alone, or ''."""
+        """Why the job stays suspended, if it is suspended and Kueue does not manage it. Otherwise ''."""
         marks = self._marks_of(workload.owner)
         if marks is None or not marks.is_suspended or self._takes_all or self._was_dumped(workload):
             return ""
@@ -179,11 +184,14 @@ class Members:
         return self._marks[key]
 
     def note_manifest(self, manifest: Raw) -> None:
-        """For a replay, which puts a job's pods without applying the job."""
+        """Read the marks of a job's manifest.
+
+        A replay needs this, because it adds the pods without applying the job.
+        """
         self._marks[key_of_manifest(manifest)] = marks_of(manifest["kind"], manifest)
 
     def read_marks_again(self, keys: Iterable[str]) -> None:
-        """These jobs are applied or deleted."""
+        """Drop the cached marks of jobs that were applied or deleted, and update their Workloads."""
         for key in keys:
             self._marks.pop(key, None)
             if (workload := self.workloads.get(key)) is not None and (marks := self._marks_of(key)) is not None:
@@ -211,7 +219,7 @@ class Members:
         return evolve(pod, spec=self.submitted[pod.spec]) if pod.spec in self.submitted else pod
 
     def as_admitted(self, pod: Pod) -> Pod:
-        """Pods that share a spec share it afterwards too, which the scheduler relies on for its speed."""
+        """The pod with its flavors added. Pods that shared a spec still share one, which keeps the scheduler fast."""
         spec = self.submitted.get(pod.spec, pod.spec)
         names = tuple(dict.fromkeys(self.of_pod[pod.key][1].flavors.values()))
         if (spec, names) not in self._with_flavors:
@@ -225,7 +233,7 @@ class Members:
     # --- dumps --------------------------------------------------------------------------------------------------------
 
     def add_dumped(self, key: str, text: str) -> None:
-        """A Workload that is known keeps the state that it has here."""
+        """Add a Workload from a dump. If it is known already, its simulated state is kept."""
         manifest = json.loads(text)
         owners = dumps.owners_of(key, manifest)
         own_key = owners[0] if len(owners) == 1 else key
@@ -246,7 +254,7 @@ class Members:
         return self.workloads.get(self._dumped.get(key, ""))
 
     def find_flavors(self, workload: Workload, pod_set: PodSet, pod: Pod) -> None:
-        """A cluster has admitted the pod, so its spec shows the flavors. An eviction must take them out again."""
+        """Infer the flavors of a pod that a real cluster admitted, and the spec to restore after an eviction."""
         known = self.catalog.flavors
         pairs = [pair for pair in workload.usage if pair[0] in known and dumps.is_in_flavor(pod.spec, known[pair[0]])]
         pod_set.flavors = pod_set.flavors or {resource: flavor for flavor, resource in pairs}

@@ -1,4 +1,4 @@
-"""What differs by the kind of job: its Workloads and pod sets, when it is ready, and when its quota returns.
+"""The rules for each kind of job: its Workloads and pod sets, when it is ready, and when it releases quota.
 
 These are the rules of Kueue's integrations (pkg/controller/jobs).
 """
@@ -28,7 +28,7 @@ _LWS_GROUP, _LWS_WORKER = "leaderworkerset.sigs.k8s.io/group-index", "leaderwork
 _KUBEFLOW_ROLE = "training.kubeflow.org/replica-type"
 _ROLE_LABELS = ("jobset.sigs.k8s.io/replicatedjob-name", _KUBEFLOW_ROLE, "ray.io/group", "spark-role")
 _KUBEFLOW_ORDER = {role: at for at, role in enumerate(("chief", "master", "launcher", "ps", "worker", "evaluator"))}
-"""Their manifests have a map of roles, so Kueue fixes the order."""
+"""A Kubeflow manifest has its roles in an unordered map, so Kueue uses this fixed order."""
 
 _OF_TRAINING_OPERATOR = ("JAXJob", "PaddleJob", "PyTorchJob", "TFJob", "XGBoostJob")
 _MADE_OF_JOBS = ("JobSet", "TrainJob")
@@ -41,7 +41,7 @@ _MANAGED_KINDS = ("Job", *_MADE_OF_JOBS, *_KEEP_WHOLE_QUOTA, "Deployment")
 
 @frozen
 class Marks:
-    """What a job's manifest, or a pod itself, tells Kueue."""
+    """The labels, annotations and fields that Kueue reads from a job's manifest or from a pod."""
 
     local_queue: str = ""
     priority_class: str = ""
@@ -53,7 +53,7 @@ class Marks:
     has_leader_template: bool = False
     is_suspended: bool = False
     exemption: str = ""
-    """Why no Kueue manages such a job, or ''."""
+    """Why Kueue cannot manage this kind of job in any configuration, or ''."""
 
     def give_to(self, workload: Workload) -> None:
         workload.local_queue = self.local_queue or workload.local_queue
@@ -97,7 +97,7 @@ def kind_of(key: str) -> str:
 
 
 def workload_key_of(pod: Pod, owner: str) -> str:
-    """``owner`` is the key of the job whose labels count, or '' if the pod's own do."""
+    """The key of the pod's Workload. ``owner`` is the key of the job with Kueue's labels, or '' if the pod has them."""
     kind = kind_of(owner)
     if kind == "LeaderWorkerSet":
         return f"{owner}-{pod.labels.get(_LWS_GROUP, '0')}"
@@ -114,7 +114,7 @@ def group_size_of(pod: Pod, workload_key: str) -> int:
 
 
 def pod_set_for(workload: Workload, pod: Pod, spec: PodSpec, marks: Marks) -> PodSet:
-    """The Workload's pod set for the pod, whose ``spec`` is without flavors. It is added if there is none."""
+    """Find the Workload's pod set for the pod, or add one. ``spec`` is the pod's spec without flavors."""
     role = next((pod.labels[name] for name in _ROLE_LABELS if name in pod.labels), "")
     if marks.has_leader_template and pod.labels.get(_LWS_WORKER) == "0":
         role = "leader"
@@ -129,14 +129,18 @@ def pod_set_for(workload: Workload, pod: Pod, spec: PodSpec, marks: Marks) -> Po
 
 
 def _are_alike(workload: Workload, pod_set: PodSet, spec: PodSpec) -> bool:
-    """Plain pods name no role, so their selectors and tolerations tell the roles apart too."""
+    """True if the spec belongs in the pod set.
+
+    The requests must be equal. Plain pods in a group name no role, so their nodeSelector, node affinity and tolerations
+    must be equal too.
+    """
     if workload.group_size and placement_of(pod_set.spec) != placement_of(spec):
         return False
     return pod_set.requests == requests_of(spec)
 
 
 def requests_of(spec: PodSpec) -> dict[str, int]:
-    """A request of 0 is among them if it is written, since it gets a flavor like any other."""
+    """The requests of one pod. An explicit request of 0 is included, because it also gets a flavor."""
     requested = spec.requests.requested
     written = {name for container in spec.containers for name in container.requests}
     names = (CPU, MEMORY, EPHEMERAL_STORAGE, *sorted(written.union(requested.scalars)))
@@ -148,10 +152,10 @@ def is_ready(workload: Workload) -> bool:
     if not workload.unready:
         return True
     kind = kind_of(workload.key)
-    if kind in _OF_TRAINING_OPERATOR:  # Kueue asks for the condition Running, which one pod is enough for
+    if kind in _OF_TRAINING_OPERATOR:  # Kueue checks the job's Running condition, which needs only one pod
         leading = next((each for each in workload.pod_sets if each.role in ("chief", "master", "worker")), None)
         return leading is not None and any(key not in workload.unready for key in leading.pods)
-    if kind == "RayJob":  # only its cluster counts, and not the submitter, which has no role
+    if kind == "RayJob":  # only the Ray cluster counts, not the submitter pod, which has no role
         submitters = [key for each in workload.pod_sets if not each.role for key in each.pods]
         return all(key in submitters for key in workload.unready)
     return False
@@ -165,7 +169,7 @@ def pods_per_job(workload: Workload, pods: Iterable[Pod]) -> int:
 
 
 def count_with_quota(workload: Workload, pod_set: PodSet, pods: Iterable[Pod]) -> int:
-    """How many pods the pod set is still charged for, when only ``pods`` are left of it (ReclaimablePods)."""
+    """How many pods the pod set is still charged for, if only ``pods`` remain (ReclaimablePods)."""
     if kind_of(workload.key) in _KEEP_WHOLE_QUOTA:
         return pod_set.admitted
     if pod_set.pods_per_job:

@@ -1,4 +1,4 @@
-"""Finds the Workloads that must go for another to fit: what both algorithms share, and the classic one."""
+"""Finds the victims of a preemption: the classic algorithm, and the code that it shares with fair sharing."""
 
 from __future__ import annotations
 
@@ -25,7 +25,10 @@ class Victim(NamedTuple):
 
 @frozen
 class Preemptor:
-    """A Workload that wants ``usage`` in its queue, and lacks it for the pairs in ``short``."""
+    """A Workload that needs ``usage`` in its queue.
+
+    ``short`` lists the (flavor, resource) pairs that need preemption.
+    """
 
     workload: Workload
     queue: Queue
@@ -33,7 +36,7 @@ class Preemptor:
     short: Collection[FlavorResource]
 
     def candidates_in(self, queue: Queue) -> list[Victim]:
-        """The Workloads there that use something that is short, and that the policy lets it evict."""
+        """The Workloads in ``queue`` that use a pair in ``short`` and that the policy allows to be evicted."""
         policy = self.queue.spec.within_queue if queue is self.queue else self.queue.spec.reclaim
         if policy == NEVER:
             return []
@@ -41,7 +44,7 @@ class Preemptor:
         return [Victim(other, queue) for other in allowed if not other.usage.keys().isdisjoint(self.short)]
 
     def order(self, victim: Victim) -> tuple[bool, bool, int, int]:
-        """Those that are evicted already come first, then other queues, low priorities and late admissions."""
+        """Victim order: already evicted first, then other queues, then lower priority, then later admission."""
         workload = victim.workload
         return not workload.is_evicted, victim.queue is self.queue, workload.priority, -workload.admission
 
@@ -49,7 +52,10 @@ class Preemptor:
         return (may_borrow or self.queue.holds(self.usage)) and self.queue.fits(self.usage)
 
     def fewest_of(self, released: list[Victim], *, may_borrow: bool) -> list[Victim]:
-        """Spare those that it fits without, last first. Afterwards all hold their quota again."""
+        """Reduce ``released`` to the victims that are needed, trying to spare the later ones first.
+
+        On return, every victim's quota is charged again.
+        """
         needed = released[-1:]
         for victim in reversed(released[:-1]):
             victim.restore()
@@ -76,12 +82,12 @@ class _Candidate(NamedTuple):
     common: QuotaNode
     """The lowest node above both the victim and the preemptor."""
     is_outside: bool
-    """Whether it is outside a subtree whose own quota holds the request."""
+    """True if the request fits the quota of a subtree that contains the preemptor but not this victim."""
     yields_to_borrower: bool
 
 
 def classic_victims(preemptor: Preemptor) -> list[Victim]:
-    """Empty if all that it may evict would not make room (classicalPreemptions)."""
+    """The victims without fair sharing (classicalPreemptions). Empty if evicting all allowed ones makes no room."""
     queue = preemptor.queue
     own = [_Candidate(victim, queue, False, True) for victim in preemptor.candidates_in(queue)]
     others = list(_in_other_queues(preemptor, has_own=bool(own)))
@@ -128,7 +134,7 @@ def _in_other_queues(preemptor: Preemptor, *, has_own: bool) -> Iterator[_Candid
         is_outside = is_outside or node.holds(request)
         request = {key: max(0, amount - node.unused_kept(key)) for key, amount in request.items()}
         if not (is_outside or has_own or spec.preempts_while_borrowing):
-            continue  # it would still borrow, and so may evict none of these
+            continue  # the preemptor would still borrow, so it may not evict at this level
         for queue in _borrowing_below(node.parent, preemptor.short, but=node):
             for victim in preemptor.candidates_in(queue):
                 yields = is_outside or _yields_to_borrower(preemptor, victim.workload)
@@ -149,7 +155,7 @@ def _yields_to_borrower(preemptor: Preemptor, other: Workload) -> bool:
 
 
 def _is_still_candidate(preemptor: Preemptor, candidate: _Candidate, *, may_borrow: bool) -> bool:
-    """A queue that the earlier victims have brought back within its quota loses nothing more."""
+    """True if the candidate may still be evicted. A queue that is back within its quota loses no more Workloads."""
     if may_borrow and not candidate.yields_to_borrower:
         return False
     for node in candidate.victim.queue.path():

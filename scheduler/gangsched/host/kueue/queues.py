@@ -1,4 +1,4 @@
-"""The ClusterQueues of an engine: who waits in each, who holds its quota, and which trees have a cycle to run."""
+"""An engine's ClusterQueues, with their pending and admitted Workloads, and the cohort trees that need a cycle."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from gangsched_framework.objects import Namespace
 
 
 class Queues:
-    """It is built anew when one of Kueue's objects changes. With ``by_name``, namespaces do not matter."""
+    """The ClusterQueues, rebuilt whenever a Kueue object changes. With ``by_name``, namespaces are ignored."""
 
     def __init__(self, catalog: Catalog, namespaces: Mapping[str, Namespace], *, by_name: bool = False) -> None:
         self._catalog, self._namespaces, self._by_name = catalog, namespaces, by_name
@@ -39,7 +39,7 @@ class Queues:
         return local
 
     def route(self, workload: Workload) -> tuple[Queue | None, str]:
-        """Its ClusterQueue, and why it cannot wait there, or ''."""
+        """The Workload's ClusterQueue, and the reason why it cannot be queued there, or ''."""
         key = workload.namespace, workload.local_queue
         if key not in self._routes:
             local = self.local_queue_of(workload)
@@ -76,7 +76,10 @@ class Queues:
     # --- lines --------------------------------------------------------------------------------------------------------
 
     def enqueue(self, workload: Workload, *, was_judged: bool = False) -> None:
-        """``was_judged``: it has failed already, and waits for quota to return."""
+        """Queue the Workload.
+
+        With ``was_judged``, it has failed a cycle already and is parked until quota is released.
+        """
         queue, refusal = self.route(workload)
         if queue is None or refusal:
             return
@@ -95,7 +98,10 @@ class Queues:
                 self.to_judge[queue.root] = None
 
     def park(self, workload: Workload) -> bool:
-        """False under StrictFIFO, where it stays in the way."""
+        """Skip the Workload until quota is released.
+
+        Under StrictFIFO it keeps blocking its queue, and this returns False.
+        """
         queue = self.line_of[workload]
         if not queue.spec.is_strict:
             queue.line.park(workload)
@@ -123,7 +129,7 @@ class Queues:
             queue.charge(workload.usage)
 
     def lower_usage(self, workload: Workload, usage: Usage) -> None:
-        """An empty ``usage`` is not the end of an admission; ``release`` is."""
+        """Lower an admitted Workload's usage. It stays admitted, even with no usage, until ``release``."""
         if (queue := self.all.get(workload.admitted_by)) is not None and workload in queue.admitted:
             queue.charge(workload.usage, -1)
             queue.charge(usage)

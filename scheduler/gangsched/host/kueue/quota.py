@@ -21,15 +21,15 @@ class QuotaNode:
         self.children: list[QuotaNode] = []
         self.height = 0
         self.total: defaultdict[FlavorResource, int] = defaultdict(int)
-        """Its nominal quota, and what its children lend."""
+        """This node's nominal quota, plus the quota that its children lend."""
         self.kept: defaultdict[FlavorResource, int] = defaultdict(int)
         """The part of the total that it does not lend."""
         self.used: defaultdict[FlavorResource, int] = defaultdict(int)
-        """A Cohort counts only what its children use beyond their kept parts."""
+        """The usage. A Cohort counts only the usage of each child above that child's ``kept`` quota."""
         self.ceiling: dict[FlavorResource, int] = {}
-        """The total and the borrowingLimit, where there is one."""
+        """``total`` plus the borrowingLimit, for the pairs that have one."""
         self.borrowers: dict[QuotaNode, None] = {}
-        """The children that use more than their total of something."""
+        """The children whose usage exceeds their ``total`` for some flavor and resource."""
         self._capacity: dict[FlavorResource, int] = {}
         self._lendable: Counter[str] | None = None
 
@@ -48,14 +48,14 @@ class QuotaNode:
         return max(0, self.kept[key] - self.used[key])
 
     def free(self, key: FlavorResource) -> int:
-        """What it can get now without an eviction. Negative after a quota was lowered."""
+        """The amount available now without preemption. It can be negative after a quota was lowered."""
         if self.parent is None:
             return self.total[key] - self.used[key]
         free = self.unused_kept(key) + self.parent.free(key)
         return min(free, self.ceiling[key] - self.used[key]) if key in self.ceiling else free
 
     def capacity(self, key: FlavorResource) -> int:
-        """What it could get in an empty tree."""
+        """The amount that would be available if nothing in the tree were in use."""
         if key not in self._capacity:
             most = self.total[key] if self.parent is None else self.kept[key] + self.parent.capacity(key)
             self._capacity[key] = min(most, self.ceiling.get(key, most))

@@ -21,15 +21,15 @@ class PodSet:
     requests: Mapping[str, int]
     """Those of one pod."""
     pods: dict[str, bool] = field(factory=dict)
-    """Whether each pod, by its key, is within the admitted count."""
+    """Pod key -> whether the pod is among the admitted ones."""
     declared: int = 0
-    """The count of a dumped Workload whose pods are not in the input."""
+    """The pod count that a dumped Workload declares. It is used if its pods are not in the input."""
     admitted: int = 0
-    """The count that holds quota."""
+    """The number of pods that hold quota."""
     pods_per_job: int = 0
-    """For a replicated job of a JobSet, whose quota returns Job by Job. Otherwise 0."""
+    """Pods per Job in a JobSet's replicated job, which releases its quota one Job at a time. Otherwise 0."""
     flavors: dict[str, str] = field(factory=dict)
-    """By resource, while it is admitted."""
+    """Resource -> its flavor, while the Workload is admitted."""
 
     @property
     def count(self) -> int:
@@ -43,7 +43,7 @@ class Workload:
     key: str
     namespace: str
     timestamp: int
-    """Its age in the line."""
+    """The time that orders it in its queue; earlier comes first."""
     serial: int
     """The order of arrival, which breaks ties."""
     owner: str = ""
@@ -63,7 +63,7 @@ class Workload:
     admitted_by: str = ""
     """The ClusterQueue in which it holds quota, or ''."""
     admission: int = 0
-    """The order of the admissions."""
+    """A sequence number that orders the admissions. It is 0 if the Workload was never admitted."""
     size: int = 0
     """How many pods it had when it was admitted."""
     usage: Usage = field(factory=dict)
@@ -71,14 +71,14 @@ class Workload:
     """The admitted pods that have no node."""
     was_ready: bool = False
     timer: int | None = None
-    """While it is admitted, the end of the wait for its pods. Otherwise the end of its backoff."""
+    """A deadline: the waitForPodsReady timeout while it is admitted, and otherwise the end of its backoff."""
     timeouts: int = 0
     is_active: bool = True
 
     is_dumped: bool = False
-    """Whether its present state is the one that a cluster has given it."""
+    """True if its state comes from a real cluster, and the simulation has not admitted or evicted it since."""
     is_evicted: bool = False
-    """Whether that cluster has evicted it, and has yet to take its quota back."""
+    """True if the real cluster has evicted it, but has not released its quota yet."""
 
     @property
     def name(self) -> str:

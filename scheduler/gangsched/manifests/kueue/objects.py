@@ -170,7 +170,7 @@ def _group(raw: Raw) -> ResourceGroup:
 
 
 def _covered(group: Raw) -> tuple[str, ...]:
-    """A shortened manifest may leave the list out, since each flavor repeats it."""
+    """The group's coveredResources. If a shortened manifest omits them, the first flavor's resources."""
     of_first_flavor = (raw.get("name") or "" for raw in group["flavors"][0].get("resources") or ())
     return tuple(group.get("coveredResources") or of_first_flavor)
 

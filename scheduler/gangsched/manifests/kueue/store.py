@@ -22,7 +22,7 @@ from gangsched.manifests.names import DNS_SUBDOMAIN
 from gangsched_framework.errors import InputError, path_text
 
 CHANGES = "kueue changes"
-"""The table of the keys in ``KUEUE_OBJECTS`` that the host has not seen since they changed."""
+"""The name of the table of ``KUEUE_OBJECTS`` keys that changed since the host last read them."""
 CONFIGURATION = "Configuration"
 """The key of the one Configuration."""
 
@@ -35,7 +35,7 @@ READERS: Mapping[str, Callable[[str, Raw], Any]] = {
 }
 _NAMESPACED = ("LocalQueue", "Workload")
 _COHORT_FIELDS = ("cohortName", "cohort", "parentName", "parent")
-"""A Cohort need not exist, so nothing else would show that its name is wrong."""
+"""These names are checked for syntax. A named Cohort need not exist, so no other check would catch a bad name."""
 _KINDS = (*READERS, "WorkloadPriorityClass", "Workload")
 
 
@@ -47,7 +47,7 @@ def is_of_kueue(manifest: Raw) -> bool:
 
 
 def keep(context: Context, manifest: Raw) -> None:
-    """Raises InputError for a user's invalid object. One that a cluster holds is left out, with a warning."""
+    """Check and store a manifest. If it is invalid, raise InputError, or warn and skip it if it is from a cluster."""
     try:
         if _key(manifest) == CONFIGURATION:
             _keep_configuration(context, manifest)
@@ -69,7 +69,7 @@ def forget_key(tables: Tables, key: str) -> None:
 
 
 def _key(manifest: Raw) -> str:
-    """``Kind/namespace/name``. An object of the whole cluster stands under ``default``."""
+    """``Kind/namespace/name``. A cluster-scoped object gets the namespace ``default``."""
     kind = manifest.get("kind")
     if kind not in _KINDS:
         return CONFIGURATION
@@ -120,7 +120,7 @@ def _check_spec(context: Context, kind: str, name: str, spec: Raw) -> None:
 
 
 def _refuse_cycle(context: Context, cohort: objects.Cohort) -> None:
-    """The cohorts that are kept form no cycle, so a new one must pass through this cohort."""
+    """Raise InputError if the cohort closes a cycle. The stored cohorts have none, so only its own chain is checked."""
     path = [cohort.name]
     parent = cohort.parent
     while parent:
