@@ -1,7 +1,7 @@
-"""Why the longest waits of a run happened.
+"""Explains the longest waits of a run.
 
-Which jobs wait longest is known only at the end, and diagnosing every job would cost far more than the replay. So the
-trace is replayed once more, as far as those waits go.
+The longest waits are known only at the end, and diagnosing every job would cost far more than the replay. So the trace
+is replayed a second time, until the last of those waits ends.
 """
 
 from __future__ import annotations
@@ -25,7 +25,10 @@ _FIRST_PASS_ONLY = ("out", "check", "tracing", "logging", "quiet", "until", "on_
 
 
 def causes_of_longest_waits(run: Run, options: Options) -> dict[str, list[Row]]:
-    """By job, the causes of ``replay --why``, the largest first. ``options`` are those that gave ``run``."""
+    """For each job that waited longest, its causes as in ``replay --why``, largest first.
+
+    ``options`` produced ``run``.
+    """
     waits = run.longest_waits()
     if not waits:
         return {}

@@ -95,7 +95,7 @@ def waiting_by_size(runs: Sequence[Run], by_size: Sequence[Row]) -> Figure:
         if row["never_placed"]:
             axes.text(at, 0, f" {row['never_placed']:,} never placed", rotation=90, ha="center", va="bottom", size=8)
     labels = [f"{size}\nn = {jobs[size]:,}" for size in sizes]
-    if len(sizes) > 10:  # a supercomputer's classes
+    if len(sizes) > 10:  # shorter labels, for a supercomputer's many size classes
         upper = {row["size"]: row["up_to"] for row in by_size}
         labels = [f"≤{upper[size]}\nn={jobs[size]}" for size in sizes]
     axes.set_xticks(range(len(sizes)), labels, size=7 if len(sizes) > 10 else 9)
@@ -142,7 +142,7 @@ def over_time(runs: Sequence[Run], start: float, end: float) -> Figure:
 
 
 def usage(run: Run, edges: Floats, unit: str) -> Floats:
-    """``gpus`` or ``cpus`` in use as a part of the run's mean capacity, or the number of running ``pods``."""
+    """Usage over time: ``gpus`` or ``cpus`` as a fraction of mean capacity, or the number of running ``pods``."""
     cpus = {job["job"]: job["cpus"] / job["pods"] for job in run.jobs if job.get("cpus") and job["pods"]}
     spans = []
     for pod in run.pods:
@@ -163,7 +163,7 @@ def _end_of(pod: Row, run: Run) -> float:
 
 
 def timeline_jobs(run: Run) -> list[Row]:
-    """Jobs that arrived one after another, around the one that waited longest to start. They show who passed it."""
+    """The jobs that arrived just before and after the job that waited longest. They show which jobs overtook it."""
     jobs = sorted(run.jobs, key=lambda job: job["created"])
     longest = max(range(len(jobs)), key=lambda at: jobs[at]["wait"] or 0, default=0)
     first = max(0, min(longest - MOST_JOBS // 3, len(jobs) - MOST_JOBS))
@@ -209,7 +209,10 @@ def timeline(runs: Sequence[Run], jobs: Sequence[Row]) -> Figure:
 
 
 def _merged(spans: Sequence[tuple[int, float, float]], least: float) -> Floats:
-    """Rows, starts and ends. Spans get a visible length, and those that then touch become one."""
+    """Arrays of rows, starts and ends.
+
+    Each span is extended to at least ``least``, and overlapping spans are merged.
+    """
     merged: list[list[float]] = []
     for row, start, end in sorted(spans):
         if not merged or merged[-1][0] != row or merged[-1][2] < start:
@@ -245,7 +248,7 @@ def queue_shares(runs: Sequence[Run], queues: Sequence[str], resource: str, star
 
 
 def span_means(spans: Sequence[tuple[float, float, float]], edges: Floats) -> Floats:
-    """The mean total between neighbouring edges, of spans given as (start, end, amount)."""
+    """For each interval between ``edges``, the mean sum of the active amounts. A span is (start, end, amount)."""
     starts, ends, amounts = np.array([(0, edges[-1], 0), *spans], float).T
     times, changes = np.concatenate((starts, ends)), np.concatenate((amounts, -amounts))
     order = np.argsort(times)

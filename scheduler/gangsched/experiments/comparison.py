@@ -90,7 +90,10 @@ class Comparison:
 
     @cached_property
     def _recorded_jobs(self) -> list[Row]:
-        """Those of the first run that has them all. A run folder lists the recorded waits of groups only."""
+        """The jobs with their recorded times, from the first run that has all of them.
+
+        A run folder may lack some, because it stores the recorded waits of groups only.
+        """
         if self._traces_differ:
             return []
         for run in self.runs:
@@ -163,7 +166,7 @@ class Comparison:
         wastes_gpus = any(row.get("gpu_held") or row.get("gpu_lost") for row in records)
         for name, metric in METRICS.items():
             if name in GPU_TIME and not wastes_gpus:
-                continue  # the utilisation says it all
+                continue  # without waste, these rows repeat the utilisation
             values = [row.get(name) for row in records]
             not_asked_for = metric.unit == "part" and not any(values)
             if any(value is not None for value in values) and not not_asked_for:
@@ -178,7 +181,10 @@ class Comparison:
         return lines
 
     def _line(self, metric: Metric, values: Sequence[float | None], starved: Sequence[int]) -> list[str]:
-        """A row of the table. If the runs differ in it, those that starve the fewest jobs compete to be ``Best``."""
+        """One row of the table.
+
+        If the runs differ, mark the ``Best`` value among the runs that starve the fewest jobs.
+        """
         cells = [
             shown(value, metric.unit) + (f" ({count:,} never)" if count else "")
             for value, count in zip(values, starved, strict=True)
@@ -192,13 +198,16 @@ class Comparison:
 
 
 def _replay_one_history(runs: Sequence[Run]) -> bool:
-    """In a cluster's history, the scheduler decides which pods form a job and when a Job's later pods arrive."""
+    """True if all runs replay the same part of one cluster's history.
+
+    Their arrivals may still differ: the scheduler decides which pods form a job, and when a Job's later pods arrive.
+    """
     parts = {(run.summary["trace"].get("name"), run.options.get("until")) for run in runs}
     return len(parts) == 1 and all(run.summary["trace"].get("recorded") for run in runs)
 
 
 def _same_arrivals(one: Run, other: Run) -> bool:
-    """To within a second, as a run folder may round its times."""
+    """True if the jobs of both runs arrive at the same times. A run folder may round them, so allow a second."""
     ours, theirs = (sorted(job["created"] for job in whole_job_rows(run.jobs)) for run in (one, other))
     return len(ours) == len(theirs) and all(abs(a - b) < 1 for a, b in zip(ours, theirs, strict=True))
 

@@ -17,9 +17,9 @@ class _Step(NamedTuple):
 
 
 def first_difference(one: Run, other: Run) -> Row | None:
-    """The earliest binding or removal of a running pod that only one run has, and each run's next step for that pod.
+    """The earliest bind or removal of a pod in which the runs differ, with each run's action for that pod.
 
-    Within an instant, a removal comes before a binding, and then the pod that arrived first.
+    At equal times, a removal comes before a bind. Further ties go to the pod that arrived first.
     """
     steps = _steps(one), _steps(other)
     pods = {pod["pod"]: pod for pod in reversed([*one.pods, *other.pods])}

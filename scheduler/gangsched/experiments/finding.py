@@ -9,7 +9,7 @@ from gangsched.replay.result_tables import Row
 
 
 def finding(table: Sequence[Row], recorded: Row | None) -> str:
-    """Which run of ``table`` waits least, then what most qualifies that result."""
+    """Say which run has the shortest mean wait, and add the most important caveat."""
     ranked = sorted((row for row in table if row["wait_mean"] is not None), key=lambda row: row["wait_mean"])
     if not ranked:
         return "No job was placed."

@@ -56,7 +56,7 @@ def grid(traces: Any, policies: Mapping[str, ReplayOptions], nodes: Any, loads: 
 
 
 def _distinct_seeds(seeds: Any) -> list[int | None]:
-    """A repeated seed would narrow the intervals."""
+    """The seeds, without repeats. A repeated seed would make the confidence intervals too narrow."""
     if seeds is not None and not isinstance(seeds, Iterable):
         last = Variation(seed=seeds).seed or 0
         seeds = range(1, min(last, MOST_RUNS + 1) + 1)
@@ -64,7 +64,7 @@ def _distinct_seeds(seeds: Any) -> list[int | None]:
 
 
 def _by_name(given: Any, kind: str) -> dict[str | None, Any]:
-    """The traces or clusters of an argument that holds one, a list of them, or a dict that names them."""
+    """Name -> trace or cluster. ``given`` is a single one, a list of them, or a dict that names them."""
     if isinstance(given, Mapping) and given.keys().isdisjoint(_MANIFEST_KEYS) and all(map(_is_whole, given.values())):
         return {str(name): each for name, each in given.items()}
     is_table = hasattr(given, "itertuples") or getattr(getattr(given, "dtype", None), "names", None)

@@ -54,7 +54,7 @@ def _map_files(options: ReplayOptions, change: Callable[[str, Any], Any]) -> Rep
 
 @contextmanager
 def rereadable(runs: Sequence[ReplayOptions]) -> Iterator[list[ReplayOptions]]:
-    """The options of some runs, with a copy in place of each pipe or iterator, which could be read only once."""
+    """Yield the options with each pipe or iterator replaced by a copy, so that several runs can read it."""
     copies: dict[object, Any] = {}
 
     def copy(name: str, value: Any) -> Any:
@@ -76,7 +76,7 @@ def rereadable(runs: Sequence[ReplayOptions]) -> Iterator[list[ReplayOptions]]:
 
 
 def with_own_plugins(options: ReplayOptions) -> ReplayOptions:
-    """The options with a copy of each plugin instance, so that no run starts from what another has left in it."""
+    """The options with a copy of each plugin instance, so that no run sees the state that another run left."""
     try:
         return evolve(options, plugins=deepcopy(plugin_sources(options.plugins)))
     except (TypeError, ValueError, RuntimeError) as problem:
@@ -86,7 +86,10 @@ def with_own_plugins(options: ReplayOptions) -> ReplayOptions:
 
 @frozen
 class Packed:
-    """The arguments of one replay as JSON, with its files named by their content. ``origins`` is for messages."""
+    """The arguments of one replay as JSON.
+
+    Files are named by content hash; ``origins`` has their paths for messages.
+    """
 
     options: str
     files: tuple[str, ...]
@@ -97,7 +100,7 @@ class Packed:
 
     @property
     def key(self) -> str:
-        """Equal for runs that must give equal results, wherever their files lie."""
+        """A cache key. It is equal for runs that must give equal results, whatever the paths of their files."""
         instances = [(at, id(each)) for at, each in self.instances.items()]
         return _digest(f"{self.code} {self.options} {instances}".encode())
 
@@ -114,7 +117,8 @@ class Packed:
                 for at, instance in self.instances.items():
                     keywords["plugins"].insert(at, instance)
                 yield ReplayOptions(**keywords), folder
-            finally:  # a Dask worker lives on, and the next sweep may bring other modules of the same names
+            finally:
+                # Unload the modules: a Dask worker is reused, and the next sweep may have others of the same names.
                 sys.path[:] = [entry for entry in sys.path if not str(entry).startswith(folder)]
                 for name, module in list(sys.modules.items()):
                     if str(getattr(module, "__dict__", {}).get("__file__")).startswith(folder):
@@ -132,7 +136,7 @@ class Packer:
         self.blobs: dict[str, bytes] = {}
         self._bundles: dict[str, tuple[str, list[str]]] = {}
         self._pickles: dict[int, tuple[str, object]] = {}
-        """By the id of an object, its file. The object is kept too, so that no other gets its id."""
+        """``id(object)`` -> its file name and the object. Keeping the object stops Python from reusing the id."""
         self._code = cache(code_digest)
         self._is_shape = cache(lambda text: not os.path.exists(text) and nodes_of(text) is not None)
 
@@ -175,7 +179,7 @@ class Packer:
         return Packed(text, tuple(files), origins, self._code(*installed_plugins(sent["plugins"])), instances)
 
     def _pickle(self, value: object) -> str:
-        """The name of a file that holds ``value``. It follows from the content, like the name of a bundle."""
+        """Pickle ``value`` into ``blobs``, and return its file name, which is a hash of the content."""
         if id(value) not in self._pickles:
             what = f"class {value.__name__}" if isinstance(value, type) else f"a {type(value).__name__}"
             try:

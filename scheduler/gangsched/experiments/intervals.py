@@ -23,7 +23,7 @@ def mean_interval(values: Sequence[float]) -> dict[str, float | None]:
 
 @cache
 def critical_t(freedom: int) -> float:
-    """The two-sided critical value of Student's t, which is all that SciPy would be needed for.
+    """The two-sided critical value of Student's t, computed here to avoid a dependency on SciPy.
 
     With t = sqrt(freedom) * tan(angle), the density is proportional to cos(angle) ** (freedom - 1).
     """

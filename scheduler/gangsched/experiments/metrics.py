@@ -49,7 +49,11 @@ METRICS = {
 GPU_TIME = {"goodput": "useful", "gpu_idle": "idle", "gpu_held": "held", "gpu_lost": "lost"}
 """Each of these metrics is a part of the summary's ``gpu_seconds``, divided by the capacity."""
 OPTIONAL = ("cpu_utilisation_until_last_arrival", "memory_utilisation_until_last_arrival", *GPU_TIME)
-"""A run has one of the first two if GPUs are not its main resource, and the others if its nodes have GPUs."""
+"""Metrics that only some runs have.
+
+A run has the utilisation of CPU or memory if that is its main resource. It has the ``GPU_TIME`` metrics if its nodes
+have GPUs.
+"""
 
 SIZE_UNITS = {"gpus": "GPU", "cpus": "CPU", "pods": "pod"}
 
@@ -103,7 +107,7 @@ def measure(summary: Mapping[str, Any], jobs: Sequence[Row]) -> dict[str, float 
 
 
 def optional_metrics(summary: Mapping[str, Any], jobs: Sequence[Row], unit: str) -> dict[str, float | None]:
-    """The metrics that only some traces have. They end a row, because scripts read the other columns by number."""
+    """The metrics that only some traces have. They come last in a row, because scripts read columns by position."""
     values = size_columns(waits_by_size(jobs, unit)) if unit == "cpus" else {}
     if (name := f"{summary.get('main_resource')}_utilisation_until_last_arrival") in OPTIONAL:
         values[name] = summary["main_utilisation_until_last_arrival"]
@@ -142,7 +146,7 @@ def measure_recorded_waits(waits: Mapping[str, Any]) -> Row:
 
 
 def idle_warnings(jobs: Sequence[Row]) -> list[str]:
-    """A slice from the middle of a trace keeps its times, so its replay starts with an empty cluster."""
+    """Warn if no job arrives, or the first arrives late, as in a slice from the middle of a trace."""
     if not jobs:
         return ["no job arrived before the replay ended; --until counts from time 0 of the trace"]
     return late_start_warnings([job["created"] for job in jobs])
@@ -169,7 +173,7 @@ def _mean(values: Sequence[float]) -> float | None:
 
 
 def size_unit(runs: Sequence[Sequence[Row]]) -> str:
-    """The column that gives a gang's size in all these tables of jobs. A few GPU jobs do not make a GPU cluster."""
+    """The column that measures gang size. It is ``cpus`` if over ten times as many jobs request CPUs as GPUs."""
 
     def asking(jobs: Sequence[Row], unit: str) -> int:
         return sum(bool(job.get(unit)) for job in jobs)
@@ -178,7 +182,7 @@ def size_unit(runs: Sequence[Sequence[Row]]) -> str:
 
 
 def gpus_or_pods(runs: Sequence[Sequence[Row]]) -> str:
-    """The unit of the size classes that every row of metrics has; those by CPUs are among the ``optional_metrics``."""
+    """The unit of the size classes that every run reports. Classes by CPU count are in ``optional_metrics``."""
     return "gpus" if all(any(job["gpus"] for job in jobs) for jobs in runs) else "pods"
 
 

@@ -1,4 +1,4 @@
-"""Objects that no file holds, such as DataFrames and the classes of a notebook, as bytes for a worker."""
+"""Pickles objects for a worker if they are not in a file, such as DataFrames and the classes of a notebook."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ def pickled(value: object) -> bytes:
 
 
 def fingerprint(value: object) -> bytes:
-    """Bytes that differ whenever a worker would get other code or data, and that survive a restart of the notebook."""
+    """Bytes for a cache key. They change with the code or data of ``value``, but not when a notebook restarts."""
     return _dump(_Fingerprinter, value)
 
 
@@ -33,7 +33,7 @@ def _dump(kind: type[_Sender], value: object) -> bytes:
 
 
 class _Sender(cloudpickle.Pickler):  # type: ignore[misc]
-    """cloudpickle sends only the name of what can be imported. A worker cannot import the user's own modules."""
+    """Pickles the user's own modules by value. cloudpickle would send only names that a worker cannot import."""
 
     def __init__(self, stream: io.BytesIO, cleanup: ExitStack) -> None:
         super().__init__(stream)
@@ -49,7 +49,7 @@ class _Sender(cloudpickle.Pickler):  # type: ignore[misc]
 
 
 class _Fingerprinter(_Sender):
-    """Leaves out what differs between two sessions that define the same thing. Its output is never loaded."""
+    """A pickler for cache keys. It omits details that vary between Python sessions. Its output is never loaded."""
 
     def reducer_override(self, obj: Any) -> Any:
         if isinstance(obj, CodeType):  # a notebook names each cell's file after the kernel's process

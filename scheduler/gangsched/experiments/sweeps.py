@@ -62,9 +62,10 @@ _ONE_AT_A_TIME = threading.Lock()
 
 
 class Sweep:
-    """A finished sweep. ``runs`` has one row per run, in the order of the grid; ``reused`` came from the cache.
+    """A finished sweep.
 
-    ``warnings`` holds each warning of any run once.
+    ``runs`` has one row per run, in the order of the grid. ``reused`` counts the runs that came from the cache.
+    ``warnings`` holds each distinct warning once.
     """
 
     def __init__(self, runs: list[Row], reused: int, warnings: Iterable[str] = ()) -> None:
@@ -88,7 +89,7 @@ class Sweep:
         cells = {(_setting(row), row["metric"]): row for row in self.table}
         used = {row["metric"] for row in self.table if row["mean"]}
         if used.isdisjoint(("gpu_held", "gpu_lost")):
-            used.discard("goodput")  # the utilisation says it all
+            used.discard("goodput")  # without waste, goodput repeats the utilisation
         headlines = {name: title for name, title in _HEADLINES.items() if name in used or METRICS[name].unit != "part"}
         lines = [[*map(str.upper, axes), "RUNS", *headlines.values()]]
         for setting, run in {_setting(run): run for run in self.runs}.items():
@@ -126,8 +127,9 @@ def sweep(
     """Replay every combination (docs/compare.md). ``seeds=5`` means 1 to 5.
 
     ``traces`` and ``nodes`` each take what ``replay_trace`` takes, a list of those, or a dict that names them.
-    ``options`` and the keywords of ``replay_trace`` apply to every run. Without ``policies``, ``policy`` runs.
-    Raises GangschedError for bad arguments and missing files. A run that fails is listed in ``Sweep.failures``.
+    ``options`` and the keywords of ``replay_trace`` apply to every run. Without ``policies``, every run uses
+    ``policy``. Raises GangschedError for bad arguments and missing files. A run that fails is listed in
+    ``Sweep.failures``.
     """
     options = merge_options(sweep, options, keywords)
     named = named_policies(policies, evolve(options, trace=None, nodes=None))
@@ -167,7 +169,7 @@ class _Run:
 
 
 def _packed_runs(points: list[Point]) -> tuple[list[_Run], dict[str, bytes]]:
-    """The runs, and the content of the files that they name. Raises GangschedError for an input that is no good."""
+    """The runs, and the content of the files that they name. Raises GangschedError for a bad input."""
     packer = Packer()
     with rereadable([point.options for point in points]) as every:
         packed = [packer.pack(options) for options in every]
@@ -224,7 +226,7 @@ def _run(packed: Packed, *blobs: bytes) -> Row:
 
 
 class _Cache:
-    """A folder with one JSON file for each finished run. A file that cannot be read is a run still to do."""
+    """A folder with one JSON file for each finished run. If a file cannot be read, the run is repeated."""
 
     def __init__(self, path: File | None) -> None:
         self._folder = None if path is None else Path(path)

@@ -37,7 +37,7 @@ def usable_cpus() -> int:
 def in_processes(function: Callable[..., Result], tasks: Sequence[tuple[Any, ...]], processes: int) -> Outcomes[Result]:
     """Start a process for each task, ``processes`` at a time. Closing the generator ends those that still run.
 
-    ProcessPoolExecutor would fail every task when the kernel kills one of them for its memory.
+    ProcessPoolExecutor is not used, because it fails every task when the OOM killer ends one of them.
     """
     pending = deque(enumerate(tasks))
     running: dict[Any, tuple[int, multiprocessing.Process]] = {}
@@ -136,7 +136,7 @@ def on_dask(
 
 
 def _submit(client: Any, function: Callable[..., object], tasks: Sequence[tuple[Any, ...]]) -> dict[Any, int]:
-    # Scattered data would be lost with its worker. The scheduler keeps a task, and can run it again.
+    # Upload each blob as a task. Dask can rerun a task if its worker is lost, but it cannot restore scattered data.
     blobs = {each for task in tasks for each in task if isinstance(each, bytes)}
     uploaded = {blob: client.submit(bytes, blob) for blob in blobs}
     indexes = {}
