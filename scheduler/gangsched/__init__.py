@@ -89,7 +89,7 @@ _MODULES = (
     "gangsched.experiments.comparison",
     "gangsched.experiments.sweeps",
 )
-"""Searched in this order for a name of ``__all__``; what only some users need comes last."""
+"""The modules that are searched, in order, for a name in ``__all__``. Rarely needed modules come last."""
 
 
 def _imported(name: str) -> Any:
@@ -101,7 +101,7 @@ def _imported(name: str) -> Any:
     raise AttributeError(f"module 'gangsched' has no attribute {name!r}")
 
 
-if not TYPE_CHECKING:  # a type checker would accept any misspelt name
+if not TYPE_CHECKING:  # hidden from type checkers, which would otherwise accept any misspelt name
     __getattr__ = _imported
 
 

@@ -1,4 +1,4 @@
-"""Python's cyclic garbage collector, set for long runs that make many small objects and hardly a cycle."""
+"""Tunes Python's cyclic garbage collector for long runs that create many small objects and few cycles."""
 
 from __future__ import annotations
 
@@ -7,13 +7,18 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 YOUNG = 500_000
-"""New objects between two looks at the young ones. Python's own 700 costs a fifth of the time of filling gangs, 100,000
-a twentieth of that of rollbacks."""
+"""The number of allocations between two collections of the youngest generation.
+
+With Python's default of 700, collections take a fifth of the time in filling gangs. With 100,000, they still take a
+twentieth of the time in rollbacks.
+"""
 
 
 @contextmanager
 def calm_collector(*, collect: bool = False) -> Iterator[None]:
-    """What stands is not looked through again, and new objects are looked through rarely. For an application only.
+    """Freeze the existing objects, and collect new ones rarely.
+
+    It affects the whole process, so libraries must not use it.
 
     ``collect`` frees existing garbage first, which would otherwise pile up over the rounds of a benchmark.
     """
@@ -25,6 +30,6 @@ def calm_collector(*, collect: bool = False) -> Iterator[None]:
     try:
         yield
     finally:
-        gc.freeze()  # with unfreeze, this makes the new objects old, or the next young collection would walk them all
+        gc.freeze()  # freeze and unfreeze move the new objects to the oldest generation, so young collections skip them
         gc.set_threshold(*before)
         gc.unfreeze()

@@ -68,7 +68,7 @@ def warnings_in(notes: Iterable[Note]) -> list[str]:
 
 
 def print_note(note: Note | str) -> None:
-    """Print one line on stderr. Names in it come from users, so whatever a terminal would obey is escaped."""
+    """Print one line on stderr. Control characters are escaped, because the names in it come from users."""
     print(on_one_line(str(note)), file=sys.stderr, flush=True)
 
 
@@ -87,7 +87,7 @@ class NoteLog:
         self._write(str(note))
 
     def add_lines(self, lines: Iterable[str]) -> None:
-        """Take the lines of one of several runs. Most are the same for each run, so plain lines count once too."""
+        """Add the output of one of several runs. Runs repeat most lines, so plain lines are deduplicated too."""
         for line in lines:
             self(Note.from_line(line))
 

@@ -1,4 +1,4 @@
-"""The limits of the model that may have decided the waits of a job table."""
+"""Caveats for the replay of a job table: the limits of the model that may have affected its waits."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from gangsched_plugins import names
 def caveats(
     records: Records, table: TableTrace, present: Sequence[Node | Queue], config: SchedulerConfig, *, evicted: bool
 ) -> Iterator[str]:
-    """One sentence for each."""
+    """Yield one sentence for each caveat that applies."""
     yield from _missing_filters(table, config)
     yield from _ignored_topology(table, config)
     yield from _doubtful_splits(records, table)
@@ -99,7 +99,7 @@ def _pod_slots(records: Records, table: TableTrace, nodes: Sequence[Node]) -> It
 
 
 def _missing_filters(table: TableTrace, config: SchedulerConfig) -> Iterator[str]:
-    """A table's rules reach the scheduler as host ports and node affinity, which a configuration can switch off."""
+    """Warn if the configuration disables NodePorts or NodeAffinity, which enforce a table's placement rules."""
     if not _filters_by(names.NODE_PORTS, table, config):
         if any(size.distinct_nodes and size.pods > 1 for size in table.sizes):
             yield "the nodes of a job may be one and the same, because the configuration has no NodePorts filter"
@@ -120,7 +120,10 @@ def _filters_by(plugin: str, table: TableTrace, config: SchedulerConfig) -> bool
 
 
 def _fixed_splits(waited: Sequence[JobRecord], table: TableTrace) -> Iterator[str]:
-    """Pods of up to eight GPUs are meant to share a node, so a GPU job counts only if it was cut further."""
+    """Warn if a job that waited was split into pods by gangsched, since another split might have fitted sooner.
+
+    Up to eight GPUs normally share a node, so a GPU job counts only if it was split into smaller pods than that.
+    """
     amounts = {(job.gpus, job.milli_cpu) for job in waited}
     units = set()
     for size in table.sizes:

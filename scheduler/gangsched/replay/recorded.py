@@ -1,4 +1,4 @@
-"""Fits the events of a trace, above all those of ``gangsched record``, to the scheduler that replays them."""
+"""Adapts the events of a trace, mainly a recording, to the scheduler that replays them."""
 
 from __future__ import annotations
 
@@ -18,20 +18,21 @@ from gangsched_framework.objects import QUEUE_NAME, EntityKey, Pod, PodGroup
 from gangsched_framework.volcano.tiers import VOLCANO
 
 _INHERITED = (QUEUE_NAME, "volcano.sh/preemptable")
-"""The annotations of a pod that Volcano copies to the group that it creates, as far as they are modelled."""
+"""The modelled annotations that Volcano copies from a pod to the PodGroup that it creates."""
 
 
 def for_engine(source: EventSource, engine: Engine, policy: str | None) -> Iterator[TraceEvent]:
-    """The events of any trace. They are changed only in a recording, or to make a named policy take effect."""
+    """The events to replay. A recording is always adapted, and another native trace only if a policy is named."""
     if source.header.recorded:
         return _with_group_waits(list(_grouped_for_volcano(_routed(source.events(), engine, policy))))
     return _routed(source.events(), engine, policy) if policy and source.header.format == "native" else source.events()
 
 
 def _routed(events: Iterator[TraceEvent], engine: Engine, policy: str | None) -> Iterator[TraceEvent]:
-    """With a policy or a Volcano configuration, that schedules every pod.
+    """Set each pod's schedulerName.
 
-    Otherwise a pod keeps a schedulerName that the engine serves, and the first profile takes the rest.
+    With a policy or a Volcano configuration, all pods go to that scheduler. Otherwise a pod keeps its schedulerName if
+    the engine serves it, and the other pods go to the first profile.
     """
     sessions = engine.config.volcano is not None and policy in (None, VOLCANO)
     scheduler = VOLCANO if sessions else engine.config.profiles[0].scheduler_name
@@ -58,7 +59,10 @@ def _grouped_for_volcano(events: Iterator[TraceEvent]) -> Iterator[TraceEvent]:
 
 
 def _controllers_group(first: Pod, controller: str) -> PodGroup:
-    """The first pod decides (buildPodGroupFromPod). Volcano names the group by its owner's uid, where we know that."""
+    """The PodGroup that Volcano builds from a controller's first pod (buildPodGroupFromPod).
+
+    Volcano names the group after its owner's uid. If that is unknown, the owner's kind and name are used.
+    """
     _, kind, name, uid = controller.rsplit("/", 3)
     asked = first.annotations.get(OWNERS_MIN_MEMBER, "")
     minimum = int(asked) if asked.isascii() and asked.isdigit() and len(asked) < 10 else 1
@@ -80,7 +84,7 @@ def _controllers_group(first: Pod, controller: str) -> PodGroup:
 
 
 def _with_group_waits(events: Sequence[TraceEvent]) -> Iterator[TraceEvent]:
-    """A group really waited until as many of its pods had a node as it requires."""
+    """Annotate each PodGroup with its recorded wait, which ended when its minimum number of pods was bound."""
     starts_of_name: dict[EntityKey, list[int]] = {}
     starts_of_group: dict[str, list[int]] = {}  # by uid, since a name may be used again
     for event in events:

@@ -1,4 +1,4 @@
-"""The default output of ``gangsched run``: a summary line, each job's state and cause, and the pods folded."""
+"""The default output of ``gangsched run``: a summary line, each job's state and cause, and pods in grouped rows."""
 
 from __future__ import annotations
 
@@ -77,7 +77,11 @@ def _group_rows(jobs: Jobs, key: EntityKey, answer: Answer | None, depth: int = 
 
 
 def _pod_rows(jobs: Sequence[Job], answers: dict[Job, Answer]) -> Iterator[Row]:
-    """Pods are folded if they have the same shape and state, and one group or workload, or names that are numbered."""
+    """One row for each set of similar pods.
+
+    Similar pods have the same shape and state. They also share a group, workload or owner, or have names that differ
+    only in their digits.
+    """
     folds: dict[Hashable, tuple[str, list[Pod]]] = {}
     for job in jobs:
         answer = answers.get(job)

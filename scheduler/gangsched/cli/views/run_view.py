@@ -1,4 +1,4 @@
-"""What a run came to: every entity and every pod, with its verdict and where it stands."""
+"""The result of a run: the verdict and the queue state of every entity and every pod."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 SUCCESS = "Success"
 PENDING = "Pending"
-"""Verdict of what was never tried."""
+"""The verdict of a pod or group that was never tried."""
 
 
 @value
@@ -44,8 +44,8 @@ class PodView:
 class GroupView:
     """A group of a tree; ``depth`` counts from the root. ``bound`` and ``pods`` count the pods below it.
 
-    ``verdict`` is that of the last cycle. ``scheduled`` is the status of the condition ``…InitiallyScheduled``, ''
-    before it is written; it stays True when later cycles find no room for more.
+    ``verdict`` is that of the last cycle. ``scheduled`` is the status of the condition ``…InitiallyScheduled``, or ''
+    before it is written. It stays True even if later cycles cannot place more pods.
     """
 
     key: EntityKey
@@ -59,10 +59,11 @@ class GroupView:
 
 @value
 class EntityView:
-    """A plain pod or the root of a tree. ``container``: ``active``, ``backoff``, ``parked``, ``incomplete``, '' = none.
+    """A plain pod or the root of a tree.
 
-    ``attempts`` counts its cycles. ``backoff_left``: nanoseconds until it leaves backoff, None elsewhere. ``groups``
-    lists the tree, root first, depth first (empty for a plain pod).
+    ``container`` is its place in the queue: ``active``, ``backoff``, ``parked``, ``incomplete``, or '' if it is not
+    queued. ``attempts`` counts its cycles. ``backoff_left`` is the nanoseconds until its backoff ends, or None if it is
+    not in backoff. ``groups`` lists the tree depth first from the root, and is empty for a plain pod.
     """
 
     key: EntityKey
@@ -102,7 +103,7 @@ def view_run(engine: Engine, reports: Iterable[CycleReport]) -> RunView:
     for report in reports:
         for each in report.per_job():
             seen.add(each)
-    # Sessions report a job when it changes, and its reason may have changed since.
+    # A Volcano session reports a job only when the job changes, so the reported reason may be outdated.
     if (now := Inspector(engine.core).skipped_session()) is not None:
         seen.pods.update(now.pods)
         seen.groups.update(now.groups)
@@ -111,7 +112,7 @@ def view_run(engine: Engine, reports: Iterable[CycleReport]) -> RunView:
 
 @define
 class _Seen:
-    """The last word on everything that was ever tried."""
+    """The latest verdict on each pod and group that was tried."""
 
     pods: dict[str, PodVerdict] = field(factory=dict)
     groups: dict[EntityKey, GroupVerdict] = field(factory=dict)
@@ -155,12 +156,12 @@ class _Viewer:
             yield self._plain(key) if key.kind == "pod" else self._tree(key)
 
     def _top(self, group: Group) -> bool:
-        """A root, a group whose parent is not there, or one on a circle of parents (then each of them)."""
+        """True for a root, a group whose parent is missing, and every group in a cycle of parents."""
         parent = group.parent_key
         return parent is None or self._forest.group(parent) is None or self._circular(group.key)
 
     def _circular(self, key: EntityKey) -> bool:
-        """Whether climbing from ``key`` comes back to it."""
+        """True if following the parents from ``key`` leads back to ``key``."""
         seen: dict[EntityKey, None] = {}
         current = self._parent(key)
         while current is not None and current != key and current not in seen:
