@@ -235,3 +235,11 @@ def test_a_count_behind_a_backlog_is_exact_and_takes_few_trials(gpus):
     remedy = answer.remedies[0]
     assert (remedy.kind, remedy.count) == ("add-nodes", 101 if gpus == 8 else 26)
     assert answer.trials <= (10 if gpus == 8 else 16)
+
+
+@pytest.mark.parametrize(("priority", "nodes"), [(0, 2), (-1, 1)])
+def test_a_younger_pod_of_the_same_priority_may_take_a_new_node(priority, nodes):
+    own = dumped(pod("p", meta={"creationTimestamp": EARLY}), phase="Pending")
+    rival = dumped(pod("rival", meta={"creationTimestamp": LATE}, priority=priority), phase="Pending")
+    remedies = loaded(node("a"), running("old"), own, rival).why("p").remedies
+    assert next(each.count for each in remedies if each.kind == "add-nodes") == nodes

@@ -93,6 +93,10 @@ def blame_controller(given: Cluster, goal: Goal) -> Finding:
     reasons = (
         "Likely reasons: the API server or a webhook refuses them; or the controller is not running, or backs off."
     )
+    if key.startswith("Job/") and dig(given.manifest(key), "status", "failed"):
+        reasons = (
+            "Pods of it have failed, and its controller waits longer after each failure before it creates new ones."
+        )
     return _awaits_readiness(given, goal) or Finding("unknown", summary, [reasons])
 
 

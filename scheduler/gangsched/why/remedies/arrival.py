@@ -39,6 +39,23 @@ def late_pods(given: Cluster, job: Job, change: Change) -> list[Pod]:
     return late
 
 
+def overtaken_pods(given: Cluster, job: Job) -> list[Pod]:
+    """The job's waiting pods, if younger ones may pass them: kube-scheduler orders equals by their last attempt."""
+    waiting = [pod for pod in given.view.pods.values() if not pod.node_name and has_server_uid(pod)]
+    keys = {pod.key for pod in job.pods}
+    own = [pod for pod in waiting if pod.key in keys and not given.jobs.in_sessions(pod)]
+    rivals = {pod.priority for pod in waiting if pod.key not in keys}
+    return own if any(pod.priority in rivals for pod in own) else []
+
+
+def move_to_back(engine: Simulator, pods: list[Pod]) -> None:
+    """Behind the other pods of their priority."""
+    if pods:
+        engine.delete(pods)
+        engine.core.advance(1)  # the queue orders them by the time at which they enter it
+        engine.apply(*pods)
+
+
 def apply_with_job_last(engine: Simulator, change: Change, late: list[Pod]) -> None:
     """Let the scheduler give away all it can without the ``late`` pods, and then make the job's part of the change."""
     for pod in late:

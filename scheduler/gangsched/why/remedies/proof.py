@@ -12,7 +12,7 @@ from attrs import evolve, frozen
 
 from gangsched.host.owners import belongs_to_node
 from gangsched.why.model import Change, Remedy, Simulator
-from gangsched.why.remedies.arrival import apply_with_job_last, late_pods
+from gangsched.why.remedies.arrival import apply_with_job_last, late_pods, move_to_back, overtaken_pods
 from gangsched.why.remedies.rewriting import as_written
 from gangsched.why.remedies.sizes import Demand, demand_up_to, first_true, first_true_near
 from gangsched.why.state.cluster import Cluster
@@ -81,6 +81,7 @@ class Prover:
         self.small = len(given.view.nodes) + len(given.pods) <= SMALL_CLUSTER
         self._start = after_run if self.alone and not self.small else self.engine
         self._after_run = after_run
+        self._overtaken = [] if self.alone else overtaken_pods(given, goal.job)
         self._evicted_anyway = after_run.evicted
         self._failed_anyway = after_run.lifecycle.victims.failed
         self._loop_anyway = after_run.lifecycle.loops.current
@@ -152,7 +153,7 @@ class Prover:
         return first_true(starts, guess, most)
 
     def outcome(self, change: Change) -> Simulator:
-        """The fork by which a change is judged. In a real cluster, the job's new pods come after all waiting ones."""
+        """The fork by which a change is judged. In a real cluster, other waiting pods may come before the job's."""
         self._tally["trials"] += 1
         return self._with_job_last(change) or settled(self._start, change)
 
@@ -192,9 +193,10 @@ class Prover:
         # A job that waits alone still competes with its own old pods, if it is edited and gets new room.
         order_matters = not self.alone or bool(whole.workloads and whole.add)
         late = late_pods(self.given, self.goal.job, whole) if order_matters else []
-        if not late:
+        if not late and not self._overtaken:
             return None
         fork = _quiet_fork(self.engine)
+        move_to_back(fork, self._overtaken)
         apply_with_job_last(fork, change, late)
         fork.run()
         return fork
