@@ -70,8 +70,10 @@ def _volume_manifest(volume: PersistentVolume) -> dict[str, Any]:
         {"matchExpressions": [{**asdict(line), "values": list(line.values)} for line in term.match_expressions]}
         for term in volume.node_affinity or ()
     ]
+    namespace, _, claim = volume.claim.partition("/")
     spec = {
         "storageClassName": volume.storage_class,
+        "claimRef": {"namespace": namespace, "name": claim},
         "capacity": {"storage": quantity(MEMORY, volume.capacity)},
         "accessModes": list(volume.access_modes),
         "volumeMode": volume.volume_mode,

@@ -10,6 +10,7 @@ from tests.scheduler.live.control_plane import ABSENT, INSTALLED, PROGRAMS, Cont
 from tests.scheduler.why.manifests import job, node, obj, template
 
 KINDS = "all,nodes,quota,limits,events,pvc,pv,storageclasses,priorityclasses"
+CONTROLLERS = "job,statefulset,deployment,replicaset,resourcequota,garbagecollector"
 ELSEWHERE = {"nodeSelector": {"pool": "none"}}
 
 
@@ -21,9 +22,7 @@ def cluster(tmp_path_factory):
     plane = ControlPlane(tmp_path_factory.mktemp("remedies"))
     try:
         plane.start()
-        plane.component(
-            "kube-controller-manager --controllers job,statefulset,garbagecollector --flex-volume-plugin-dir flex"
-        )
+        plane.component(f"kube-controller-manager --controllers {CONTROLLERS} --flex-volume-plugin-dir flex")
         plane.component("kube-scheduler")
         plane.create(node("a"))
         yield plane
@@ -38,6 +37,12 @@ def stateful_set():
     return obj("apps/v1", "StatefulSet", "train", spec=spec)
 
 
+def deployment_at_its_quota():
+    spec = {name: value for name, value in stateful_set()["spec"].items() if name != "serviceName"}
+    quota = obj("v1", "ResourceQuota", "one", spec={"hard": {"pods": 1}})
+    return [quota, obj("apps/v1", "Deployment", "train", spec=spec)]
+
+
 def default_limit_too_low():
     limits = obj("v1", "LimitRange", "small", spec={"limits": [{"type": "Container", "default": {"cpu": 1}}]})
     each = template(0, 2)
@@ -48,6 +53,7 @@ def default_limit_too_low():
 STUCK = {
     "job": ("remove-selector", [job("train", 1, template(0, **ELSEWHERE), scheduling=None)]),
     "stateful-set": ("remove-selector", [stateful_set()]),
+    "full-quota": ("remove-selector", deployment_at_its_quota()),
     "suspended": ("resume", [job("train", 1, template(0), scheduling=None, suspend=True)]),
     "limit-range": ("set-resources", default_limit_too_low()),
 }
@@ -57,9 +63,14 @@ STUCK = {
 def test_the_first_remedy_starts_the_job(cluster, tmp_path, namespace):
     kind, manifests = STUCK[namespace]
     cluster.create(obj("v1", "Namespace", namespace))
-    cluster.create(*({**each, "metadata": {**each["metadata"], "namespace": namespace}} for each in manifests))
-    # The controller has acted once it has written an event.
-    eventually(lambda: cluster.items(f"/api/v1/namespaces/{namespace}/events"))
+    home = f"/api/v1/namespaces/{namespace}"
+    for each in manifests:
+        cluster.create({**each, "metadata": {**each["metadata"], "namespace": namespace}})
+        eventually(
+            lambda: all(quota["status"].get("used") for quota in cluster.items(f"{home}/resourcequotas").values())
+        )
+    # The controller has acted once it has written an event. That of a Deployment comes before its pods.
+    eventually(lambda: any(e["reason"] != "ScalingReplicaSet" for e in cluster.items(f"{home}/events").values()))
 
     output = cluster.kubectl("get", KINDS, "-A", "-o", "json")
     (tmp_path / "dump.json").write_text(json.dumps(json.JSONDecoder().raw_decode(output, output.index("{"))[0]))

@@ -132,6 +132,7 @@ def test_a_stateful_set_gets_local_volumes_where_its_pods_can_run():
     volumes = [json.loads(command[2])["spec"] for command in remedy.commands if command[0] == "printf"]
     terms = (each["nodeAffinity"]["required"]["nodeSelectorTerms"][0] for each in volumes)
     assert sorted(term["matchExpressions"][0]["values"] for term in terms) == [["b"], ["c"]]
+    assert [each["claimRef"]["name"] for each in volumes] == ["data-db-0", "data-db-1"]
     assert {each["capacity"]["storage"] for each in volumes} == {"5Gi"}
     assert starts_with(engine, remedy, "sts/db")
 

@@ -27,7 +27,7 @@ def add_volumes(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[
     needs = {key: (pod, request) for pod in finding.needed for key, request in _unbound_claims(cluster, pod)}
     known = cluster.view.store.lister(PersistentVolume)
     names = (name for n in count(1) if known.get(name := f"local-new-{n}") is None)
-    anywhere = [(pod, _volume_for(request, next(names))) for pod, request in needs.values()]
+    anywhere = [(pod, _volume_for(key, request, next(names))) for key, (pod, request) in needs.items()]
     if not anywhere:
         return
     placed = prover.outcome(Change(add=tuple(volume for _, volume in anywhere)))
@@ -63,9 +63,11 @@ def _unbound_claims(cluster: Cluster, pod: Pod) -> Iterator[tuple[str, VolumeReq
             yield key, evolve(request, storage_class=storage_class.name)
 
 
-def _volume_for(request: VolumeRequest, name: str) -> PersistentVolume:
+def _volume_for(claim: str, request: VolumeRequest, name: str) -> PersistentVolume:
+    """It is reserved for the claim, so that no other job takes it."""
     return PersistentVolume(
         name=name,
+        claim=claim,
         labels=dict(request.selector.match_labels) if request.selector else {},
         storage_class=request.storage_class or "",
         capacity=request.size,

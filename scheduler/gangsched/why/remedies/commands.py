@@ -6,7 +6,7 @@ import json
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
-from gangsched.manifests.facts import dig, items_at, key_of_manifest, keys_of, text_at, workload_key
+from gangsched.manifests.facts import dig, has_server_uid, items_at, key_of_manifest, keys_of, text_at, workload_key
 from gangsched.why.documents import manifest_of
 from gangsched.why.model import FROM_PIPE, Change, Command, Remedy, WorkloadEdit
 from gangsched.why.state.cluster import Cluster
@@ -208,10 +208,13 @@ def _pods_of(given: Cluster, edit: WorkloadEdit) -> list[Pod]:
     return [pod for pod in given.view.pods.values() if edited_key(pod) == key]
 
 
+def _edits_template(edit: WorkloadEdit) -> bool:
+    return any(operation["path"].startswith("/spec/template/") for operation in edit.operations)
+
+
 def _stale_pods(given: Cluster, edit: WorkloadEdit) -> list[Pod]:
     """A StatefulSet waits for a Pending pod to become ready, and does not give it the new template."""
-    edits_template = any(operation["path"].startswith("/spec/template/") for operation in edit.operations)
-    if edit.manifest["kind"] != "StatefulSet" or not edits_template:
+    if edit.manifest["kind"] != "StatefulSet" or not _edits_template(edit):
         return []
     return given.jobs.pending(_pods_of(given, edit))
 
@@ -227,6 +230,18 @@ def _edit_workload(given: Cluster, edit: WorkloadEdit) -> Iterator[Command]:
         yield command
     for pod in _stale_pods(given, edit):
         yield "kubectl", "delete", *_target_of(pod), "--ignore-not-found"
+    yield from _release_quota(given, edit)
+
+
+def _release_quota(given: Cluster, edit: WorkloadEdit) -> Iterator[Command]:
+    """A rollout keeps Pending pods until new ones are ready, and a quota may have no room for both."""
+    if edit.manifest["kind"] != "Deployment" or not _edits_template(edit):
+        return
+    pods = [pod for pod in _pods_of(given, edit) if has_server_uid(pod) and not pod.deleting]
+    waiting = [pod for pod in pods if not pod.node_name and given.rules.quotas_of(pod)]
+    for kind, name in dict.fromkeys(pod.owner for pod in waiting if pod.owner):
+        bound = sum(pod.owner == (kind, name) and bool(pod.node_name) for pod in pods)
+        yield "kubectl", "scale", *_target(kind, "apps", pods[0].namespace, name), f"--replicas={bound}"
 
 
 def _without_generated_selector(manifest: Mapping[str, Any]) -> list[Mapping[str, Any]]:
