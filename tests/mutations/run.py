@@ -46,7 +46,7 @@ def broken(mutation, root=ROOT):
 
 
 def copy_tree(target):
-    for folder in (*SOURCES, "tests", "examples"):
+    for folder in (*SOURCES, "tests", "examples", "deploy"):
         shutil.copytree(ROOT / folder, target / folder, ignore=shutil.ignore_patterns("__pycache__", ".hypothesis"))
     shutil.copy(ROOT / "pyproject.toml", target)
 

@@ -266,6 +266,11 @@ def test_a_daemon_set_takes_its_room_before_other_work_on_the_nodes_that_it_matc
     assert places(engine) == {"all": "", "logs-a": "a", "logs-cordoned": "cordoned"}
 
 
+def test_a_daemon_pod_may_take_all_of_its_node():
+    engine = loaded(pod("first", 0), app("DaemonSet", "whole", template(0, cpu=32)), node("a"))
+    assert places(engine) == {"first": "", "whole-a": "a"}
+
+
 def test_daemon_pods_follow_their_nodes_and_their_daemon_set():
     on_gpus = app("DaemonSet", "logs", template(0, nodeSelector={"pool": "gpu"}))
     engine = ran(on_gpus, node("a", labels={"pool": "gpu"}), node("b"))
