@@ -83,7 +83,10 @@ def test_a_stateful_set_needs_its_pending_pod_deleted():
     spec = {"replicas": 1, "serviceName": "db", "selector": {"matchLabels": labels}, "template": each}
     first = pod("db-0", meta={"labels": labels, **owned_by("apps/v1", "StatefulSet", "db")}, nodeSelector={"pool": "x"})
     engine = loaded(node("a"), dumped(obj("apps/v1", "StatefulSet", "db", spec=spec), replicas=1), dumped(first))
-    assert engine.why("sts/db").remedies[0].commands[-1][:3] == ("kubectl", "delete", "pod/db-0")
+    assert engine.why("sts/db").remedies[0].commands[-1] == (
+        *("kubectl", "delete", "pod/db-0", "--namespace=default"),
+        *("--ignore-not-found", "--wait=false"),
+    )
 
 
 def test_pods_that_refuse_to_share_a_zone_get_a_new_zone_each():

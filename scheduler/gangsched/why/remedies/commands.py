@@ -229,7 +229,8 @@ def _edit_workload(given: Cluster, edit: WorkloadEdit) -> Iterator[Command]:
     else:
         yield command
     for pod in _stale_pods(given, edit):
-        yield "kubectl", "delete", *_target_of(pod), "--ignore-not-found"
+        # Its successor has the same name, and kubectl may go on waiting for that one to disappear.
+        yield "kubectl", "delete", *_target_of(pod), "--ignore-not-found", "--wait=false"
     yield from _release_quota(given, edit)
 
 

@@ -37,16 +37,15 @@ def demand_up_to(goal: Goal, before: Simulator, fork: Simulator) -> Demand | Non
 
 
 def first_true_near(test: Callable[[int], bool], fails: int, passes: int, lower: int, upper: int) -> int:
-    """As ``first_true``, between two known results, for a number that is likely ``upper`` or else near ``lower``.
+    """As ``first_true``, between two known results, for a number that is likely ``upper`` or ``lower``.
 
-    Large pods need the nodes that the jobs ahead leave empty, and small ones fill the gaps. ``test`` must be cached.
+    Large pods need the nodes that the jobs ahead leave empty, and small ones fill the gaps.
     """
-    for probe in (upper, upper - 1):
-        if fails < probe < passes:
-            fails, passes = (fails, probe) if test(probe) else (probe, passes)
-    offset = fails
-    found = first_true(lambda size: test(offset + size), lower - offset, passes - offset)
-    return passes if found is None else offset + found
+    likely = [upper, upper - 1, lower, lower - 1]
+    while passes - fails > 1:
+        probe = next((each for each in likely if fails < each < passes), (fails + passes) // 2)
+        fails, passes = (fails, probe) if test(probe) else (probe, passes)
+    return passes
 
 
 def first_true(test: Callable[[int], bool], guess: int, most: int) -> int | None:
