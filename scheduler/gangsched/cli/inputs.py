@@ -1,4 +1,4 @@
-"""Manifests for the command line, with what is to be said about them on stderr."""
+"""Applies the manifests named on the command line, and prints their warnings on stderr."""
 
 from __future__ import annotations
 
@@ -34,7 +34,8 @@ def apply_files(
 ) -> list[ClusterObject]:
     """Apply ``nodes``, the snapshot of a ``cluster``, then the files in their order. Warnings go to stderr.
 
-    ``more_pods``: the caller will add some, so a configuration that serves none yet draws no warning.
+    ``more_pods`` means that the caller will add pods, so there is no warning about a configuration that serves no pod
+    yet.
     """
     decoder = engine.decoder
     decoder.context.operator_gangs = gangs
@@ -72,7 +73,7 @@ def apply_files(
 
 
 def _note_snapshot(engine: Engine, cluster: Snapshot) -> None:
-    """A forecast needs the time of the snapshot, and every answer names what could not be read."""
+    """Record the snapshot's time, for forecasts, and the resources that could not be read, for caveats."""
     context = engine.decoder.context
     facts = Facts(context.facts)
     facts.note_time(int(time.time()) * 10**9 - epoch_nanoseconds(context.defaults.start))

@@ -38,7 +38,7 @@ def why(name: str | None, everywhere: bool, output: str, **given: Any) -> None:
     Example:
       gangsched why job/train -f cluster.yaml -f job.yaml
     """
-    # After `-f *.yaml`, the shell has put the second file where the name would stand.
+    # With `-f *.yaml`, the shell expands the pattern, so the second file arrives as NAME.
     if name is not None and (os.path.isfile(name) or (os.path.isdir(name) and not given["files"] + given["more"])):
         name, given["more"] = None, (name, *given["more"])
     options = ClusterOptions(**given)

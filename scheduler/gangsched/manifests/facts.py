@@ -37,7 +37,7 @@ def keys_of(obj: Pod | Group) -> list[str]:
 
 
 def has_server_uid(obj: Pod | Group | Node) -> bool:
-    """Readers and builders make uids of the form ``Kind|namespace/name#n``."""
+    """Whether an API server assigned the uid. Our readers and builders make uids like ``Kind|namespace/name#n``."""
     return "|" not in obj.uid
 
 
@@ -71,7 +71,7 @@ class Facts:
         self._tables.setdefault(table, {})[key] = text
 
     def forget(self, key: str) -> None:
-        """The object is deleted, or is read anew. Its events are objects of their own, and stay."""
+        """Drop the facts of an object that is deleted or read again. Its events are separate objects, and stay."""
         for table in ("caveats", "conditions", "signs", "holds", "refused", key.partition("/")[0]):
             self._tables.get(table, {}).pop(key, None)
 
@@ -89,7 +89,7 @@ class Facts:
         return list(self._tables.get(kind, ()))
 
     def manifests(self, kind: str, namespace: str = "") -> Iterator[dict[str, Any]]:
-        """In name order; without a namespace, those of all."""
+        """The kept manifests of a kind, in name order. An empty ``namespace`` means all namespaces."""
         prefix = f"{kind}/{namespace}/" if namespace else ""
         return (json.loads(text) for key, text in sorted(self._tables.get(kind, {}).items()) if key.startswith(prefix))
 
@@ -123,7 +123,7 @@ class Facts:
         self._set("conditions", key, text)
 
     def note_event(self, key: str, time: int, uid: str, text: str, *, of_autoscaler: bool = False) -> None:
-        """Only the newest event of an object is kept, and beside it the newest of an autoscaler."""
+        """Keep the object's newest event. The newest event from an autoscaler is kept separately."""
         table = "scaling" if of_autoscaler else "events"
         known = self._get(table, key)
         if not known or json.loads(known)[0] <= time:
@@ -134,7 +134,7 @@ class Facts:
         return "" if uid and subject and subject != uid else str(event)
 
     def scaling(self, key: str, uid: str) -> str:
-        """What an autoscaler has said of the pod."""
+        """The newest autoscaler event of the pod, or ''."""
         return self._event("scaling", key, uid)
 
     def reports(self, key: str, uid: str = "") -> list[str]:
@@ -172,7 +172,10 @@ class Facts:
 
     @property
     def ended(self) -> Mapping[str, str]:
-        """A sentence on each ended pod that was read, its owners, and each dumped CronJob. An engine keeps none."""
+        """Key -> a sentence on why the object has no active pod.
+
+        It covers the ended pods that were read, their owners, and dumped CronJobs. An engine stores none of these.
+        """
         return self._tables.get("ended", {})
 
     def note_ended(self, key: str, text: str) -> None:

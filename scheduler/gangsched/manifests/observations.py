@@ -1,4 +1,4 @@
-"""Fills ``Facts`` from manifests. Most are of kinds that nobody checks, so any field may have any shape."""
+"""Fills ``Facts`` from manifests. Most of their kinds are not validated, so any field may have any type."""
 
 from __future__ import annotations
 
@@ -20,17 +20,17 @@ _SCALING_REASONS = ("TriggeredScaleUp", "NotTriggerScaleUp")
 _BAD_CONDITIONS = ("Unschedulable", "ReplicaFailure")
 _FAULT_IF_TRUE = re.compile(r"Fail|Error|Unschedulable|Stalled|Degraded")
 _SAYS_NOTHING = ("PodScheduled", "Ready", "ContainersReady")
-"""Conditions of a Pending pod. The first is part of the pod itself, and the others only follow from its phase."""
+"""Conditions of a Pending pod to ignore: ``Pod`` holds PodScheduled, and the others only follow from the phase."""
 NO_STATUS = "NoStatus"
 _PREEMPTED_BY = re.compile(r"Preempted by pod (\S+) on node")
 OBSERVED_KINDS = ("Event", "Workload", "CronJob", *_OF_KUEUE)
-"""Answers read these, although they become no object of the engine."""
+"""Kinds that ``why`` reads, although the engine has no object for them."""
 _TIMES = ("creationTimestamp", "deletionTimestamp")
 _METADATA = ("name", "namespace", "uid", "resourceVersion", *_TIMES, "labels", "ownerReferences")
 
 
 def observe(context: Context, manifest: Raw, *, workload: bool) -> None:
-    """Note what a manifest other than a Pod's shows. ``workload``: its kind is expanded to pods."""
+    """Record the facts in a manifest of any kind but Pod. ``workload`` is true if its kind is expanded to pods."""
     facts, key = Facts(context.facts), key_of_manifest(manifest)
     api, kind = text_at(manifest, "apiVersion"), text_at(manifest, "kind")
     if kind == "Event" and api in ("v1", "events.k8s.io/v1", "events.k8s.io/v1beta1"):
@@ -58,7 +58,7 @@ def observe(context: Context, manifest: Raw, *, workload: bool) -> None:
 
 
 def _is_kept(api: str, kind: str, manifest: Raw) -> bool:
-    """Whether an answer reads fields of it that no object of the engine holds."""
+    """Whether to keep the manifest, because ``why`` reads fields of it that the engine's objects lack."""
     if kind == "Queue":
         return is_from_server(manifest) and bool(dig(manifest, "status", "allocated"))
     return (api.startswith(KUEUE_API) and kind in _OF_KUEUE) or (api, kind) == ("apps/v1", "DaemonSet")
@@ -94,7 +94,7 @@ def _condition_text(condition: Raw) -> str:
 
 
 def _shows_fault(condition: Raw) -> bool:
-    """Most conditions are good when true. The type of the others names a fault."""
+    """Whether the condition reports a fault: True for a type such as Failed, and False for any other type."""
     is_bad_when = "True" if _FAULT_IF_TRUE.search(text_at(condition, "type")) else "False"
     return condition.get("status") == is_bad_when and bool(text_at(condition, "message"))
 
@@ -120,9 +120,10 @@ def note_controller(context: Context, manifest: Raw) -> None:
 
 
 def warn_of_edit(context: Context, manifest: Raw, old: Raw | None = None) -> None:
-    """A dumped workload with a new spec but the same resourceVersion was edited by a user, who expects an effect.
+    """Warn if a dumped workload has a new spec but the same resourceVersion.
 
-    ``old`` is its earlier copy in the same read.
+    A user has edited it and expects an effect, but the edit changes no pod. ``old`` is its earlier copy in the same
+    read.
     """
     key, version = key_of_manifest(manifest), ("metadata", "resourceVersion")
     old = old or Facts(context.facts).manifest(key)
@@ -155,7 +156,7 @@ def _condition(facts: Facts, key: str, manifest: Raw) -> None:
 
 
 def _event(context: Context, event: Raw) -> None:
-    """Both APIs: core's has ``involvedObject`` and ``message``, events.k8s.io has ``regarding`` and ``note``."""
+    """Record an event. Core v1 has ``involvedObject`` and ``message``; events.k8s.io has ``regarding`` and ``note``."""
     paths = ("series.lastObservedTime", "lastTimestamp", "deprecatedLastTimestamp", "eventTime")
     time = _note_time(context, next(filter(None, (text_at(event, *path.split(".")) for path in paths)), ""))
     subject, message = event.get("involvedObject") or event.get("regarding"), event.get("message") or event.get("note")

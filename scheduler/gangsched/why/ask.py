@@ -62,7 +62,7 @@ def why(engine: Simulator, text: str | None, namespace: str | None) -> Answer | 
     if answer.cause == "gated" and not answer.pods and (held := with_held_pods(given, text, namespace)):
         try:
             tried = _one_job(assuming(given, (held,)), text, namespace)
-        except InputError as error:  # nobody has read the template of a suspended workload yet
+        except InputError as error:  # the template of a suspended workload was not validated before
             return evolve(answer, details=(f"Once it is resumed, its template is refused: {error}",))
         remedies = tuple(evolve(remedy, assumes=(held, *remedy.assumes)) for remedy in tried.remedies)
         return evolve(answer, details=tried.details, remedies=remedies, trials=tried.trials)
@@ -92,7 +92,7 @@ class _Question:
         self.as_read, self.assumed = given, assumptions(given, asked)
         self.coschedulers = unknown_coschedulers(given)
         given = assuming(given, self.assumed)
-        # Sessions begin with Volcano's first pod, and a dump may hold only its PodGroups.
+        # Volcano's sessions are enabled by its first pod. A dump may hold only its PodGroups, so enable them here.
         unserved = given.view.volcano_config is None and VOLCANO not in given.view.profiles
         if unserved and any(group.phase and group.api_group == VOLCANO_API for group in given.view.forest.groups()):
             engine = given.engine.fork()
@@ -141,7 +141,7 @@ class _Question:
         return self._completed(answer, goal, pods)
 
     def _bound(self, name: str, jobs: list[Job], pods: list[Pod]) -> Answer:
-        """For pods that all have a node in their cluster."""
+        """The answer for a job whose pods are all bound in the real cluster."""
         goal = Goal(evolve(jobs[0], pods=pods), None, [])
         if (finding := not_started(self.given, goal)) is not None:
             return _answer(self.given, goal, finding, name, pods)
@@ -149,11 +149,14 @@ class _Question:
         return evolve(answer, details=tuple(victim_lines(self.given, self.given, jobs, pods)))
 
     def _has_ended(self, job: Job) -> bool:
-        """Whether only the group of a finished workload is left."""
+        """Whether the job's workload has finished, and only its empty group remains."""
         return not job.pods and not all(wants_pods(self.given.manifest(workload_key(g)) or {}) for g in job.groups)
 
     def _undecided(self, name: str, goal: Goal, pods: list[Pod]) -> Answer | None:
-        """The answer for a waiting job about which the simulation proves nothing."""
+        """The answer for a waiting job that the simulation cannot explain, or None if it can.
+
+        For example, the input is incomplete, or the model starts a job that waits in the real cluster.
+        """
         given, cluster = self.given, self.cluster
         if not goal.pending:
             return None
@@ -180,7 +183,7 @@ class _Question:
         return _answer(given, goal, finding, name, pods)
 
     def _completed(self, answer: Answer, goal: Goal, pods: list[Pod]) -> Answer:
-        """With what the input shows beyond the model."""
+        """Add the evidence from outside the model to the answer: obstacles, warnings, caveats and cluster reports."""
         given, job = self.given, goal.job
         hindrances = obstacles(given, job)
         if hindrances and answer.state == "running":
@@ -247,7 +250,7 @@ class _Question:
         )
 
     def _forecast(self, goal: Goal, finding: Finding) -> Forecast | None:
-        """None for a job that is not tried, which the end of other jobs does not help."""
+        """None if the scheduler does not try the job at all, since the end of other jobs cannot help it then."""
         if finding.cause is not None and not finding.needed:
             return None
         start = forecast(self.given, self.cluster, goal)
@@ -263,7 +266,7 @@ class _Question:
 def _scope_lines(
     cluster: Cluster, goal: Goal, named: list[Job], waiting: list[Job], part: EntityKey | None
 ) -> Iterator[str]:
-    """How the job that the answer is about relates to what the user has named."""
+    """Detail lines that say which job is answered for, when the user has named a workload or a part of a job."""
     gangs = [job for job in named if job.pods] or named  # an old ReplicaSet leaves an empty group
     if len(gangs) > 1:
         count = sum(bool(job.pods) for job in waiting) or len(waiting)
@@ -284,7 +287,8 @@ def waiting_jobs(
 ) -> dict[Job, Answer]:
     """The cause of every job that waits now, in name order, without remedies.
 
-    ``had_pods`` are the groups that had pods before the run. One that is empty now was evicted and does not wait.
+    ``had_pods`` are the groups that had pods before the run. If such a group is empty now, it was evicted and does not
+    wait.
     """
     jobs = cluster.jobs
     answers: dict[Job, Answer] = {}
@@ -295,14 +299,15 @@ def waiting_jobs(
             goal = jobs.goal(job)
             key = _likeness(job)
             finding = alike.get(key) or diagnose(cluster, goal)
-            if finding.cause == "capacity" and not finding.details:  # other texts may name the pod
+            # Other findings may name the pod, so they are not reused.
+            if finding.cause == "capacity" and not finding.details:
                 alike[key] = finding
             answers[job] = _answer(cluster, goal, finding, name, job.pods)
     return answers
 
 
 def _likeness(job: Job) -> Hashable:
-    """Equal for lone pods that differ in name only: a full cluster may have thousands of them pending."""
+    """A cache key that is equal for lone pods that differ only in name. A full cluster may have thousands."""
     if job.root is not None or len(job.pods) > 1:
         return job
     pod = job.pods[0]

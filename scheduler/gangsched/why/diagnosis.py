@@ -9,7 +9,7 @@ from gangsched.why.table import TABLE, row_of
 
 
 def diagnose(cluster: Cluster, goal: Goal) -> Finding:
-    """Changes no later decision of the engine."""
+    """Find the job's main cause. This has no effect on the engine's later decisions."""
     if (finding := before_attempt(cluster, goal)) is not None:
         return finding
     attempt = cluster.attempt(goal)
@@ -25,7 +25,10 @@ def diagnose(cluster: Cluster, goal: Goal) -> Finding:
 
 
 def before_attempt(cluster: Cluster, goal: Goal, last_row: str = "") -> Finding | None:
-    """The first cause that shows without an attempt. The rows after ``last_row`` need what the input lacks."""
+    """The first cause that can be found without a scheduling attempt, or None.
+
+    The search stops after ``last_row``. Pass it when the input lacks the objects that the later rows need.
+    """
     for name, row in TABLE.items():
         if row.find is not None and (finding := row.find(cluster, goal)) is not None:
             return finding

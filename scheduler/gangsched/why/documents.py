@@ -85,7 +85,7 @@ def _volume_manifest(volume: PersistentVolume) -> dict[str, Any]:
 
 
 def claim_manifest(namespace: str, name: str, storage_class: str) -> dict[str, Any]:
-    """A claim that a pod names and nobody has created. Nothing in the input tells its size."""
+    """The manifest of a missing claim that a pod refers to. The input gives no size, so a default is used."""
     spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": NEW_CLAIM_SIZE}}}
     head = {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"namespace": namespace, "name": name}}
     return {**head, "spec": {**spec, "storageClassName": storage_class}}

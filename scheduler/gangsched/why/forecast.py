@@ -1,4 +1,4 @@
-"""When a waiting job would start: runs a fork with the clock on, in which each pod ends at its known end."""
+"""Forecasts when a waiting job starts, by running a fork in which time passes and pods end at their known times."""
 
 from __future__ import annotations
 
@@ -29,13 +29,13 @@ _SERVICES = (
 
 
 def never_ends(cluster: Cluster, pod: Pod) -> bool:
-    """Whether the pod is restarted or replaced for ever. A duration annotation says that it is not."""
+    """Whether the pod never frees its room, as a service's pod does. A pod with a duration annotation ends."""
     if pod.deleting:
         return cluster.is_stuck_terminating(pod)
     if estimate_of(pod) != FOREVER:
         return False
     kind = pod.workload[0].rpartition("/")[2] if pod.workload else ""
-    # The controller of a job removes such pods, as Ray's head, when the work is done.
+    # A job's controller deletes even pods with restartPolicy Always, such as Ray's head, when the work is done.
     restarts = "Job" not in kind and pod.spec.restart_policy == "Always" and pod.spec.active_deadline is None
     kept = kind == "RayJob" and _keeps_cluster(cluster.manifest(workload_key(pod)))
     return belongs_to_node(pod) or kind in _SERVICES or restarts or kept
@@ -71,7 +71,7 @@ def _has_timed_root(cluster: Cluster, pod: Pod) -> bool:
 
 
 def _place(cluster: Cluster, goal: Goal) -> Forecast:
-    """Among the waiting jobs of its scheduler, and of its queue if that scheduler has queues."""
+    """The job's position among the waiting jobs of its scheduler, or of its queue if the scheduler has queues."""
     jobs = cluster.jobs
 
     def line(pod: Pod) -> tuple[bool, str]:
@@ -88,7 +88,7 @@ def _place(cluster: Cluster, goal: Goal) -> Forecast:
 
 
 class _Ends:
-    """When pods end, in engine time. The times of a dump are shifted, so that its newest one is the engine's now."""
+    """When pods end, in engine time. A dump's times are shifted so that its newest time is the engine's ``now``."""
 
     def __init__(self, given: Cluster) -> None:
         self._given, self._now = given, given.engine.now
@@ -158,7 +158,7 @@ def _count(value: object, *path: str) -> int:
 
 
 class _Run(Observer):
-    """A replay without arrivals. Beyond durations, it knows that deadlines and time limits end pods."""
+    """A replay in which no new job arrives. Pods end by their durations, deadlines or time limits."""
 
     def __init__(self, given: Cluster, ends: _Ends, goal: Goal) -> None:
         self._given, self._ends, self._goal = given, ends, goal
@@ -189,7 +189,10 @@ class _Run(Observer):
         return None
 
     def freed_by(self) -> tuple[str, ...]:
-        """The jobs that ended last, and those that left its nodes. If none did, a limit held it, so all count."""
+        """The jobs whose end let this job start: the last ones to end, and those that ran on its nodes.
+
+        If no ended job ran on its nodes, a limit held the job back, so all ended jobs are returned.
+        """
         nodes = {pod.node_name for key in self._own if (pod := self._pods.get(key))}
         limited = all(pod.node_name not in nodes for _, pod in self._ended)
         last = self._ended[-1][0] if self._ended else None

@@ -1,4 +1,4 @@
-"""What a user is told about the input as a whole."""
+"""Summaries and warnings about the input as a whole."""
 
 from __future__ import annotations
 

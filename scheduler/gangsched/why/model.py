@@ -46,7 +46,7 @@ _NOT_IN_LINE = ("pod-too-large", "constraint")
 MAX_LINES = 22
 """With the command and the next prompt, one screen of 24 lines."""
 Command = tuple[str, ...]
-"""A program and its arguments. One that ends with ``FROM_PIPE`` reads the output of the command before it."""
+"""A program and its arguments. A command that ends with ``FROM_PIPE`` reads the previous command's output."""
 FROM_PIPE = ("-f", "-")
 _GROUP_NAME = re.compile(r"\b(composite)?podgroup/[\w.-]+/[\w.-]*\w")
 
@@ -104,8 +104,8 @@ class ConfigEdit:
 class Change:
     """Objects to create, update and delete. An update is the new object and the JSON merge patch that leads to it.
 
-    Where a controller makes those objects, ``workloads`` holds the edits that the user makes instead. ``daemons`` are
-    the pods that DaemonSets start on added nodes.
+    If a controller creates those objects, the user edits their workload instead; ``workloads`` holds those edits.
+    ``daemons`` are the pods that DaemonSets start on added nodes.
     """
 
     add: tuple[ClusterObject, ...] = ()
@@ -153,7 +153,7 @@ class Change:
 
 @frozen
 class Assumption:
-    """What ``why`` had to take for granted about a dump, and the function that makes it true in an engine."""
+    """An assumption that ``why`` had to make about a dump, and the function that makes it true in an engine."""
 
     text: str
     apply: Callable[[Simulator], object] = field(eq=False, repr=False)
@@ -161,12 +161,17 @@ class Assumption:
 
 @frozen
 class Remedy:
-    """A change that starts the job. ``count`` is the smallest number that works, or the largest minimum.
+    """A change that starts the job.
 
-    ``evicts`` names every pod that is evicted because of it, and ``displaces`` the jobs that start only without it.
-    A remedy of the kind ``pair`` has two ``steps``. Its proof ``assumes`` what a dump left open.
-    ``fails`` names the workloads that its evictions end for good. ``who`` is the one who can make the change, and
-    ``commands`` make it in a cluster; new nodes and a scheduler's configuration have none.
+    ``count`` is the smallest number that works; for a lowered minimum, it is the largest. ``evicts`` names the pods
+    that the change evicts, and ``fails`` the workloads that these evictions end for good. ``displaces`` names the jobs
+    that start only without the change.
+
+    A remedy of the kind ``pair`` has two ``steps``. ``assumes`` lists the assumptions about a dump under which the
+    remedy was proved.
+
+    ``who`` says who can make the change, and ``commands`` make it in a cluster. There are no commands for adding nodes
+    or for editing a scheduler's configuration.
     """
 
     kind: str
@@ -220,10 +225,10 @@ class Remedy:
 
 @frozen
 class Forecast:
-    """When the job starts if no new job arrives. ``starts_in_seconds`` is None if there is a ``reason`` not to know.
+    """When the job starts if no new job arrives. If that is unknown, ``reason`` says why.
 
-    ``after`` names the jobs whose end frees the room. ``position`` is the job's place, from 1, among the ``waiting``
-    jobs of its ``queue``, which is '' under a scheduler without queues.
+    ``starts_in_seconds`` is None in that case. ``after`` names the jobs whose end frees the room. ``position`` is the
+    job's place, from 1, among the ``waiting`` jobs of its ``queue``. ``queue`` is '' under a scheduler without queues.
     """
 
     starts_in_seconds: float | None = None
@@ -258,13 +263,16 @@ class Forecast:
 
 @frozen
 class Answer:
-    """Where a job stands once the scheduler has done all it can, or if it is ``observed``, where its cluster shows it.
+    """A job's state after the scheduler has placed all it can, and why the job waits.
+
+    If ``observed`` is true, the state and the counts are those of the real cluster, not of the model.
 
     ``state`` is ``running``, ``partly running``, ``waiting``, ``evicted``, ``finished`` or ``unknown``. ``cause`` is
-    None if nothing waits. ``reported`` quotes the cluster's conditions and events. ``not_modelled`` lists the rules
-    that bear on the job and were not judged. ``trials`` counts the forks that the search for remedies ran; it is None
-    if there was no search. The text leaves out the rules that are ``beside_the_point``, and calls each generated
-    group by its workload's name in ``titles``.
+    None if nothing waits. ``reported`` quotes the cluster's conditions and events. ``trials`` counts the forks that the
+    search for remedies ran; it is None if there was no search.
+
+    ``not_modelled`` lists the rules that affect the job and were not evaluated. ``text`` omits the rules that cannot
+    change the answer, and calls each generated group by its workload's name.
     """
 
     job: str
@@ -287,7 +295,7 @@ class Answer:
     titles: Mapping[str, str] = field(factory=dict, eq=False, repr=False)
 
     def titled(self, text: str) -> str:
-        """The text with the names that the user gave, in place of those of generated groups."""
+        """The text with the names of generated groups replaced by the names of their workloads."""
         return _GROUP_NAME.sub(lambda name: self.titles.get(name[0], name[0]), text)
 
     @property
@@ -312,7 +320,10 @@ class Answer:
         return "\n".join((*diagnosis, *remedies))
 
     def _outlook(self) -> str:
-        """A place in the queue says nothing about a job that a rule holds, whoever is ahead of it."""
+        """The forecast line.
+
+        Without a start time, it is empty if a rule or the size of a pod blocks the job: its turn does not matter then.
+        """
         if self.forecast is None or (self.forecast.starts_in_seconds is None and self.cause in _NOT_IN_LINE):
             return ""
         return self.forecast.text()

@@ -71,7 +71,7 @@ _WHERE = (details.tree, details.rules)
 _OF_ROOM = (details.session, details.terminating, details.requests, details.queue_limit)
 _FOR_EVICTIONS = (change_config, raise_deserved, allow_reclaim, raise_weight, raise_priority)
 _FOR_RESOURCES = (raise_max_unavailable, raise_quota, add_nodes, *_FOR_EVICTIONS, wait_for, lower_minimum)
-"""A quota may also hold some pods of a job whose other pods lack room. Then raising it begins a pair."""
+"""``raise_quota`` is here as the first step of a pair: a quota may hold some pods while the others lack room."""
 _FOR_RULES = (create_claims, add_volumes, uncordon, relax_node_rules, relax_pod_rules, allow_node_group)
 _FOR_QUEUES = (open_queue, lower_min_resources, delete_stuck, raise_limit, raise_quota, lower_guarantee)
 

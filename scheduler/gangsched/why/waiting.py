@@ -1,4 +1,4 @@
-"""Why a pod waits: where its entity stands, and what keeps it from being tried. A pure read."""
+"""Why a pod waits: its entity's state in the queue, and what keeps it from being tried. Changes nothing."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ def entity_of(core: Scheduler, pod: Pod) -> EntityKey:
 
 
 def waiting(core: Scheduler, pod: Pod, entity: EntityKey, queue: QueueState | None = None) -> Waiting:
-    """Why ``pod``, which has no node, waits; ``entity`` is what ``entity_of`` says of it."""
+    """Why the pending ``pod`` waits. ``entity`` is the result of ``entity_of`` for it."""
     queue = queue or core.queue_state()
     message, outside = _last_message(core, pod, entity), why_not_queued(core, queue, pod)
     container, state = _container(queue, pod, entity)
@@ -65,7 +65,7 @@ def waiting(core: Scheduler, pod: Pod, entity: EntityKey, queue: QueueState | No
 
 
 def why_not_queued(core: Scheduler, queue: QueueState, pod: Pod) -> str:
-    """Why a pod without a node is no part of an entity that may be tried; '' when it is one."""
+    """Why a pending pod is not in an entity that the scheduler can try; '' if it is in one."""
     if Inspector(core).in_sessions(pod):
         if pod.scheduling_gates:
             return f"waiting for scheduling gates: {', '.join(pod.scheduling_gates)}"
@@ -88,7 +88,7 @@ def _why_incomplete(forest: Forest, key: EntityKey) -> str:
 
 
 def end_of_climb(forest: Forest, key: EntityKey) -> tuple[EntityKey, bool]:
-    """The group, at ``key`` or above, that is not there (False), or that climbing meets again (True)."""
+    """Follow the parents from ``key``. Returns (missing group, False), or (repeated group, True) for a cycle."""
     seen: dict[EntityKey, None] = {}
     while key not in seen:
         seen[key] = None
@@ -100,7 +100,7 @@ def end_of_climb(forest: Forest, key: EntityKey) -> tuple[EntityKey, bool]:
 
 
 def _hint(core: Scheduler, queue: QueueState, pod: Pod) -> str:
-    """Which group an incomplete pod, or a group above it, was probably meant to name; '' when none is near."""
+    """Suggest the group that was probably meant in place of the pod's missing group or ancestor; '' if none."""
     if pod.group_key is None or pod.scheduler_name not in Inspector(core).profiles or not _incomplete(queue, pod):
         return ""
     missing, there = end_of_climb(Inspector(core).forest, pod.group_key)
@@ -114,7 +114,7 @@ def _hint(core: Scheduler, queue: QueueState, pod: Pod) -> str:
 
 
 def _member(state: EntityState, pod: Pod) -> bool:
-    """Whether the entity is tried with ``pod``: a plain pod is, a group's unless it was never let in."""
+    """Whether ``pod`` is tried as part of the entity: it has no group, or the queue lists it as a member."""
     return pod.group_key is None or pod.name in state.members.get(pod.group_key, ())
 
 
@@ -129,7 +129,7 @@ def _container(queue: QueueState, pod: Pod, entity: EntityKey) -> tuple[str, Ent
 
 
 def _last_message(core: Scheduler, pod: Pod, entity: EntityKey) -> str:
-    """As the conditions show it: the pod's, else its root group's."""
+    """The message of the last failed attempt, from the pod's condition, or else from its root group's."""
     condition = pod.condition(POD_SCHEDULED)
     group = Inspector(core).forest.group(entity) if pod.group_key is not None else None
     if condition is None and group is not None:

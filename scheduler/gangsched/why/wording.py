@@ -25,7 +25,7 @@ def in_bytes(resource: str) -> bool:
 
 
 def per_unit(resource: str) -> int:
-    """What ``Resources`` stores for one CPU, byte or device."""
+    """The stored value of one CPU, byte or device in ``Resources``."""
     return 1000 if resource == CPU else 1
 
 
@@ -63,7 +63,10 @@ def quota_number(name: str, nano_units: int) -> str:
 
 
 def not_modelled_text(rules: Iterable[str]) -> str:
-    """A vendor's build of Volcano may list ten plugins of its own, so they share one sentence."""
+    """The ``Not judged`` paragraph.
+
+    Volcano's plugins share one sentence, as a vendor's build may list ten of its own.
+    """
     plugins = {rule: found[1] if (found := _VOLCANO_PLUGIN.fullmatch(rule)) else "" for rule in rules}
     sentences = list(plugins)
     if len(names := list(filter(None, plugins.values()))) > 1:
@@ -73,7 +76,7 @@ def not_modelled_text(rules: Iterable[str]) -> str:
 
 
 def fitted(paragraphs: Sequence[str], width: int, max_lines: int = 0, shortened: int = 0) -> list[str]:
-    """Wrap each paragraph. If that takes too many lines, the longest of the first ``shortened`` are cut."""
+    """Wrap each paragraph. To fit ``max_lines``, cut the longest of the first ``shortened`` paragraphs."""
     wrapped = [
         textwrap.wrap(on_one_line(text), max(width, 20), subsequent_indent="     ", break_on_hyphens=False)
         for text in paragraphs

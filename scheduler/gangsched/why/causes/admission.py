@@ -15,7 +15,10 @@ from gangsched_framework.volcano.tiers import VOLCANO
 
 
 def unlisted_kind(cluster: Cluster, goal: Goal) -> str:
-    """A group or a claim that the user may not list looks missing to the model, although it may well exist."""
+    """A kind that the job needs and the user has no permission to list, or ''.
+
+    The model sees such a group or claim as missing, although it may exist.
+    """
     if not cluster.facts.unread:
         return ""
     root, ungated = goal.job.root, list(filter(is_ungated, goal.pending))
@@ -128,6 +131,6 @@ def gated(cluster: Cluster, goal: Goal) -> Finding | None:
         return None
     if state.gated_by == "DynamicResources":
         return Finding("constraint", f"{state.reason}.")
-    if state.gated_by == "GangScheduling":  # the quorum is there, so it objects to the tree itself
+    if state.gated_by == "GangScheduling":  # the quorum is met, so the plugin rejects the group tree itself
         return Finding("invalid", f"{state.reason}.")
     return Finding("gated", f"plugin {state.gated_by} holds it: {state.reason}.")

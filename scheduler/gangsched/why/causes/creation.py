@@ -1,4 +1,4 @@
-"""The causes that keep a job's pods from being created: a quota, a LimitRange, order, or enqueue."""
+"""Causes that keep a job's pods from being created: a quota, a LimitRange, ordered creation or Volcano's enqueue."""
 
 from __future__ import annotations
 
@@ -21,7 +21,10 @@ def not_created(cluster: Cluster, goal: Goal) -> Finding | None:
 
 
 def holding(cluster: Cluster, goal: Goal) -> Obstacle | None:
-    """What holds the job's pods. None if the pods that exist are enough to be tried: then their cause comes first."""
+    """The obstacle that keeps the job's pods from being created, or None.
+
+    Also None if enough pods exist for an attempt: the reason why those wait is then the main cause.
+    """
     held = [pod for pod in goal.pending if pod.key in cluster.held]
     if not held:
         return None
@@ -70,7 +73,10 @@ def _over_quota(cluster: Cluster, goal: Goal, needed: list[Pod], quota: Resource
 
 
 def _not_enqueued(cluster: Cluster, goal: Goal) -> Finding | None:
-    """A PodGroup whose workload is not in the input. Its operator creates the pods once Volcano has admitted it."""
+    """The finding for a PodGroup without pods that Volcano has not admitted.
+
+    Its workload is not in the input. The operator creates the pods only after Volcano admits the group.
+    """
     diagnosis = cluster.session.get(goal.job.root) if goal.job.root and not goal.job.pods else None
     if diagnosis is None or not diagnosis.refusals.keys() & {"session", "enqueue"}:
         return None

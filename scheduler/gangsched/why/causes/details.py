@@ -18,7 +18,7 @@ def tree(shortage: Shortage) -> Iterator[str]:
 
 
 def rules(shortage: Shortage) -> Iterator[str]:
-    """Every rule that rules nodes out, whether or not it decides."""
+    """Lines on every rule that excludes nodes, even if it is not the main cause."""
     yield shortage.exclusions_text()
     yield shortage.filtered_text()
     yield shortage.domain_text
@@ -26,7 +26,7 @@ def rules(shortage: Shortage) -> Iterator[str]:
 
 
 def shares(shortage: Shortage) -> Iterator[str]:
-    """Who holds what the job's queue could have."""
+    """Lines on the other queues and jobs that hold resources which the job's queue could use."""
     cluster, attempt = shortage.cluster, shortage.attempt
     yield borrowers(cluster, shortage.pod, attempt.limit.resource if attempt.limit else shortage.resource)
     yield unread_deserved(cluster, shortage.pod)
@@ -34,7 +34,7 @@ def shares(shortage: Shortage) -> Iterator[str]:
 
 
 def session(shortage: Shortage) -> Iterator[str]:
-    """What Volcano has done with a job that it has not admitted, or has pipelined."""
+    """Lines for a job that Volcano has not admitted, or has pipelined."""
     cluster, attempt = shortage.cluster, shortage.attempt
     if not attempt.enqueued:
         yield from budget_holders(cluster, shortage.goal, attempt)
@@ -59,7 +59,7 @@ def behind_rules(shortage: Shortage) -> Iterator[str]:
 
 
 def queue_limit(shortage: Shortage) -> Iterator[str]:
-    """For a job whose main cause is not its queue."""
+    """A line on the queue's own limit, for a job that has another main cause."""
     if limit := own_limit(shortage.cluster, shortage.needed, shortage.attempt):
         yield f"Also, {limit}."
 

@@ -9,7 +9,10 @@ from gangsched.why.wording import listed
 
 
 def in_eviction_loop(cluster: Cluster, goal: Goal) -> Finding | None:
-    """The simulation has stopped right after an eviction, so what is free now says nothing about the job."""
+    """The finding for a job in an eviction loop, or None.
+
+    The simulation stopped right after an eviction, so the free resources do not show whether the job can run.
+    """
     loop = cluster.engine.lifecycle.loops.current
     if loop is None or not goal.job.is_in(loop):
         return None

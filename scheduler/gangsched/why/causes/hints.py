@@ -1,4 +1,4 @@
-"""What stands behind a rule that refuses a pod: the labels that nodes have, the other pods, a claim's volume."""
+"""Hints on why a rule refuses a pod: the nodes' labels, the other pods, or a claim's volume."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from gangsched_framework.policies import NODE_GROUP
 
 
 def rule_hints(cluster: Cluster, pod: Pod, reasons: Collection[str]) -> Iterator[str]:
-    """``reasons`` are those that the Filter plugins gave."""
+    """Hints for the ``reasons`` with which the Filter plugins refused the pod."""
     yield from _absent_labels(cluster, pod)
     yield from _node_groups(cluster, pod)
     rules = set(map(RULES.get, reasons))
@@ -43,7 +43,7 @@ def _selects(owner: Pod, term: PodAffinityTerm, pod: Pod) -> bool:
 
 
 def _absent_labels(cluster: Cluster, pod: Pod) -> Iterator[str]:
-    """For a label that the pod requires and no node has: what the nodes have instead."""
+    """For each required label that no node has, name the similar labels or values that nodes do have."""
     wanted: list[tuple[str, tuple[str, ...]]] = [(k, (v,)) for k, v in (pod.spec.node_selector or {}).items()]
     terms = (pod.spec.node_affinity.required if pod.spec.node_affinity else None) or ()
     if len(terms) == 1:

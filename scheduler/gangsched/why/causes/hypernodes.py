@@ -23,7 +23,7 @@ def _diagnosis(cluster: Cluster, goal: Goal) -> Diagnosis:
 
 
 def volcano_group(cluster: Cluster, goal: Goal) -> Group | None:
-    """The PodGroup of a waiting job that sessions serve."""
+    """The PodGroup of a waiting job that Volcano schedules, or None."""
     key = goal.pending[0].group_key if goal.pending and cluster.jobs.in_sessions(goal.pending[0]) else None
     return cluster.view.forest.group(key) if key else None
 
@@ -47,7 +47,7 @@ def topology_finding(cluster: Cluster, goal: Goal) -> Finding | None:
 
 
 def _outside(cluster: Cluster, pod: Pod, highest: int) -> str:
-    """Names the nodes that would take the pod, but that no HyperNode up to the tier selects."""
+    """A sentence on the nodes that fit the pod but belong to no HyperNode up to tier ``highest``; '' if none."""
     outside = (cluster.nodes.slots(pod) > 0) & cluster.nodes.allowed(pod)
     for tier, holders in cluster.topology.by_tier.items():
         if tier <= highest:
@@ -57,7 +57,7 @@ def _outside(cluster: Cluster, pod: Pod, highest: int) -> str:
 
 
 def topology_limit(cluster: Cluster, goal: Goal) -> str:
-    """The best HyperNode of a job whose main cause is another one; '' if its topology is no limit."""
+    """A sentence on the best HyperNode, for a job with another main cause; '' if its topology is no limit."""
     text = _diagnosis(cluster, goal).topology_limit if volcano_group(cluster, goal) else ""
     return text and f"Also, {text}."
 
@@ -93,7 +93,7 @@ def _incomplete(cluster: Cluster, goal: Goal) -> Iterator[str]:
 
 
 def with_sub_groups(cluster: Cluster, goal: Goal, needed: list[Pod]) -> list[Pod]:
-    """``needed``, or the pods that the minimums of the job's subgroups ask for if those are more."""
+    """The pods that the job's subgroups need for their minimums, or ``needed`` if that list is at least as long."""
     wanted: list[Pod] = []
     policies = _sub_groups(cluster, goal)
     for policy, named in policies.items():
@@ -109,7 +109,7 @@ def with_sub_groups(cluster: Cluster, goal: Goal, needed: list[Pod]) -> list[Pod
 
 
 def surprises(cluster: Cluster, goal: Goal, *, waits: bool) -> list[str]:
-    """The surprising rules of Volcano that decide about the job."""
+    """Warnings about unexpected Volcano behaviour that affects the job."""
     keys = [goal.job.root] if goal.job.root else [pod.entity_key for pod in goal.job.pods]
     texts = [text for key in keys for text in cluster.view.surprises_of(key)]
     texts += _diagnosis(cluster, goal).warnings if waits else ()

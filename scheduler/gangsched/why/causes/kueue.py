@@ -60,12 +60,15 @@ def with_place(given: Cluster, job: Job, answer: Answer) -> Answer:
 
 
 def lines_of_running(cluster: Cluster, job: Job) -> list[str]:
-    """The details of a job that the model has started."""
+    """Detail lines on the Kueue quota of a job that the model has started."""
     return Queued.of(cluster, job).quota_lines()
 
 
 def without_pods(given: Cluster, key: str, waiting: Answer, *, alone: bool) -> Answer | None:
-    """For a workload without pods in the model. ``alone``: also find its place, which is too slow for a list."""
+    """The answer for a workload without pods that Kueue holds or runs in another cluster; otherwise None.
+
+    With ``alone``, also find its position in the queue. That is too slow for a list of jobs.
+    """
     queued = Queued(given, [key])
     if is_held(queued.workload):
         return evolve(

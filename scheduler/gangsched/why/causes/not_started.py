@@ -1,4 +1,4 @@
-"""Jobs that no scheduler holds up: the kubelet does not start their pods, or no controller has handled them."""
+"""Jobs that do not wait for a scheduler: the kubelet has not started their pods, or no controller has handled them."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _PATIENCE = 300 * SECOND
 
 
 def stuck_pods(given: Cluster, pods: Sequence[Pod]) -> list[Pod]:
-    """Those that a cluster has bound and that do not start."""
+    """The pods that a real cluster has bound, but that fail to start or take too long."""
     bound = (pod for pod in pods if pod.node_name and not pod.deleting)
     starting = (pod for pod in bound if is_starting(pod) or given.facts.signs(keys_of(pod)[0]))
     return [pod for pod in starting if shows_fault(given, pod) or _is_long_ago(given, _bound_at(pod))]
@@ -38,7 +38,7 @@ def _is_long_ago(given: Cluster, time: int) -> bool:
 
 
 def not_started(cluster: Cluster, goal: Goal) -> Finding | None:
-    """Only for a job whose pods all have nodes. Otherwise the pods without one come first."""
+    """The finding for a job whose pods are all bound but do not all start. A pending pod's cause comes first."""
     stuck = [] if goal.pending else stuck_pods(cluster, goal.job.pods)
     if not stuck:
         return None

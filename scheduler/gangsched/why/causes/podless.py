@@ -21,7 +21,7 @@ from gangsched.why.state.jobs import name_of_key
 
 
 def ended_text(manifest: Raw) -> str:
-    """For a workload that wants no pods."""
+    """The summary for a workload that is finished, being deleted or scaled to zero."""
     word, message = final_status(manifest)
     if not word:
         return "It is being deleted." if dig(manifest, "metadata", "deletionTimestamp") else "It is scaled to zero."
@@ -35,7 +35,7 @@ def named_without_pods(given: Cluster, text: str, namespace: str | None) -> Answ
 
 
 def waiting_without_pods(given: Cluster, namespace: str | None) -> Iterator[Answer]:
-    """A workload that another one owns is left to its owner."""
+    """Answers for the waiting workloads without pods. One with an owner is skipped, unless Kueue holds it."""
     keys = [key for key in _keys(given) if namespace in (None, name_of_key(key).namespace)]
     objects = (obj for job in given.jobs.by_name.values() for obj in (*job.pods, *job.groups))
     known = {key for obj in objects for key in keys_of(obj)} if keys else set()
@@ -62,7 +62,7 @@ def _ended(given: Cluster, text: str, namespace: str | None) -> Answer | None:
 
 
 def _ended_by_eviction(given: Cluster, key: str) -> str:
-    """The sentence that says how, or '' if no eviction has ended the workload."""
+    """A sentence on how an eviction ended the workload, or '' if none did."""
     failed = given.engine.lifecycle.victims.failed
     reason = (failed.get(key) or failed.get(f"Volcano{key}", "")).partition(": ")[2]
     return f"{reason[0].upper()}{reason[1:]}." if reason else ""
@@ -76,7 +76,7 @@ def _keys(given: Cluster) -> dict[str, None]:
 
 
 def _answer(given: Cluster, key: str, *, alone: bool) -> Answer | None:
-    """``alone``: also find its place in Kueue's queue, which is too slow for every job of a list."""
+    """With ``alone``, also find the position in Kueue's queue. That is too slow for a list of jobs."""
     name, skipped = name_of_key(key), given.engine.decoder.context.skipped_workloads.get(key)
     answer = Answer(str(name), "waiting", 0, 0, forecast=Forecast(reason="it has no pods"))
     manifest = given.manifest(key) or {}

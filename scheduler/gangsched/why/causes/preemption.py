@@ -79,7 +79,7 @@ def _in_session(cluster: Cluster, diagnosis: Diagnosis, pod: Pod) -> str:
 
 
 def _out_of_reach(cluster: Cluster, pod: Pod, action: str, vetoes: Collection[str]) -> Iterator[str]:
-    """Why the action passes over running pods. ``vetoes`` are the plugins that protect some."""
+    """Reasons why the action evicts no running pod. ``vetoes`` are the plugins that protect some of those pods."""
     own, running = cluster.queue_of(pod), cluster.running
     holding = {name for name, jobs in running.jobs.items() if jobs != {cluster.jobs.of_pod(pod)}}
     if action.endswith("reclaim"):

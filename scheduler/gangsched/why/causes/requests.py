@@ -1,4 +1,4 @@
-"""Why a pod asks for more than its owner may think, or for a resource that no node has."""
+"""Hints on a pod's requests: why they are larger than its owner expects, or name a resource that no node has."""
 
 from __future__ import annotations
 
@@ -15,7 +15,10 @@ from gangsched_framework.objects import Pod
 
 
 def handled_elsewhere(cluster: Cluster, pod: Pod) -> str:
-    """A resource that no node lists, and that is known to go to a plugin or extender, or that running pods have got."""
+    """A requested resource that no node lists but a plugin or extender may grant, or ''.
+
+    That is assumed for a share of a GPU, and for a resource that running pods of the cluster already use.
+    """
     for name in requests_of(pod.spec):
         if "/" in name and not any(name in info.node.written_allocatable for info in cluster.nodes.infos):
             bound = (each for each in cluster.view.pods.values() if each.node_name and has_server_uid(each))
@@ -48,7 +51,7 @@ def request_hints(cluster: Cluster, pod: Pod) -> Iterator[str]:
 
 
 def _defaulted(cluster: Cluster, pod: Pod) -> str:
-    """For a workload with a container that requests nothing of a resource for which a LimitRange has a default."""
+    """A sentence on the LimitRange defaults that fill in requests which the pod's template omits; '' if none."""
     for limit_range in cluster.facts.manifests("LimitRange", pod.namespace):
         defaults = {n for item in limit_range["limits"] if item["type"] == "Container" for n in item["defaultRequest"]}
         templates = templates_in(cluster.manifest(workload_key(pod)))

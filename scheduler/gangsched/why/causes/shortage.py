@@ -1,6 +1,7 @@
-"""The cause of a job that the scheduler has tried and refused. Arithmetic on the nodes says why it fails.
+"""Finds the cause for a job that the scheduler has tried and refused, by comparing its requests with the nodes.
 
-The attempt alone would mislead: it stops at the first refusal, so a queue's limit hides a cluster that is too small.
+The scheduler's attempt alone would mislead, because it stops at the first refusal. For example, a queue's limit would
+hide that the cluster is too small.
 """
 
 from __future__ import annotations
@@ -31,7 +32,7 @@ Verdict = tuple[Cause, str]
 
 
 class Shortage:
-    """The diagnosis of a job that was tried and refused. ``pod`` stands for the pods that do not fit."""
+    """The diagnosis of a job that was tried and refused. ``pod`` is an example of the pods that do not fit."""
 
     def __init__(self, cluster: Cluster, goal: Goal, attempt: Attempt) -> None:
         self.cluster, self.nodes, self.goal, self.attempt = cluster, cluster.nodes, goal, attempt
@@ -168,20 +169,24 @@ class Shortage:
     def _excluded(self) -> Verdict | None:
         if not self.left:
             return None
-        if self.filtered and self._fitting() < len(self.needed) - len(self.left):  # such a rule refuses the free room
+        # A Filter plugin refuses nodes that have room.
+        if self.filtered and self._fitting() < len(self.needed) - len(self.left):
             return "constraint", f"{self._fit()} {self.filtered_text()}"
         if (room := self.allowed_room()) and self._only_reserved_nodes_have_room():
             return "capacity", f"{self._fit()} {room}"
         return "constraint", f"{self._fit()} {self.exclusions_text()}".strip()
 
     def _only_reserved_nodes_have_room(self) -> bool:
-        """Whether the free nodes that refuse the pod are those that no job should use, such as the control plane."""
+        """Whether all nodes that have room but exclude the pod are reserved, for example for the control plane."""
         slots = self.nodes.slots(self.pod)
         rules = [rule for rule, mask in self.nodes.exclusions(self.pod).items() if slots[mask].any()]
         return bool(rules) and all(any(is_reserved(taint, self.pod) for taint in rule.taints) for rule in rules)
 
     def _topology(self) -> Verdict | None:
-        """The outermost group around the failure whose pods no single domain holds."""
+        """The ``topology`` verdict for the outermost group whose pods fit in no single domain, or None.
+
+        Only the failed group and its ancestors are checked.
+        """
         jobs, key = self.cluster.jobs, self.attempt.group
         framework = self.cluster.view.profiles.get(self.pod.scheduler_name)
         if key is None or framework is None or not framework.generates_placements:
@@ -196,7 +201,7 @@ class Shortage:
         return None
 
     def _best_domain(self, group: Group) -> str:
-        """Notes the domain that holds most of the group. Returns '' if it holds all."""
+        """Record the domain that fits most of the group's pods, and describe it. Returns '' if it fits them all."""
         jobs, label = self.cluster.jobs, group.topology_key
         members, domains = jobs.below(group.key), self.nodes.domains(label)
         pods = jobs.needed(group.key) or jobs.pending(members)
@@ -213,7 +218,7 @@ class Shortage:
         return f"{needs}; {which} fits {len(pods) - len(left[best]):,}." if left[best] else ""
 
     def _refused(self) -> Verdict:
-        """The resources are there, so a plugin objects, or the scheduler's own choices leave too little."""
+        """The verdict when the resources suffice: a plugin refuses, or the scheduler's own placements leave no room."""
         placed = self.attempt.placed + sum(self.attempt.rolled_back.values())
         self.left = [self.pod] * max(1, len(self.needed) - placed)
         if self.filtered:
@@ -240,12 +245,16 @@ class Shortage:
         return f"{needs} with {amount(name, sum(sizes))} in all"
 
     def _fitting(self) -> int:
-        """Packing knows no rules on other pods, ports or volumes. If those refuse, the scheduler's count holds."""
+        """How many of the needed pods fit.
+
+        Packing ignores rules on other pods, ports and volumes. If such a rule refused the pod, the result is capped at
+        the number that the scheduler placed.
+        """
         packed = len(self.needed) - len(self.left)
         return min(packed, self.attempt.placed + sum(self.attempt.rolled_back.values())) if self.filtered else packed
 
     def allowed_room(self) -> str:
-        """A rule may be meant as it is. Then the job waits for room on the nodes that it allows."""
+        """A sentence on the free room of the nodes that the pod's rules allow, since those rules may be intended."""
         nodes, allowed = self.nodes, self.nodes.allowed(self.pod)
         if not self.exclusions() or self.filtered or not nodes.slots(self.pod, empty=True)[allowed].any():
             return ""
@@ -262,9 +271,9 @@ class Shortage:
         return f"{self._needs()}; {count:,} {'fits' if count == 1 else 'fit'}."
 
     def exclusions(self) -> dict[Exclusion, int]:
-        """The rules that keep the pod off nodes that are large enough; the one that costs most free slots first."""
+        """Count the large enough nodes that each rule excludes. The rule that blocks most free slots is first."""
         large, slots = self.nodes.slots(self.pod, empty=True) > 0, self.nodes.slots(self.pod)
-        if not large.any():  # the rules would also keep it off larger nodes of these kinds
+        if not large.any():  # no node is large enough, so count the exclusions on all nodes
             large = self.nodes.everywhere
         rules = sorted(self.nodes.exclusions(self.pod).items(), key=lambda item: -slots[item[1]].sum())
         return {rule: count for rule, mask in rules if (count := int((mask & large).sum()))}
@@ -284,7 +293,7 @@ class Shortage:
 
 
 def _rule_behind(reason: str, pod: Pod) -> str:
-    """The part of the pod's spec that an upstream message leaves unnamed."""
+    """Name, in parentheses, the part of the pod's spec behind a Filter reason. Upstream's message omits it."""
     spec = pod.spec
     spread = (each for each in spec.topology_spread_constraints if each.when_unsatisfiable == "DoNotSchedule")
     rules = {

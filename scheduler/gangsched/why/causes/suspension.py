@@ -33,7 +33,10 @@ def resumed(manifest: Raw) -> Raw:
 
 
 def with_held_pods(given: Cluster, text: str, namespace: str | None) -> Assumption | None:
-    """A suspended manifest expands to no pods, so no remedy could be tried. This gives it pods, as a dumped one has."""
+    """An assumption that gives a suspended workload held pods, as a dumped workload has; None if not needed.
+
+    A suspended manifest expands to no pods, and without pods no remedy can be tried.
+    """
     for workload in given.engine.api_server.workloads.applied.values():
         manifest = workload.manifest
         if manifest and is_suspended(manifest) and not workload.pods:

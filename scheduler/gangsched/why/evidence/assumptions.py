@@ -1,4 +1,4 @@
-"""What ``why`` takes for granted where a dump would otherwise hide every cause. Remedies are proved under it."""
+"""Assumptions that ``why`` makes where a gap in a dump would hide every cause. Remedies are proved under them."""
 
 from __future__ import annotations
 
@@ -19,7 +19,11 @@ from gangsched_framework.volcano.tiers import VOLCANO
 
 
 def assumptions(given: Cluster, asked: Sequence[Job]) -> tuple[Assumption, ...]:
-    """The pods that a cluster refuses take no room from other jobs. Only an ``asked`` job learns what comes next."""
+    """The assumptions that this input needs.
+
+    Pods that the cluster has refused are created only for the ``asked`` jobs, to find their next cause. The refused
+    pods of other jobs take no room.
+    """
     found = []
     if keys := {workload_key(pod) for job in asked for pod in job.pods} & given.facts.refused.keys():
         found.append(Assumption("its controller creates the missing pods", partial(_create_refused, keys)))
@@ -41,7 +45,10 @@ def assuming(given: Cluster, assumed: Sequence[Assumption]) -> Cluster:
 
 
 def unknown_coschedulers(given: Cluster) -> list[str]:
-    """The schedulers without a profile that have tried a gang of scheduler-plugins. Each is a kube-scheduler."""
+    """Names of schedulers that have no profile here but have refused a pod of a scheduler-plugins gang.
+
+    Each of them is a build of kube-scheduler.
+    """
     groups = (group for group in given.view.forest.groups() if group.api_group == COSCHEDULING_API)
     names = {pod.scheduler_name for group in groups for pod in given.jobs.below(group.key) if was_refused(pod)}
     return sorted(names - {*given.view.profiles, VOLCANO})

@@ -1,4 +1,4 @@
-"""The rules that bear on some pods in a real cluster, and that the model has not judged."""
+"""The rules that affect some pods in a real cluster, and that the model does not evaluate."""
 
 from __future__ import annotations
 
@@ -26,23 +26,23 @@ _VOLUMES = ("CSIDriver", "CSINode", "CSIStorageCapacity", "PersistentVolume", "P
 _VOLUME_RESOURCES = "pvc,pv,storageclasses"
 _DEFAULT_CONF = "the cluster's own volcano-scheduler.conf: the default is assumed; give yours with -c"
 _BEFORE_NODES = ("gated", "quota", "no-scheduler", "not-started")
-"""The causes that hold whatever the nodes have free."""
+"""The causes that do not depend on the nodes' free resources."""
 _OF_SCHEDULER = re.compile(r"^the scheduler \S+ is not modelled$|has no fair sharing")
 _OF_SUSPENSION = "suspend: is true, so no pods are created"
 _FOR_ALL = ("Kustomization", "Table")
 _OF_HAMI = ("nvidia.com/gpumem", "nvidia.com/gpucores")
 GPU_SHARES = (*_OF_HAMI, "volcano.sh/vgpu-memory", "volcano.sh/vgpu-cores")
-"""Beginnings of the resources that mean a part of one GPU. A node need not list them."""
+"""Name prefixes of the resources that mean a share of one GPU. A node need not list them."""
 _ASKED_FOR_BY = {
     "plugin deviceshare": ("volcano.sh/vgpu", "volcano.sh/gpu", "huawei.com/"),
     "plugin numa-aware": ("volcano.sh/numa-",),
     "plugin task-topology": ("volcano.sh/task-topology",),
 }
-"""Volcano's plugins that judge only pods with such a resource or annotation."""
+"""Volcano plugin -> prefixes of the resources, labels or annotations that make it apply to a pod."""
 
 
 class Caveats:
-    """Valid until the engine changes."""
+    """Finds the rules that are not modelled for given pods. Valid until the engine changes."""
 
     def __init__(self, engine: Simulator) -> None:
         self._engine, self._view = engine, Inspector(engine.core)
@@ -51,7 +51,7 @@ class Caveats:
         workloads = engine.decoder.context.skipped_workloads
         self.skipped = _skipped_text(workloads.values())
         """A sentence on the workloads of the input that made no pods, if there are any."""
-        # Only pods that would exist now take room from a job. A dump that holds pods shows which do.
+        # A skipped workload matters only if it would have pods now. A dump with pods shows which workloads do.
         complete = engine.decoder.context.has_cluster_pods
         self.missing_pods = _skipped_text(
             each
@@ -61,13 +61,13 @@ class Caveats:
         )
 
     def of_pending(self, namespace: str | None = None) -> tuple[str, ...]:
-        """For every pod that the scheduler has yet to place."""
+        """The caveats of all pending pods."""
         pods = (*self._view.pods.values(), *self._engine.api_server.admission.held.values())
         rules = self.of([pod for pod in pods if not pod.node_name and namespace in (None, pod.namespace)])
         return (*(rule for rule in rules if rule not in self.missing_pods), *self.skipped)
 
     def of(self, pods: Sequence[Pod], groups: Sequence[Group] = ()) -> tuple[str, ...]:
-        """Pods that a cluster has bound are left out: its scheduler has judged them."""
+        """The caveats of these pods and groups. Pods that a real cluster has already bound are ignored."""
         pods = [pod for pod in pods if not (pod.node_name and has_server_uid(pod))]
         if not pods and not groups:
             return ()
@@ -93,10 +93,10 @@ class Caveats:
         return tuple(dict.fromkeys(found))
 
     def beside_the_point(self, answer: Answer) -> tuple[str, ...]:
-        """The rules of the answer that cannot change it, or that it states already."""
+        """The answer's ``not_modelled`` rules that cannot change the answer, or that repeat what it says."""
         needs_no_room = answer.cause in _BEFORE_NODES and not answer.remedies
         about_room = (*self.missing_pods, _DEFAULT_CONF, _not_dumped(_VOLUME_RESOURCES)) if needs_no_room else ()
-        # Skipped pods could only take more room from a job that lacks it already.
+        # Skipped pods cannot change this cause: the pod is too large even without them.
         only_worse = self.missing_pods if answer.cause == "pod-too-large" else ()
         names_scheduler = "schedulerName" in " ".join(answer.details) or answer.cause == "no-scheduler"
         return tuple(
@@ -110,7 +110,7 @@ class Caveats:
     def of_volumes(self, pods: Sequence[Pod]) -> list[str]:
         """The caveat for pending pods of a dump that holds no claim. A live snapshot would hold them."""
         kinds = self._engine.decoder.context.claim_kinds
-        # Whoever has listed volumes and their classes has listed the claims too, so there really is none.
+        # A dump with volumes and StorageClasses is taken to list claims too, so the cluster has no claims.
         were_listed = "PersistentVolumeClaim" in kinds or ("PersistentVolume" in kinds and "StorageClass" in kinds)
         if self._facts.is_snapshot or were_listed:
             return []
@@ -118,7 +118,7 @@ class Caveats:
         return [_not_dumped(_VOLUME_RESOURCES)] if any(map(self._facts.is_observed, mounting)) else []
 
     def _of_objects(self, objects: Sequence[Pod | Group], samples: Sequence[Pod]) -> Iterator[str]:
-        """What the reader has warned about: in these objects, their workloads and queues, and the kinds they use."""
+        """The reader's warnings about these objects, their workloads and queues, and the kinds that they use."""
         if not self._noted and not self._facts.unread:
             return
         keys = dict.fromkeys(key for obj in objects for key in keys_of(obj))
@@ -150,7 +150,7 @@ class Caveats:
                     yield left_out_text(plugin)
 
     def _of_operator(self, pods: Sequence[Pod], groups: Sequence[Group]) -> Iterator[str]:
-        """An operator's flag chooses the gang scheduler of a job that names none, and no manifest shows that flag."""
+        """A caveat for a job that names no scheduler: a flag of its operator, not in any manifest, may pick Volcano."""
         assumed = any(
             each.api_group == COSCHEDULING_API and each.workload and not has_server_uid(each) for each in groups
         )
@@ -161,7 +161,7 @@ class Caveats:
             )
 
     def _of_dump(self, pods: Sequence[Pod], groups: Sequence[Group]) -> Iterator[str]:
-        """Kinds that the pods refer to and the dump may have left out, and rules that only their workloads show."""
+        """Caveats for a dump: kinds that the pods need and the dump lacks, and unmodelled fields of their workloads."""
         view = self._view
         queues = {group.annotations.get(QUEUE_NAME) or DEFAULT_QUEUE for group in groups} - {DEFAULT_QUEUE}
         absent = {
@@ -223,6 +223,6 @@ def _skipped_text(workloads: Iterable[SkippedWorkload]) -> list[str]:
 
 
 def _has_unjudged_claims(pod: Pod) -> bool:
-    """Of all claims, a quota judges only those that a StatefulSet creates."""
+    """Whether the pod has claims that the quota model ignores. It counts only the claims of a StatefulSet."""
     spec = pod.spec
     return bool(spec.claims or spec.resource_claims or any(each.ephemeral for each in spec.claim_templates))

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from gangsched.why.evidence.kueue_quota import Wait, Waits
 
 _WAITS: WeakKeyDictionary[Cluster, Waits] = WeakKeyDictionary()
-"""Shared between the jobs of a ``Cluster``, and valid as long as that is."""
+"""One ``Waits`` for each ``Cluster``, shared by its jobs."""
 
 
 class Queued:
@@ -62,7 +62,7 @@ class Queued:
         return self._cluster.facts.manifest(key_of("LocalQueue", namespace, name))
 
     def conditions(self) -> Iterator[str]:
-        """Those of the Workload, the admission checks that have not passed, and why a queue is inactive."""
+        """The Workload's conditions, its admission checks that have not passed, and why its queue is inactive."""
         name = f"workload/{text_at(self.workload, 'metadata', 'name')}"
         for each in items_at(self.workload, "status", "conditions"):
             yield f"{name}: {_condition_text(each)}"
@@ -108,7 +108,7 @@ class Queued:
         return self._kueue.not_modelled(self.simulated) if self._kueue and self.simulated else []
 
     def wait_lines(self) -> list[str]:
-        """For a job of a dump. A reason that nothing ends is its ``obstacle`` instead."""
+        """Lines on why Kueue has not admitted a dumped job. ``obstacle`` reports a permanent reason instead."""
         if self.wait is not None:
             return [] if self.wait.is_final else [_sentence(self.wait.text)]
         workload = self.simulated
@@ -131,7 +131,7 @@ class Queued:
         return f"Kueue keeps it suspended in queue {self.local}, so it has no pods yet."
 
     def obstacle(self) -> str:
-        """A sentence on what keeps Kueue from admitting a dumped job, whichever other jobs end."""
+        """A sentence on why Kueue would not admit a dumped job even if all other jobs ended; '' if it would."""
         if self.simulated is None or not self.simulated.is_dumped or self.is_admitted:
             return ""
         return _sentence(self.wait.text) if self.wait is not None and self.wait.is_final else ""
@@ -147,7 +147,7 @@ class Queued:
 
 
 def _simulated(kueue: Kueue | None, keys: Sequence[str], pods: Sequence[Pod]) -> Workload | None:
-    """The job's Workload in the simulation. Of several, one that waits."""
+    """The job's Workload in the simulation. If it has several, one that is not admitted is preferred."""
     if kueue is None:
         return None
     members = kueue.members

@@ -1,4 +1,4 @@
-"""Reads from Kueue's quota tree why a Workload waits: a limit, the head of its line, or those that hold the quota."""
+"""Finds in Kueue's quota tree why a Workload waits: a limit, a Workload ahead of it, or others that hold the quota."""
 
 from __future__ import annotations
 
@@ -20,7 +20,11 @@ if TYPE_CHECKING:
 
 @frozen
 class Wait:
-    """``text`` is a clause. ``is_final``: it holds whichever other jobs end. ``ahead`` must be admitted first."""
+    """Why a Workload waits.
+
+    ``text`` is a clause. ``is_final`` means that the end of other jobs cannot help. ``ahead`` are the Workloads that
+    must be admitted first, and ``holders`` are the Workloads that use the quota.
+    """
 
     text: str
     is_final: bool = False
@@ -29,7 +33,7 @@ class Wait:
 
 
 class Waits:
-    """Valid until the engine changes. Thousands may wait in one line, so what they have in common is found once."""
+    """Finds and caches why Workloads wait, since one queue may hold thousands. Valid until the engine changes."""
 
     def __init__(self, kueue: Kueue) -> None:
         self._kueue = kueue
@@ -92,7 +96,7 @@ def flavors_for(kueue: Kueue, pod_set: PodSet, queue: Queue, resource: str) -> l
 
 
 def _beyond_limits(kueue: Kueue, workload: Workload, queue: Queue) -> str:
-    """Why it would not be admitted even in an empty tree, or ''."""
+    """Why the Workload would not be admitted even if no quota were in use, or ''."""
     total: dict[str, int] = {}
     uncovered: dict[str, None] = {}
     for pod_set in workload.pod_sets:
@@ -131,7 +135,7 @@ def _borrowing_limit(queue: Queue, key: FlavorResource) -> str:
 
 
 def _short(kueue: Kueue, workload: Workload, queue: Queue) -> dict[FlavorResource, int]:
-    """What it needs, for the pairs of which less is free."""
+    """The Workload's request for each (flavor, resource) that has too little free quota."""
     needs: dict[FlavorResource, int] = {}
     for pod_set in workload.pod_sets:
         for resource, each in kueue.assigner.requests_of(pod_set, queue).items():
@@ -141,7 +145,11 @@ def _short(kueue: Kueue, workload: Workload, queue: Queue) -> dict[FlavorResourc
 
 
 def _holders(kueue: Kueue, workload: Workload, queue: Queue) -> tuple[Workload, ...]:
-    """Who uses what it lacks: in its own queue, then borrowers, then lenders that use their own; the largest first."""
+    """The admitted Workloads that use the quota which ``workload`` lacks.
+
+    Those of its own queue come first, then those of borrowing queues, then the rest. Within each set, the largest is
+    first.
+    """
     short = _short(kueue, workload, queue)
     users = [(each, user) for each in queue.root.queues() for user in each.admitted if short.keys() & user.usage.keys()]
 

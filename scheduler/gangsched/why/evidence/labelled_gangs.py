@@ -47,7 +47,10 @@ def too_few_pods(given: Cluster, job: Job) -> str:
 
 
 def too_few_bound(given: Cluster, after_run: Cluster, job: Job) -> str:
-    """Kueue admits a whole group, and leaves the binding to the scheduler."""
+    """A warning if the model binds only a part of a labelled gang, or ''.
+
+    Kueue's groups get none: Kueue admits a whole group, but the scheduler still binds its pods one by one.
+    """
     gang = _gang(given, job)
     if gang is None or gang.key.startswith(KUEUE_API) or len(gang.pods) < gang.minimum:
         return ""

@@ -39,7 +39,10 @@ def is_starting(pod: Pod) -> bool:
 
 
 def without_unread_volumes(engine: S) -> S:
-    """The same engine, whose pending pods now mount no claims. Those that a dump leaves out would hide every cause."""
+    """Remove the volume claims from the dump's pending pods, in place, and return the engine.
+
+    Claims that are missing from a dump would otherwise hide every other cause.
+    """
     given = Cluster(engine)
     pending = given.jobs.pending(given.pods.values())
     pods = [pod for pod in pending if volume_claims(pod) and given.facts.is_observed(pod)]
@@ -49,7 +52,7 @@ def without_unread_volumes(engine: S) -> S:
 
 
 def left_out(given: Cluster, goal: Goal) -> Finding | None:
-    """For a job whose PodGroup or Queue must exist, since Volcano has used it, while the dump has none of that kind."""
+    """An ``unknown`` finding if the dump omits the job's PodGroup or Queue, although Volcano has already used it."""
     pod, view = goal.pending[0], given.view
     if not view.in_sessions(pod) or not is_observed(given, goal.job):
         return None
@@ -62,10 +65,14 @@ def left_out(given: Cluster, goal: Goal) -> Finding | None:
 
 
 def never_created(given: Cluster, job: Job, pending: Sequence[Pod]) -> bool:
-    """Whether a cluster lacks all the pods, although no rule of the model holds them. Then no scheduler is to blame."""
+    """Whether the real cluster has created none of the ``pending`` pods, and no rule of the model explains that.
+
+    The cause is then their controller, not a scheduler.
+    """
     if not pending or any(map(has_server_uid, pending)) or not is_observed(given, job):
         return False
-    # A pod that waits for an earlier one of its StatefulSet says nothing about why that one is missing.
+    # Ignore the pods that only wait for an earlier pod of their StatefulSet: they do not explain why that pod is
+    # missing.
     obstacles = (given.rules.obstacle(pod) for pod in pending if pod.key in given.held)
     if any(obstacle is None or obstacle.kind != "ordered" for obstacle in obstacles):
         return False
@@ -81,11 +88,12 @@ def never_created(given: Cluster, job: Job, pending: Sequence[Pod]) -> bool:
 def blame_controller(given: Cluster, goal: Goal) -> Finding:
     key = workload_key(goal.pending[0])
     has_replica_set = any(map(has_server_uid, goal.job.pods)) or given.facts.reports(key)
-    if dig(given.manifest(key), "spec", "paused") and not has_replica_set:  # a pause stops no ReplicaSet
+    # A pause does not stop an existing ReplicaSet.
+    if dig(given.manifest(key), "spec", "paused") and not has_replica_set:
         return Finding(
             "gated", "it is paused (spec.paused), so its controller starts no rollout that would create its pods."
         )
-    # A quota that the model finds room in may have refused them long ago.
+    # Ignore a refusal by a quota: the model finds room in the quota now, so the refusal may be old.
     if (refusal := refusal_to_create(given, goal)) and "quota" not in refusal:
         gist = textwrap.shorten(refusal, 100, placeholder=" ...")
         return Finding("unknown", f"the API server refuses its pods, by a rule that is not modelled: {gist}")
@@ -101,7 +109,7 @@ def blame_controller(given: Cluster, goal: Goal) -> Finding:
 
 
 def disagreement(given: Cluster, goal: Goal, victims: Sequence[str]) -> Finding:
-    """For a job that the model starts and the cluster has not."""
+    """The finding for a job that the model starts, but that waits in the real cluster."""
     scheduler = goal.pending[0].scheduler_name
     evicting = f", by evicting {listed(victims)}" if victims else ""
     summary = f"it waits in the cluster, but the model would start it now{evicting}."
@@ -118,13 +126,16 @@ def disagreement(given: Cluster, goal: Goal, victims: Sequence[str]) -> Finding:
         reasons.insert(0, f"a claim that the input lacks is missing or unbound ({listed(dict.fromkeys(claims))})")
     namespaces = {pod.namespace for pod in given.view.pods.values() if has_server_uid(pod)}
     real_nodes = any(map(has_server_uid, given.view.nodes.values()))
-    if len(namespaces) == 1 and real_nodes and not given.facts.is_snapshot:  # a cluster also has kube-system
+    if len(namespaces) == 1 and real_nodes and not given.facts.is_snapshot:  # a full dump would include kube-system
         reasons.append(f"pods that the input lacks take the room (it holds only those of namespace {min(namespaces)})")
     return Finding("unknown", summary, [f"Likely reasons: {'; or '.join(reasons)}."])
 
 
 def _awaits_readiness(given: Cluster, goal: Goal) -> Finding | None:
-    """To the model a bound pod is ready. An OrderedReady StatefulSet waits until it really is."""
+    """A finding if an OrderedReady StatefulSet waits for a pod that is bound but not ready.
+
+    The model itself treats every bound pod as ready.
+    """
     if given.facts.holds.get(workload_key(goal.pending[0])) != ORDERED:
         return None
     for pod in goal.job.pods:
@@ -134,7 +145,7 @@ def _awaits_readiness(given: Cluster, goal: Goal) -> Finding | None:
 
 
 def notes(given: Cluster, after_run: Cluster, pods: Sequence[Pod], cause: Cause | None) -> list[str]:
-    """Where the pods differ from what their count suggests."""
+    """Lines on pods that the count of bound pods does not describe: not created, not started, lost or leaving."""
     lines = []
     if absent := sum(not has_server_uid(pod) and not pod.node_name and pod.key not in after_run.held for pod in pods):
         text = f"The cluster has not created {counted(absent, 'pod')} yet"
@@ -159,7 +170,7 @@ def notes(given: Cluster, after_run: Cluster, pods: Sequence[Pod], cause: Cause 
 
 
 def only_in_model(given: Cluster, after_run: Cluster, cause: Cause | None) -> list[str]:
-    """A line on the jobs that wait in the cluster, and take room in the model."""
+    """A line on the jobs that wait in the real cluster, but that the model has bound and so counts as using room."""
     if not given.facts.is_dump or cause not in ("capacity", "fragmentation", "topology", "queue"):
         return []
     new = (given.pods.get(key) for key in after_run.engine.bindings if key not in given.engine.bindings)
@@ -184,7 +195,10 @@ def unread_usage(given: Cluster, goal: Goal) -> list[str]:
 
 
 def old_pods_of_rollout(given: Cluster, pods: Sequence[Pod]) -> list[Pod]:
-    """Of a Deployment with more pods than replicas: those of the oldest ReplicaSet that has no waiting pod."""
+    """The old pods of a Deployment that has more pods than replicas.
+
+    They are the pods of its oldest ReplicaSet that has no pending pod.
+    """
     if not pods or not (key := workload_key(pods[0])).startswith("Deployment/"):
         return []
     if not isinstance(wanted := dig(given.manifest(key), "spec", "replicas"), int) or len(pods) <= wanted:
@@ -196,7 +210,7 @@ def old_pods_of_rollout(given: Cluster, pods: Sequence[Pod]) -> list[Pod]:
 
 
 def _rollout(given: Cluster, pods: Sequence[Pod], cause: Cause | None) -> list[str]:
-    """A line on a Deployment whose old pods stay until the new pods, which they may keep out, are ready."""
+    """A line on a stuck rollout: the old pods stay until the new ones are ready, and may hold the room they need."""
     old = old_pods_of_rollout(given, pods) if cause else []
     if not old or old[0].owner is None:
         return []

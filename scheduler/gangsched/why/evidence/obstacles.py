@@ -23,7 +23,7 @@ def obstacles(given: Cluster, job: Job) -> list[str]:
 
 
 def _pinned(given: Cluster, job: Job) -> str:
-    """A sentence on a template with a nodeName. The kubelet fails those of its pods that have no room."""
+    """A sentence if the template sets a nodeName and that node lacks room, so that the kubelet fails the pods."""
     pod = job.pods[0]
     if not (pod.workload and pod.node_name):
         return ""
@@ -37,7 +37,10 @@ def _pinned(given: Cluster, job: Job) -> str:
 
 
 def obstacles_of_pending(engine: Simulator, namespace: str | None = None) -> list[str]:
-    """Caveats for an answer about all jobs. Those whose pods are held already wait in the model."""
+    """The obstacles of all pending jobs, as caveats. A job whose pending pods are all held is skipped.
+
+    The model already shows such a job as waiting.
+    """
     given = Cluster(engine)
     stuck: dict[str, list[str]] = {}
     for name, job in sorted(given.jobs.by_name.items()):

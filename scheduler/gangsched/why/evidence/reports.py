@@ -16,14 +16,17 @@ from gangsched_framework.objects import Group, Pod
 
 MAX_REPORTS = 3
 _ROUTINE = ("ContainerCreating", "PodInitializing", NO_STATUS)
-"""The waiting reasons of every pod that is about to start."""
+"""The waiting reasons that any pod shows during a normal start."""
 _FOLLOW_FROM_WAITING = (*_ROUTINE, "ContainersNotInitialized", "ProgressDeadlineExceeded", "BackOff")
 _REFUSED_POD = re.compile(r'^.*?"[^"]*" is (?=forbidden: |invalid: )')
-"""An event and a condition repeat the API server's refusal, each for a pod of another name."""
+"""Matches the pod's name in the API server's refusal.
+
+An event and a condition may repeat one refusal for different pods.
+"""
 
 
 def reports(given: Cluster, goal: Goal, starting: Sequence[Pod] = ()) -> tuple[str, ...]:
-    """About the pods that wait for a node, and the ``starting`` ones that have one. Each message is given once."""
+    """The cluster's reports on the job's pending pods and on its bound ``starting`` pods, without repeats."""
     # Volcano gives the pods that did fit the reason Schedulable; the others say what went wrong.
     pods = sorted(
         goal.pending, key=lambda pod: (c := pod.condition("PodScheduled")) is None or c.reason == "Schedulable"
@@ -49,13 +52,13 @@ def refusal_to_create(given: Cluster, goal: Goal) -> str:
 
 
 def _rank(text: str) -> tuple[bool, bool]:
-    """A fault comes before what merely follows from waiting. Within a rank, the order of gathering holds."""
+    """A sort key that puts faults before messages that only result from waiting."""
     reason = text.partition(":")[0]
     return reason in _FOLLOW_FROM_WAITING, reason in _ROUTINE
 
 
 def shows_fault(given: Cluster, pod: Pod) -> bool:
-    """Whether an event or a waiting reason of the pod is more than that of a normal start."""
+    """Whether the pod has an event or a waiting reason that a normal start does not produce."""
     key = keys_of(pod)[0]
     return any(not _rank(text)[0] for text in (*given.facts.signs(key), *given.facts.warnings(key, pod.uid)))
 
@@ -63,7 +66,7 @@ def shows_fault(given: Cluster, pod: Pod) -> bool:
 def _gathered(
     given: Cluster, objects: Sequence[Pod | Group], starting: Sequence[Pod]
 ) -> Iterator[tuple[str, str, Pod | Group]]:
-    """The reports on the objects, their owners and their claims, each with the key of what it is about."""
+    """The reports on the objects, their owners and their claims, as (key of the subject, text, object)."""
     facts = given.facts
     seen: set[str] = set()
     for obj in objects:

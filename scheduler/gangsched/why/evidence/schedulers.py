@@ -12,7 +12,7 @@ from gangsched_framework.volcano.tiers import VOLCANO
 
 
 def sign_of_scheduler(cluster: Cluster, pod: Pod) -> str:
-    """What shows that the pod's scheduler, which is not modelled, is meant and may be at work; '' if nothing does."""
+    """Evidence that the pod's unmodelled scheduler is intended and may be running; '' if there is none."""
     name = pod.scheduler_name
     for other in cluster.view.pods.values():
         runs_it = other.namespace == name or other.name.startswith(f"{name}-")

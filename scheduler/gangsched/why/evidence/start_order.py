@@ -17,7 +17,7 @@ def late_roles(manifest: Raw | None) -> tuple[list[str], str]:
 
 
 def deadlock(jobs: Jobs, job: Job, manifest: Raw | None) -> str:
-    """A sentence on a gang whose minimum counts such a role; '' if it can start without."""
+    """A sentence if the gang's minimum needs a role that is created later; '' if the gang can start without it."""
     roles, field = late_roles(manifest)
     if not roles or len(job.groups) != 1 or jobs.ignores_minimum((group := job.groups[0]).key):
         return ""

@@ -1,4 +1,4 @@
-"""Whom a job evicts, and the workloads that fail by an eviction."""
+"""The pods that a job evicts, and the workloads that fail because of an eviction."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ def victims_of(cluster: Cluster, jobs: Sequence[Job], pods: Sequence[Pod]) -> li
 
 
 def victim_lines(given: Cluster, after_run: Cluster, jobs: Sequence[Job], pods: Sequence[Pod]) -> list[str]:
-    """On the job's victims in its cluster and in the model, and on the jobs that fail by that."""
+    """Lines on the pods evicted for the job, in the real cluster and in the model, and on the jobs that then fail."""
     lines = []
     if real := sorted({victim for pod in pods for victim in given.facts.victims_of(pod.uid)}):
         lines.append(f"The cluster has evicted {counted(len(real), 'pod')} for it: {listed(real)}.")
@@ -28,7 +28,7 @@ def victim_lines(given: Cluster, after_run: Cluster, jobs: Sequence[Job], pods: 
 
 
 def failure_lines(after_run: Cluster, pods: Sequence[Pod]) -> list[str]:
-    """On the workloads of these pods that an eviction ends, by their backoffLimit or maxRetry."""
+    """A line for each workload of these pods that fails after an eviction, due to its backoffLimit or maxRetry."""
     failed = after_run.engine.lifecycle.victims.failed
     keys = dict.fromkeys(map(expansion_key, pods)) if failed else ()
     return [f"{failed[key]}." for key in keys if key in failed]

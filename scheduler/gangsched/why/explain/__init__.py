@@ -1,4 +1,4 @@
-"""Why a pod can or cannot go where: every node's verdict, as an attempt at this moment would find it. A pure read."""
+"""Explains each node's verdict on a pod, as a scheduling attempt would find it now. Changes nothing."""
 
 from __future__ import annotations
 
@@ -35,10 +35,13 @@ class PluginScore:
 
 @frozen
 class NodeExplanation:
-    """One node. Refused: the first refusing ``plugin``, its ``code`` and ``message``. Feasible: code Success.
+    """One node's verdict on the pod.
 
-    ``total`` None on a feasible node: an attempt would not score it (the search ends before, or the pod's nominated
-    node is tried alone).
+    For a refused node, ``plugin``, ``code`` and ``message`` are those of the first plugin that refused. A feasible node
+    has the code Success.
+
+    ``total`` is None for a feasible node that an attempt would not score, because the search ends before that node or
+    tries only the pod's nominated node.
     """
 
     node: str
@@ -78,7 +81,7 @@ class Explanation:
 
 
 def explain(core: Scheduler, pod: Pod) -> Explanation:
-    """Explain a known pod. Nothing changes: the snapshot is as found, the search does not rotate.
+    """Explain a known pod. The snapshot and the start index of the node search stay unchanged.
 
     Raises GangschedError while a cycle is open.
     """
@@ -138,7 +141,7 @@ class _Explainer:
         return looked, found[self._algorithm.choose(table.total)].name, ""
 
     def _verdicts(self, framework: Framework, nodes: Sequence[NodeInfo]) -> Iterator[Status | None]:
-        """PreFilter's and Filter's answer for every node, also those an attempt would not come to."""
+        """The PreFilter and Filter result for every node, including the nodes that an attempt would not reach."""
         state = CycleState()
         outcome = framework.run_pre_filter(state, self._pod, nodes)
         for node in nodes:
@@ -156,7 +159,7 @@ def _pre_filtered(outcome: PreFilterOutcome, node: NodeInfo) -> Status | None:
 
 
 def _refused(node: NodeInfo, status: Status | None) -> NodeExplanation:
-    """A node that gets no score: refused, or (None) feasible and not come to."""
+    """The explanation of a node without a score. ``status`` is None if it is feasible but the search ends earlier."""
     if status is None:
         return NodeExplanation(node.name)
     return NodeExplanation(node.name, status.code, status.plugin, status.message)

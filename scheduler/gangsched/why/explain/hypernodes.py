@@ -1,4 +1,4 @@
-"""For ``explain``: the nodes that a pod's network topology leaves it."""
+"""For ``explain``: the nodes that a pod's network topology allows."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _PLUGIN = "network-topology-aware"
 
 
 def allowed_nodes(session: Session, search: Search, task: TaskInfo) -> tuple[Placement, Status | None]:
-    """Those of the HyperNode that its gang runs in or would go to, and the verdict on all others."""
+    """The nodes of the HyperNode that the task's gang runs in or would get, and the status for all other nodes."""
     job, sub_job = task.job, task.sub_job
     if sub_job is None or task.best_effort or not job.has_topology or not session.callbacks["hypernode_gradients"]:
         return EVERYWHERE, None

@@ -1,1 +1,1 @@
-"""Candidate remedies. Each function yields what ``Prover`` returns: a proved remedy, or None for a failed one."""
+"""Candidate remedies. Each function yields results of ``Prover``: a proved remedy, or None for a failed candidate."""

@@ -47,7 +47,7 @@ def add_volumes(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[
 
 
 def _unbound_claims(cluster: Cluster, pod: Pod) -> Iterator[tuple[str, VolumeRequest]]:
-    """Those that only an administrator can give a volume. A claim that its template has yet to create counts too."""
+    """The pod's unbound claims whose StorageClass has no provisioner, including those that a template will create."""
     lister = cluster.view.store.lister
     templates = {f"{pod.namespace}/{each.claim_name(pod.name)}": each.request for each in pod.spec.claim_templates}
     default = next((each.name for each in lister(StorageClass).all() if each.is_default), "")
@@ -64,7 +64,7 @@ def _unbound_claims(cluster: Cluster, pod: Pod) -> Iterator[tuple[str, VolumeReq
 
 
 def _volume_for(claim: str, request: VolumeRequest, name: str) -> PersistentVolume:
-    """It is reserved for the claim, so that no other job takes it."""
+    """A volume that is reserved for the claim, so that no other job takes it."""
     return PersistentVolume(
         name=name,
         claim=claim,

@@ -1,4 +1,4 @@
-"""A change as it reaches a real cluster: other jobs see new room before the job's new pods exist."""
+"""Applies a change in the order of a real cluster: other jobs can take new room before the job's new pods exist."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _GATE = "gangsched.dev/not-submitted-yet"
 
 
 def late_pods(given: Cluster, job: Job, change: Change) -> list[Pod]:
-    """The job's pods that its cluster creates only after the change, as they are then.
+    """The job's pods that a real cluster creates only after the change, with the change applied to them.
 
     Kueue and Volcano's enqueue keep a job's place while it has no pods, so the pods that they hold are not late.
     """
@@ -40,7 +40,10 @@ def late_pods(given: Cluster, job: Job, change: Change) -> list[Pod]:
 
 
 def overtaken_pods(given: Cluster, job: Job) -> list[Pod]:
-    """The job's waiting pods, if younger ones may pass them: kube-scheduler orders equals by their last attempt."""
+    """The job's pending pods, if another pending pod has the same priority and so may be tried first.
+
+    kube-scheduler orders pods of equal priority by the time of their last attempt.
+    """
     waiting = [pod for pod in given.view.pods.values() if not pod.node_name and has_server_uid(pod)]
     keys = {pod.key for pod in job.pods}
     own = [pod for pod in waiting if pod.key in keys and not given.jobs.in_sessions(pod)]
@@ -49,7 +52,7 @@ def overtaken_pods(given: Cluster, job: Job) -> list[Pod]:
 
 
 def move_to_back(engine: Simulator, pods: list[Pod]) -> None:
-    """Behind the other pods of their priority."""
+    """Requeue the pods behind the other pods of their priority."""
     if pods:
         engine.delete(pods)
         engine.core.advance(1)  # the queue orders them by the time at which they enter it
@@ -57,14 +60,15 @@ def move_to_back(engine: Simulator, pods: list[Pod]) -> None:
 
 
 def apply_with_job_last(engine: Simulator, change: Change, late: list[Pod]) -> None:
-    """Let the scheduler give away all it can without the ``late`` pods, and then make the job's part of the change."""
+    """Apply the shared part of the change, schedule without the ``late`` pods, and then apply the job's part."""
     for pod in late:
         if (old := engine.api_server.admission.pod(pod.key)) is None:
             continue
         if not has_server_uid(old):
             engine.delete(old)
         elif not workload_key(old).startswith("Deployment/"):  # a rollout's old pods go on competing, and may win
-            # It keeps its part of a ResourceQuota, as its successor follows within a second.
+            # Gate the old pod instead of deleting it. It must keep its part of a ResourceQuota, because its replacement
+            # is created within a second.
             engine.apply(evolve(old, uid=f"{old.uid}-", scheduling_gates=(_GATE,), node_name="", status=PodStatus()))
     shared = evolve(
         change,

@@ -15,11 +15,11 @@ from gangsched_framework.claims.volumes import PersistentVolumeClaim
 from gangsched_framework.objects import KUBE_GROUP_API, ClusterObject, Group, Node, Pod, Queue
 
 _ROLLING = ("Deployment", "StatefulSet", "DaemonSet", "LeaderWorkerSet")
-"""They replace their pods when the template changes. Other workloads refuse the edit, or keep their pods."""
+"""These kinds replace their pods when the template changes. Other kinds refuse the edit, or keep their pods."""
 _MUTABLE = ("suspend", "replicas", "parallelism", "minAvailable", "minCount", "minMember", "minResources")
-"""The fields that the other workloads accept a change of."""
+"""The fields that can be edited in place in a workload that is not in ``_ROLLING``."""
 _MUTABLE_IN_PLACE = {"tolerations", "schedulingGates", "schedulingPolicy", "minMember", "minResources"}
-"""The same for a pod or a group without a workload."""
+"""The fields that can be edited in place in a pod or a group without a workload."""
 _OF_JOB_CONTROLLER = ("controller-uid", "batch.kubernetes.io/controller-uid")
 _API_GROUPS = {"Queue": "scheduling.volcano.sh", "HyperNode": "topology.volcano.sh"}
 
@@ -57,12 +57,12 @@ def edited_key(obj: Pod | Group) -> str:
 
 
 def restarts_job(change: Change) -> bool:
-    """Whether the commands delete the running pods of a workload too. A StatefulSet's are orphaned and adopted."""
+    """Whether the commands also delete a workload's running pods. A StatefulSet keeps its pods by orphaning them."""
     return any(_is_replaced(edit) and edit.manifest["kind"] != "StatefulSet" for edit in _merged(change.workloads))
 
 
 def disruption(given: Cluster, change: Change) -> str:
-    """What the commands delete beside making the edit; '' if nothing."""
+    """A clause on what the commands delete in order to make the edit; '' if they delete nothing."""
     for edit in _merged(change.workloads):
         if _is_replaced(edit):
             losses = ["delete the job and submit it again"]
@@ -84,7 +84,7 @@ def _has_manifest(given: Cluster, obj: Pod | Group) -> bool:
 
 
 def _merged(edits: Sequence[WorkloadEdit]) -> list[WorkloadEdit]:
-    """A pair may edit a workload twice, and it should be submitted again only once."""
+    """Merge the edits of each workload. A pair may edit one twice, but it should be resubmitted only once."""
     found: dict[str, WorkloadEdit] = {}
     for edit in edits:
         key = key_of_manifest(edit.manifest)
@@ -98,7 +98,10 @@ def _json(value: object) -> str:
 
 
 def _target(kind: str, api_group: str, namespace: str, name: str) -> Command:
-    """The API group tells Volcano's Job from batch's. The slash keeps a name from being read as an option."""
+    """The API group distinguishes Volcano's Job from a batch Job.
+
+    The slash keeps a name from being read as an option.
+    """
     resource = kind.lower() if api_group in ("", "apps", "batch") else f"{kind.lower()}.{api_group}"
     return (f"{resource}/{name}", *([f"--namespace={namespace}"] if namespace else []))
 
@@ -110,7 +113,7 @@ def _target_of(obj: ClusterObject) -> Command:
 
 
 def _targets(objects: Sequence[ClusterObject]) -> Command:
-    """Of one namespace."""
+    """The kubectl arguments that name these objects, which must be in one namespace."""
     targets = dict.fromkeys(map(_target_of, objects))
     _, *namespace = next(iter(targets))
     return (*(name for name, *_ in targets), *namespace)
@@ -128,7 +131,11 @@ def _create(obj: ClusterObject) -> Iterator[Command]:
 
 
 def _delete(given: Cluster, objects: Sequence[ClusterObject]) -> list[Command]:
-    """A controller would create a deleted pod or group again, so its workload goes, if nothing else of it is left."""
+    """Commands that delete the objects.
+
+    A controller would recreate a deleted pod or group. So if all pods of a workload are deleted, the command deletes
+    the workload.
+    """
     going = {obj.key for obj in objects if isinstance(obj, Pod)}
     staying = {workload_key(pod) for pod in given.pods.values() if pod.key not in going}
     targets = []
@@ -140,7 +147,10 @@ def _delete(given: Cluster, objects: Sequence[ClusterObject]) -> list[Command]:
 
 
 def _retry_now(given: Cluster, job: Job) -> Iterator[Command]:
-    """After a quota has refused its pods, a controller backs off for up to 16 minutes. Any edit ends that."""
+    """A command that annotates the workload, so that its controller retries at once.
+
+    After a quota has refused its pods, a controller backs off for up to 16 minutes. Any edit ends the backoff.
+    """
     refused = next((pod for pod in job.pods if pod.key in given.held), None)
     manifest = given.manifest(edited_key(refused)) if refused is not None else None
     version = text_at(manifest, "metadata", "resourceVersion")
@@ -153,7 +163,10 @@ def _is_immutable(patch: Mapping[str, Any]) -> bool:
 
 
 def _by_patch(change: Change) -> Iterable[tuple[list[ClusterObject], Mapping[str, Any]]]:
-    """Objects of a namespace with the same patch share a command. Those of a workload are edited there."""
+    """Group objects by namespace and patch, one command for each. Pods and groups of a workload are skipped.
+
+    Their workload is edited instead.
+    """
     found: dict[tuple[str, str], tuple[list[ClusterObject], Mapping[str, Any]]] = {}
     for obj, patch in change.patch:
         if not (isinstance(obj, Pod | Group) and obj.workload):
@@ -180,7 +193,7 @@ def _patch(given: Cluster, objects: Sequence[ClusterObject], patch: Mapping[str,
         return [("kubectl", "patch", *_targets(objects), "--type=json", "-p", _json(operations))]
     if not (isinstance(first, Pod | Group) and _is_immutable(patch)):
         return [("kubectl", "patch", *_targets(objects), "--type=merge", "-p", _json(patch))]
-    # A finalizer keeps a PodGroup of Kubernetes until its pods have gone, so they are replaced with it.
+    # A finalizer keeps a native PodGroup until its pods are gone, so the pods are replaced together with the group.
     protected = (obj for obj in objects if isinstance(obj, Group) and obj.api_group == KUBE_GROUP_API)
     members = [pod for group in protected for pod in given.jobs.below(group.key)]
     if any(pod.workload for pod in members):
@@ -189,7 +202,7 @@ def _patch(given: Cluster, objects: Sequence[ClusterObject], patch: Mapping[str,
 
 
 def _replace(patch: Command, cascade: str = "foreground") -> list[Command]:
-    """Edits the cluster's own copy, since the input may be old or redacted, and creates the object anew."""
+    """Commands that recreate the object from the cluster's own copy, since the input may be old or redacted."""
     return [
         (*patch, "--dry-run=client", "-o", "json"),
         ("kubectl", "replace", "--force", f"--cascade={cascade}", *FROM_PIPE),
@@ -213,7 +226,7 @@ def _edits_template(edit: WorkloadEdit) -> bool:
 
 
 def _stale_pods(given: Cluster, edit: WorkloadEdit) -> list[Pod]:
-    """A StatefulSet waits for a Pending pod to become ready, and does not give it the new template."""
+    """The Pending pods that must be deleted by hand, since a StatefulSet does not give them its new template."""
     if edit.manifest["kind"] != "StatefulSet" or not _edits_template(edit):
         return []
     return given.jobs.pending(_pods_of(given, edit))
@@ -229,13 +242,16 @@ def _edit_workload(given: Cluster, edit: WorkloadEdit) -> Iterator[Command]:
     else:
         yield command
     for pod in _stale_pods(given, edit):
-        # Its successor has the same name, and kubectl may go on waiting for that one to disappear.
+        # The replacement pod has the same name, so kubectl might wait for that pod to disappear too.
         yield "kubectl", "delete", *_target_of(pod), "--ignore-not-found", "--wait=false"
     yield from _release_quota(given, edit)
 
 
 def _release_quota(given: Cluster, edit: WorkloadEdit) -> Iterator[Command]:
-    """A rollout keeps Pending pods until new ones are ready, and a quota may have no room for both."""
+    """Commands that scale a Deployment's Pending pods away, to free their quota for the new pods.
+
+    A rollout keeps old Pending pods until the new ones are ready, and a quota may not have room for both.
+    """
     if edit.manifest["kind"] != "Deployment" or not _edits_template(edit):
         return
     pods = [pod for pod in _pods_of(given, edit) if has_server_uid(pod) and not pod.deleting]
@@ -246,7 +262,7 @@ def _release_quota(given: Cluster, edit: WorkloadEdit) -> Iterator[Command]:
 
 
 def _without_generated_selector(manifest: Mapping[str, Any]) -> list[Mapping[str, Any]]:
-    """The API server has tied a Job's selector and labels to its uid, and refuses them in a new Job."""
+    """Patch operations that drop a Job's generated selector and labels, which the API server refuses in a new Job."""
     if text_at(manifest, "apiVersion") != "batch/v1" or dig(manifest, "spec", "manualSelector"):
         return []
     labels = dig(manifest, "spec", "template", "metadata", "labels") or {}
@@ -260,7 +276,7 @@ def _without_generated_selector(manifest: Mapping[str, Any]) -> list[Mapping[str
 
 
 def _without_generated_claims(manifest: Mapping[str, Any]) -> list[Mapping[str, Any]]:
-    """Volcano's controller writes the name of each claim that it creates, and its webhook refuses that in a new Job."""
+    """Patch operations that drop the claim names which Volcano generated. Its webhook refuses them in a new Job."""
     volumes = items_at(manifest, "spec", "volumes") if manifest["apiVersion"].startswith("batch.volcano.sh/") else []
     return [
         {"op": "remove", "path": f"/spec/volumes/{at}/volumeClaimName"}

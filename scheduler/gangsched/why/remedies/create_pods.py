@@ -18,7 +18,7 @@ from gangsched_framework.pod_spec import Container
 from gangsched_framework.resources import CPU, MEMORY
 
 _SMALL = {CPU: "100m", MEMORY: "128Mi"}
-"""For a container that states no need at all."""
+"""Placeholder values for a container that requests nothing."""
 
 
 def resume(cluster: Cluster, _finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
@@ -31,7 +31,7 @@ def resume(cluster: Cluster, _finding: Finding, prover: Prover) -> Iterator[Reme
 
 
 def set_resources(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
-    """States what a ResourceQuota requires, and the limits for which a LimitRange's default is too low."""
+    """Set the requests and limits that a ResourceQuota requires, and raise a LimitRange default that is too low."""
     if not finding.left or cluster.manifest(workload_key(finding.left[0])) is None:
         return
     pods = [prover.given.pods[pod.key] for pod in finding.left]
@@ -65,7 +65,7 @@ def _missing_resources(container: Container, required: set[str]) -> dict[str, di
 
 
 def create_claims(cluster: Cluster, _finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
-    """Of the default StorageClass. The claims of a template are left to their controller."""
+    """Create missing claims in the default StorageClass. A pod with claim templates is left to its controller."""
     lister = cluster.view.store.lister
     missing = {
         (pod.namespace, name): None

@@ -19,7 +19,7 @@ _PREEMPTION = "DefaultPreemption"
 _WHOLE = "allowWholeBundle"
 _SWITCHES = {"preempt": "enablePreemptable", "reclaim": "enableReclaimable"}
 _MAY_BE_SWITCHED_OFF = ("gang", "drf")
-"""Volcano's Helm chart turns off their vetoes of preempt. Those of conformance and pdb must stay."""
+"""The plugins whose veto a remedy may turn off, as Volcano's Helm chart does for preempt. Never conformance or pdb."""
 
 
 def change_config(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
@@ -40,7 +40,7 @@ def change_config(cluster: Cluster, finding: Finding, prover: Prover) -> Iterato
 def _candidates(
     cluster: Cluster, finding: Finding, config: VolcanoConfig, pod: Pod
 ) -> Iterator[tuple[str, str, tuple[str, ...]]]:
-    """The action to have, the plugin or action to remove, and the plugins whose veto to turn off; smallest first."""
+    """Candidate edits, smallest first: (action to add, plugin or action to remove, plugins that lose their veto)."""
     if finding.cause == "no-scheduler":
         yield from ((action, "", ()) for action in ("allocate", "backfill"))
         return
@@ -51,7 +51,7 @@ def _candidates(
         if any(share.allocated for name, share in cluster.shares.items() if name not in (own, "root")):
             actions.append("reclaim")
     yield "", drop, ()
-    # Only an admitted job may evict, and proportion and capacity admit none to a full queue.
+    # Only an admitted job may evict, and the proportion and capacity plugins admit no job to a full queue.
     drops = [""] if finding.attempt.enqueued else [drop, "enqueue"] if drop else ["enqueue"]
     for each, action in product(drops, actions):
         if each == "enqueue" or action not in config.actions:

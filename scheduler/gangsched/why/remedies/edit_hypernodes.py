@@ -18,7 +18,10 @@ from gangsched_framework.volcano.topology import selected_rows
 
 
 def widen_topology(cluster: Cluster, _finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
-    """Tier by tier, then soft, then none. At each step the job's own constraint gives way before its subgroups'."""
+    """Relax the networkTopology step by step: each higher tier, then soft mode, then no constraint.
+
+    Each step tries the job's constraint first, then that of its subgroups, then both.
+    """
     group = volcano_group(prover.given, prover.goal)
     if group is None:
         return
@@ -58,7 +61,10 @@ def _widened(old: Group, new: Group, wider: NetworkTopology | None) -> Remedy:
 def joining(
     hypernodes: Mapping[str, HyperNode], model: Node, copies: Sequence[Node]
 ) -> tuple[tuple[HyperNode, dict[str, Any]], ...]:
-    """The HyperNodes that hold ``model`` and would not select its copies, with the copies added, and their patches."""
+    """Add the ``copies`` to each HyperNode that holds ``model`` but does not select them all.
+
+    Returns each edited HyperNode with its patch.
+    """
     known = [hypernodes[name] for name in sorted(hypernodes)]
     grown = [
         evolve(each, nodes=(*each.nodes, *(node.name for row, node in enumerate(copies, 1) if row not in rows)))

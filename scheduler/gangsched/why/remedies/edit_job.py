@@ -47,7 +47,7 @@ SpecEdit = tuple[PodSpec, dict[str, Any]]
 """A new spec, and the patch of ``spec`` that leads to it."""
 _NOT_REQUIRED = {"requiredDuringSchedulingIgnoredDuringExecution": None}
 _OWN_GATES = ("", "example.com")
-"""The domains of gates that no controller owns. A controller names its gate after its own domain."""
+"""The domains of gates that no controller owns. A controller prefixes its gate with its own domain."""
 _ONE_PER_JOB = ("master", "chief", "launcher", "leader", "driver", "headgroup")
 _PLATFORM = ("kubernetes.io/os", "kubernetes.io/arch")
 _HIGHEST_USER_PRIORITY = 1_000_000_000
@@ -68,7 +68,7 @@ def _group_as_given(prover: Prover, key: EntityKey) -> Group:
 
 
 def lower_minimum(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
-    """Of the group that failed, or else of a group above it. Only a gang of two goes down to one pod."""
+    """Lower the minimum of the failed group, or else of an ancestor. A gang larger than two keeps at least two pods."""
     jobs, left = cluster.jobs, finding.left
     if all(role_of(pod) in _ONE_PER_JOB for pod in prover.goal.job.pods):  # the workers are not created yet
         return
@@ -89,9 +89,10 @@ def _lowered(cluster: Cluster, group: Group, by: int) -> Remedy:
     spec: dict[str, Any] = {"schedulingPolicy": {"gang": {field: minimum}}}
     if group.api_group != KUBE_GROUP_API:
         spec = {"minMember": minimum}
-    name = group.workload[1] if group.workload and has_server_uid(group) else group.name  # without Volcano's uid
+    # Volcano appends a uid to a group's name.
+    name = group.workload[1] if group.workload and has_server_uid(group) else group.name
     new, text = evolve(group, minimum=minimum), f"lower the minimum of {name} from {group.required} to {minimum}"
-    if group.min_resources:  # else Volcano would go on admitting the job at its old size
+    if group.min_resources:  # otherwise Volcano's enqueue would still count the old size
         scaled = {r: n * per_unit(r) * minimum // (group.required * UNIT) for r, n in group.min_resources.items()}
         new = evolve(new, min_resources={name: value * UNIT // per_unit(name) for name, value in scaled.items()})
         spec["minResources"] = {name: quantity(name, value) for name, value in scaled.items()}
@@ -155,7 +156,7 @@ def create_in_parallel(cluster: Cluster, finding: Finding, prover: Prover) -> It
 
 
 def remove_gates(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
-    """Only gates that the user wrote. In a real cluster, nothing shows that a gate is not a controller's."""
+    """Remove the gates that the user wrote. Not offered for a real cluster, where any gate may be a controller's."""
     gates = {gate for pod in finding.left for gate in pod.scheduling_gates}
     known = any(missing_for(gate) or gate.rpartition("/")[0] not in _OWN_GATES for gate in gates)
     if known or any(map(cluster.facts.is_observed, finding.left)):
@@ -167,7 +168,10 @@ def remove_gates(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator
 
 
 def set_scheduler(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
-    """Not away from a scheduler that is known to run, and only to one that reads the job's kind of PodGroup."""
+    """Set schedulerName to a scheduler that reads the job's kind of PodGroup.
+
+    Not offered if the job's present scheduler seems to be running.
+    """
     if not finding.left or finding.needed or finding.left[0].scheduler_name in prover.given.real_schedulers:
         return
     if sign_of_scheduler(prover.given, finding.left[0]):
@@ -194,7 +198,7 @@ def align_priority(cluster: Cluster, _finding: Finding, prover: Prover) -> Itera
 
 
 def raise_priority(cluster: Cluster, _finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
-    """To the lowest PriorityClass that starts the job, by preemption or by passing other jobs."""
+    """Raise the job to the lowest PriorityClass that starts it, by preemption or by passing other jobs."""
     job = prover.goal.job
     if any(pod.node_name for pod in _as_given(prover, job.pods)):  # it would have to be submitted again
         return
@@ -218,7 +222,7 @@ def raise_priority(cluster: Cluster, _finding: Finding, prover: Prover) -> Itera
 
 
 def _exceeds_quota(cluster: Cluster, old: list[Pod], new: list[Pod]) -> bool:
-    """Whether a ResourceQuota for their new PriorityClass refuses the pods. A trial does not admit them again."""
+    """Whether a ResourceQuota of their new PriorityClass refuses the pods. A trial does not repeat admission."""
     rules, usage = cluster.rules, quota_usage(new)
     quotas = (quota for quota in rules.quotas_of(new[0]) if quota not in rules.quotas_of(old[0]))
     return any(
@@ -229,10 +233,14 @@ def _exceeds_quota(cluster: Cluster, old: list[Pod], new: list[Pod]) -> bool:
 
 
 def _higher_classes(cluster: Cluster, prover: Prover) -> list[PriorityClass]:
-    """The classes above the job's, or else a new one. A cluster in which nobody uses priorities gets none."""
+    """Up to four PriorityClasses above the job's, lowest first.
+
+    A new class is added if no existing one outranks all pods, unless no pod in the cluster has a priority.
+    """
     pod = prover.goal.pending[0]
     used = {(each.priority_class_name, each.priority) for each in cluster.pods.values() if not belongs_to_node(each)}
-    classes = {name: PriorityClass(name, value) for name, value in sorted(used) if name}  # a dump seldom holds them
+    # A dump seldom holds PriorityClasses.
+    classes = {name: PriorityClass(name, value) for name, value in sorted(used) if name}
     classes |= cluster.view.priority_classes
     own = cluster.priority_of(pod)
     higher = [each for each in classes.values() if own < each.value <= _HIGHEST_USER_PRIORITY]
@@ -244,13 +252,13 @@ def _higher_classes(cluster: Cluster, prover: Prover) -> list[PriorityClass]:
 
 
 def _recreated(prover: Prover, pods: Iterable[Pod], spec: dict[str, Any], **fields: Any) -> Change:
-    """The queue reads these fields once, so the pods get a new uid, as they would in a cluster."""
+    """A change that recreates the pods with a new uid, since the scheduling queue reads these fields only once."""
     new = (evolve(pod, uid=f"{pod.uid}+", **fields) for pod in _as_given(prover, pods))
     return Change(patch=tuple((pod, {"spec": spec}) for pod in new))
 
 
 def _with_specs(prover: Prover, kind: str, text: str, edit: Callable[[PodSpec], SpecEdit]) -> Remedy | None:
-    edit = cache(edit)  # pods that share a spec go on sharing one, which the accelerators rely on
+    edit = cache(edit)  # keeps equal specs shared between pods, which the accelerators rely on
     edits = ((pod, *edit(pod.spec)) for pod in _as_given(prover, prover.goal.pending))
     patch = tuple((evolve(pod, spec=new), {"spec": written}) for pod, new, written in edits if written)
     return prover.proved(Remedy(kind, text, Change(patch=patch))) if patch else None

@@ -27,7 +27,7 @@ from gangsched_framework.resources import PODS
 HOSTNAME = "kubernetes.io/hostname"
 MAX_NEW_NODES = 10_000
 _Labels = Callable[[int], Mapping[str, str]]
-"""The labels in which the new node of a number differs from its model."""
+"""Index of a new node -> the labels in which it differs from the node that it copies."""
 
 
 def uncordoned(node: Node) -> Node:
@@ -79,7 +79,7 @@ def add_nodes(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Re
 
 
 def _placements(cluster: Cluster, finding: Finding, model: Node) -> Iterator[tuple[Callable[[int], str], _Labels]]:
-    """Where a number of new nodes may go, in words and in labels.
+    """The ways to place new nodes in domains, each as a function for its text and a function for its labels.
 
     More nodes in one zone do not help pods that must be in different zones.
     """
@@ -129,7 +129,7 @@ def _added(
 
 
 def _models(cluster: Cluster, finding: Finding, pods: list[Pod]) -> Iterator[Node]:
-    """Nodes worth copying, best first: in the best domain, no control plane, and holding most of the pods."""
+    """The nodes to copy, best first: in the best domain, outside the control plane, and fitting the most pods."""
     nodes = cluster.nodes
     if not pods or not nodes.infos:
         return

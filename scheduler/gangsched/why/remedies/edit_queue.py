@@ -39,7 +39,10 @@ def open_queue(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[R
 
 
 def allow_node_group(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
-    """Tries the three node groups with the most room. It overrides neither an anti-affinity nor a parent's affinity."""
+    """Allow the queue one more node group, trying the three with the most room.
+
+    This overrides neither the queue's anti-affinity nor an affinity that it inherits.
+    """
     pod, config, nodes = (finding.left or finding.needed)[0], cluster.view.volcano_config, cluster.nodes
     if config is None or "nodegroup" not in config.plugins or not cluster.jobs.in_sessions(pod):
         return
@@ -62,7 +65,10 @@ def allow_node_group(cluster: Cluster, finding: Finding, prover: Prover) -> Iter
 
 
 def raise_limit(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
-    """The first capability that is too low is searched in whole CPUs, Gi or devices. Others rise in proportion."""
+    """Raise the capabilities that are too low.
+
+    The search sizes the first one in whole CPUs, Gi or devices. The others rise in proportion to it.
+    """
     limits = list(exceeded(cluster, finding.needed, finding.attempt))
     if not limits:
         return
@@ -130,7 +136,10 @@ def _amounts_text(values: dict[str, int]) -> str:
 
 
 def raise_deserved(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
-    """Under the capacity plugin a queue reclaims up to its ``deserved``, and only from queues that are above theirs."""
+    """Raise the queue's ``deserved``, and lower another queue's if that is not enough.
+
+    Under the capacity plugin, a queue reclaims up to its ``deserved``, and only from queues that exceed their own.
+    """
     queue = cluster.view.queues.get(cluster.queue_of(finding.needed[0]))
     if queue is None or queue.name not in cluster.shares or not _uses(cluster, finding, "capacity"):
         return
@@ -183,7 +192,7 @@ def allow_reclaim(cluster: Cluster, finding: Finding, prover: Prover) -> Iterato
 
 
 def lower_guarantee(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
-    """Of another queue, in whole CPUs, Gi or devices."""
+    """Lower the guarantee of another queue, in whole CPUs, Gi or devices."""
     limit = finding.attempt.limit
     if limit is None or limit.name not in ("deserved", "realCapability"):
         return

@@ -15,7 +15,7 @@ from gangsched_framework.objects import Pod
 
 
 def raise_quota(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
-    """By what the job's refused pods need, and by what other refused pods would take first."""
+    """Raise the quota for the job's refused pods, and for the other refused pods that would take it first."""
     own = [pod for pod in finding.needed if pod.key in cluster.held]
     if not own or not _raised(cluster, own).change.patch:
         return

@@ -1,4 +1,4 @@
-"""Where in a workload's manifest a user changes what its pods and groups get. Each function edits in place."""
+"""In-place edits of a workload's manifest that change the pods and groups which its controller creates."""
 
 from __future__ import annotations
 
@@ -15,18 +15,18 @@ Manifest = dict[str, Any]
 _VOLCANO, _KUBEFLOW, _SPARK = "batch.volcano.sh/", "kubeflow.org/", "sparkoperator.k8s.io/"
 _REPLICATED_JOB, _MANAGER = "jobset.sigs.k8s.io/replicatedjob-name", "gangsched.dev/tolerations"
 CONTAINER_RESOURCES = "containerResources"
-"""In a patch of a pod: container name -> a merge patch of its resources. A list of containers would replace all."""
+"""A key in a pod's patch: container name -> merge patch of its resources. Patching the list would replace it."""
 _KUBEFLOW_POLICY = ("spec", "runPolicy", "schedulingPolicy")
 
 
 def edit_templates(manifest: Manifest, patch: Mapping[str, Any], pod: Pod) -> None:
-    """Make the merge patch of the spec of ``pod`` in every pod template."""
+    """Apply ``patch``, a merge patch of the spec of ``pod``, to every pod template of the manifest."""
     # Admission sets the priority from the class, and a template keeps its own tolerations.
     patch = {**patch, "priority": None} if patch.get("priorityClassName") else dict(patch)
     added = patch.pop("tolerations", [])[len(set(pod.spec.tolerations)) :]
     resources = patch.pop(CONTAINER_RESOURCES, {})
     places = [(template, "spec") for template in templates_in(manifest["spec"])]
-    if manifest["apiVersion"].startswith(_SPARK):  # its roles hold the fields of a pod's spec themselves
+    if manifest["apiVersion"].startswith(_SPARK):  # Spark's driver and executor hold pod spec fields directly
         places += [(manifest["spec"], role) for role in ("driver", "executor") if manifest["spec"].get(role)]
         if "nodeSelector" in patch and manifest["spec"].get("nodeSelector"):
             manifest["spec"]["nodeSelector"] = apply_merge_patch(
@@ -44,7 +44,10 @@ def edit_templates(manifest: Manifest, patch: Mapping[str, Any], pod: Pod) -> No
 
 
 def tolerate_in_train_job(manifest: Manifest, patches: Sequence[tuple[Pod, Mapping[str, Any]]]) -> None:
-    """A TrainJob has no pod template. It overrides its runtime's, in the field of the Trainer version that it uses."""
+    """Add tolerations to a TrainJob, which has no pod template of its own.
+
+    They override its runtime's template. The field for overrides depends on the Trainer version.
+    """
     spec = manifest["spec"]
     field = next((name for name in ("podSpecOverrides", "podTemplateOverrides") if spec.get(name)), "runtimePatches")
     lists = {pod.labels.get(_REPLICATED_JOB): dig(patch, "spec", "tolerations") for pod, patch in patches}
@@ -61,7 +64,7 @@ def tolerate_in_train_job(manifest: Manifest, patches: Sequence[tuple[Pod, Mappi
 
 
 def _effective(patch: Mapping[str, Any], spec: Mapping[str, Any]) -> dict[str, Any]:
-    """Without removals from maps that the template lacks, which would leave empty maps behind."""
+    """The patch without its changes to maps that the template lacks. Those would only leave empty maps behind."""
     return {name: value for name, value in patch.items() if name in spec or not isinstance(value, Mapping)}
 
 
@@ -74,7 +77,7 @@ def templates_in(value: Any) -> Iterator[Manifest]:
 
 
 def edit_group(manifest: Manifest, patch: Mapping[str, Any], group: Group) -> None:
-    """Make the merge patch of the spec of ``group`` in the fields that the group is made from, if the kind has any."""
+    """Apply ``patch``, a merge patch of the spec of ``group``, to the workload fields that define the group, if any."""
     api, spec = manifest["apiVersion"], manifest["spec"]
     minimum = patch.get("minMember") or dig(patch, "schedulingPolicy", "gang", "minCount")
     priority = patch.get("priorityClassName")
@@ -106,7 +109,7 @@ def edit_group(manifest: Manifest, patch: Mapping[str, Any], group: Group) -> No
 
 
 def written_min_resources(manifest: Manifest | None) -> bool:
-    """Whether the user sets them. Otherwise the controller sums the requests."""
+    """Whether the manifest sets minResources. Otherwise the controller sums the pods' requests."""
     return bool(dig(manifest, *_KUBEFLOW_POLICY, "minResources"))
 
 
@@ -121,7 +124,7 @@ def _scheduling(manifest: Manifest, group: Group) -> Any:
 
 
 def add_replicas(manifest: Manifest, like: Pod, now: int, more: int) -> None:
-    """``now`` is the number of pods that the workload has."""
+    """Raise the workload's replicas by ``more``. ``now`` is its present number of pods."""
     spec = manifest["spec"]
     if manifest["apiVersion"] == "batch/v1":
         for name in ("parallelism", *(["completions"] if spec.get("completions") is not None else [])):

@@ -1,4 +1,4 @@
-"""Remedies for a job that waits for Kueue: other jobs go, or a quota or a borrowing limit is raised."""
+"""Remedies for a job that waits for Kueue: end or delete other jobs, or raise a quota or a borrowing limit."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
 
 def wait_for_quota(cluster: Cluster, _finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
-    """Jobs that hold the quota end. One that runs for ever, or cannot start, has to be deleted."""
+    """Wait for the jobs that hold the quota to end. If one runs for ever or cannot start, delete them instead."""
     wait = Queued.of(cluster, prover.goal.job).wait
     holders = [each for each in wait.holders if _pods(cluster, [each])] if wait else []
 
@@ -59,9 +59,9 @@ def _pods(cluster: Cluster, workloads: Sequence[Workload]) -> tuple[Pod, ...]:
 
 
 class _Manifest(dict[str, Any]):
-    """Kueue's objects are none of the scheduler's, so a ``Change`` holds the edited manifest, which an engine applies.
+    """An edited manifest of a Kueue object. A ``Change`` holds it as a manifest, as the scheduler has no such type.
 
-    Commands and JSON take an object's kind from the name of its class.
+    The subclasses exist because commands and JSON take an object's kind from the name of its class.
     """
 
     @property
@@ -78,7 +78,7 @@ class Cohort(_Manifest):
 
 
 def raise_borrowing_limit(cluster: Cluster, _finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
-    """That of the job's ClusterQueue, and of each Cohort above it that stands in the way."""
+    """Raise the borrowingLimit of the job's ClusterQueue, and of each Cohort above it, where it is too low."""
 
     def raised(queue: Queue, needs: Usage) -> _Raised:
         with queue.charged(needs):
@@ -95,7 +95,7 @@ def _is_above_ceiling(node: QuotaNode, key: tuple[str, str]) -> bool:
 
 
 def raise_nominal_quota(cluster: Cluster, _finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
-    """That of the job's ClusterQueue, by what is not free."""
+    """Raise the nominalQuota of the job's ClusterQueue by the amount that is missing."""
 
     def raised(queue: Queue, needs: Usage) -> _Raised:
         lacking = {key: amount - queue.free(key) for key, amount in needs.items()}
@@ -107,7 +107,7 @@ def raise_nominal_quota(cluster: Cluster, _finding: Finding, prover: Prover) -> 
 def _smallest(
     cluster: Cluster, prover: Prover, kind: str, field: str, raised: Callable[[Queue, Usage], _Raised]
 ) -> Remedy | None:
-    """Enough for the job, and for as few as possible of those ahead of it, which would take the new quota first."""
+    """The smallest raise that admits the job. It may have to cover Workloads ahead, which take new quota first."""
     kueue, queued = cluster.engine.lifecycle.kueue, Queued.of(cluster, prover.goal.job)
     workload, queue = queued.simulated, queued.cluster_queue()
     if kueue is None or workload is None or queue is None or workload not in kueue.queues.line_of:
@@ -130,13 +130,13 @@ def _smallest(
 
 
 def _needs(kueue: Kueue, queue: Queue, workloads: Sequence[Workload]) -> Usage:
-    """Each pod set is counted in the suitable flavor that lacks the least."""
+    """The total requests of the Workloads. Each pod set counts in the suitable flavor with the smallest shortfall."""
     from gangsched.why.evidence.kueue_quota import flavors_for  # most inputs have no Kueue
 
     needs: Counter[tuple[str, str]] = Counter()
 
     def lacking(flavor: str, amounts: Mapping[str, int]) -> float:
-        """The largest part of a request that is not free."""
+        """The largest fraction of any request that the flavor's free quota does not cover."""
         return max(1 - (queue.free((flavor, name)) - needs[flavor, name]) / each for name, each in amounts.items())
 
     for pod_set in (each for workload in workloads for each in workload.pod_sets):
@@ -151,7 +151,7 @@ def _needs(kueue: Kueue, queue: Queue, workloads: Sequence[Workload]) -> Usage:
 
 
 def _edit(table: Mapping[str, str], node: QuotaNode, field: str, values: Usage) -> tuple[_Manifest, str]:
-    """The manifest with the new values, and the words for them."""
+    """The manifest with the new values, and a description of the edit."""
     kind = Cohort if node.children else ClusterQueue
     manifest = kind(json.loads(table[f"{kind.__name__}/default/{node.name}"]))
     texts = []

@@ -23,14 +23,14 @@ from gangsched_framework.objects import Pod
 S = TypeVar("S", bound=Simulator)
 
 MAX_TRIALS = 40
-"""No further kind of remedy is begun after so many forks. A small cluster gets five times as many."""
+"""After this many trials, the search begins no new candidate. A small cluster gets five times as many."""
 SMALL_CLUSTER = 300
-"""Up to so many nodes and pods together, a trial takes milliseconds."""
+"""The most nodes and pods, added together, that a small cluster has. A trial then takes milliseconds."""
 _SCANNED = 16
 
 
 def settled(engine: S, change: Change | None = None) -> S:
-    """A fork with the change, on which the scheduler has done all it can."""
+    """Fork the engine, apply the change, and run the scheduler until it can place nothing more."""
     fork = _quiet_fork(engine)
     if change is not None:
         change.apply(fork)
@@ -52,10 +52,13 @@ def _is_bound(engine: Simulator, pod: Pod) -> bool:
 
 @frozen
 class _Trial:
-    """``remedy`` is the candidate as the user would make it, with its costs; None if no workload has a field for it.
+    """The result of trying one candidate on a fork.
 
-    It is ``usable`` if the job ``starts``, and the job and the cluster can then do their work. ``progress`` counts the
-    job's pods that are bound, and those that exist.
+    ``remedy`` is the candidate as the user would apply it, with its costs. It is None if the workload has no field for
+    the change.
+
+    ``starts`` is true if the job starts. ``usable`` also requires that no system pod is evicted, and that a lowered
+    minimum leaves no role without a pod. ``progress`` is the job's number of (bound pods, existing pods).
     """
 
     remedy: Remedy | None = None
@@ -66,18 +69,18 @@ class _Trial:
 
 
 class Prover:
-    """Trials start from the cluster as the user has ``given`` it, so they show what changing the input would do."""
+    """Tries remedies on forks of the ``given`` cluster, so each trial shows what editing the input would do."""
 
     def __init__(self, given: Cluster, after_run: Simulator, goal: Goal) -> None:
         self.given, self.engine, self.goal = given, given.engine, goal
         self._earlier = Change()
-        """The steps of a pair that ``given`` already holds."""
+        """The earlier steps of a pair, which are already applied to ``given``."""
         self._tally: Counter[str] = Counter()
         own = {pod.key for pod in goal.pending}
         self.alone = after_run.evicted == self.engine.evicted and all(
             pod.node_name or key in own for key, pod in given.pods.items()
         )
-        """Nothing else was pending, so the run only wrote statuses. Trials start after it and need not repeat that."""
+        """True if no other pod was pending and nothing was evicted. Trials can then skip the first run."""
         self.small = len(given.view.nodes) + len(given.pods) <= SMALL_CLUSTER
         self._start = after_run if self.alone and not self.small else self.engine
         self._after_run = after_run
@@ -89,7 +92,7 @@ class Prover:
         self._failures: dict[str, _Trial] = {}
 
     def after(self, first: Remedy, after_run: Simulator, goal: Goal) -> Prover:
-        """The prover of the next step of a pair. Its trials count as this one's."""
+        """The prover for the step that follows ``first`` in a pair. Both provers share one count of trials."""
         changed = self.engine.fork()
         first.apply(changed)
         inner = Prover(Cluster(changed), after_run, goal)
@@ -106,7 +109,10 @@ class Prover:
 
     @property
     def failed(self) -> list[Remedy]:
-        """Of each kind, the candidate that came closest without starting the job. A pair begins with one of them."""
+        """For each kind, the failed candidate that came closest to starting the job.
+
+        A pair begins with one of these.
+        """
         return [trial.remedy for trial in self._failures.values() if trial.remedy is not None]
 
     def proved(self, remedy: Remedy, start: Simulator | None = None) -> Remedy | None:
@@ -116,7 +122,7 @@ class Prover:
     def smallest(self, make: Callable[[int], Remedy], guess: int, most: int, *, per_node: float = 0) -> Remedy | None:
         """The remedy of the smallest size from 1 to ``most`` that works.
 
-        If the remedy makes room, ``per_node`` says how many of its steps make that of one node.
+        For a remedy that makes room, ``per_node`` is the size that frees or adds about one node.
         """
         if most < 1:
             return None
@@ -134,14 +140,18 @@ class Prover:
     def smallest_after_run(
         self, make: Callable[[int], Remedy], guess: int, most: int, *, per_node: float
     ) -> tuple[int, Remedy] | None:
-        """The size and the remedy, for a change that happens when the scheduler has placed all it can."""
+        """The smallest size that works and its remedy, for a change made after the scheduler has placed all it can."""
         trial = cache(lambda size: self._trial(make(size), self._after_run))
         size = self._first_start(trial, max(1, min(guess, most)), most, per_node) if most else None
         remedy = None if size is None else self._result(trial(size))
         return None if size is None or remedy is None else (size, remedy)
 
     def _first_start(self, trial: Callable[[int], _Trial], guess: int, most: int, per_node: float) -> int | None:
-        """A guess counts only the job. If it fails, the largest size shows what the jobs ahead take."""
+        """The smallest size that starts the job, or None.
+
+        ``guess`` covers only the job itself. If it fails, a trial of the largest size shows how much room the jobs
+        ahead take, which narrows the search.
+        """
 
         def starts(size: int) -> bool:
             return trial(size).starts
@@ -153,7 +163,7 @@ class Prover:
         return first_true(starts, guess, most)
 
     def outcome(self, change: Change) -> Simulator:
-        """The fork by which a change is judged. In a real cluster, other waiting pods may come before the job's."""
+        """A fork that has run with the change. As in a real cluster, other pending pods may go before the job's."""
         self._tally["trials"] += 1
         return self._with_job_last(change) or settled(self._start, change)
 
@@ -173,7 +183,7 @@ class Prover:
         job_last = self._with_job_last(change) if start is None else None
         fork = job_last or settled(start or self._start, change)
         starts = self._starts(fork, change)
-        if starts and job_last is not None:  # the job may also come first, as it does after ``Remedy.apply``
+        if starts and job_last is not None:  # it must also start in the usual order, which ``Remedy.apply`` gives
             starts = self._starts(settled(self._start, change), change)
         if not starts:
             pods = [now for pod in self.goal.job.pods if (now := fork.core.pod(pod.key)) is not None]
@@ -188,7 +198,7 @@ class Prover:
         return _Trial(remedy, starts=True, usable=usable, demand=demand_up_to(self.goal, start or self._start, fork))
 
     def _with_job_last(self, change: Change) -> Simulator | None:
-        """None if the order cannot matter."""
+        """A fork that has run with the change and with the job's pods last in line; None if the order cannot matter."""
         whole = self._earlier.then(change)
         # A job that waits alone still competes with its own old pods, if it is edited and gets new room.
         order_matters = not self.alone or bool(whole.workloads and whole.add)
@@ -204,14 +214,14 @@ class Prover:
     def _starts(self, fork: Simulator, change: Change) -> bool:
         if not self.goal.is_met(fork.lifecycle.jobs) or self._starts_loop(fork):
             return False
-        # Without a minimum to reach, the pods that have a node without the change, and new ones, need one too.
+        # A job without a minimum must also keep the pods that were bound without the change, and bind any added pods.
         placed = [pod for pod in self.goal.job.pods if pod.node_name]
         new = [obj for obj in change.add if isinstance(obj, Pod)]
         others = (fork.api_server.admission.pod(pod.key) for pod in (*placed, *new))
         return self.goal.group is not None or all(now is None or now.node_name for now in others)
 
     def _starts_loop(self, fork: Simulator) -> bool:
-        """A loop between other jobs that runs without the change too is no fault of the remedy."""
+        """Whether the change causes an eviction loop, or leaves the job in one. Other jobs' old loops do not count."""
         loop = fork.lifecycle.loops.current
         if loop is None:
             return False
@@ -219,7 +229,7 @@ class Prover:
         return is_new or self.goal.job.is_in(loop)
 
     def _victims(self, fork: Simulator) -> tuple[str, ...]:
-        """Those that are evicted only with the change, or for this job."""
+        """The pods that the trial evicts for this job, or that are not evicted without the change."""
         own = {self.goal.job.root, *(pod.entity_key for pod in self.goal.job.pods)}
         new = ((key, by) for key, by in fork.evicted.items() if key not in self.engine.evicted)
         return tuple(sorted(key for key, by in new if by in own or key not in self._evicted_anyway))
@@ -231,7 +241,7 @@ class Prover:
         return tuple(sorted({self.given.jobs.of_pod(pod).name for pod in waiting} - {self.goal.job.name}))
 
     def _every_role_runs(self, fork: Simulator) -> bool:
-        """Pods that name no role differ in it if their workloads, requests or images differ."""
+        """Whether each role has a bound pod. Pods without a role label are grouped by workload, requests and images."""
 
         def role(pod: Pod) -> Hashable:
             images = (each.image for each in pod.spec.containers)

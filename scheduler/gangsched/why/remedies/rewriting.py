@@ -1,7 +1,7 @@
-"""Turns a change of pods and groups into the edit of their workload, and that edit into what its controller makes.
+"""Turns a change of pods and groups into an edit of their workload, and computes the objects that the edit yields.
 
-The workload is expanded before and after the edit, and the difference is laid over the objects in the cluster. So the
-pods of a dump keep their names, and what webhooks have added to them.
+The workload is expanded before and after the edit, and the difference is applied to the objects in the cluster. So the
+pods of a dump keep their names and the fields that webhooks have added.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ _READ_ONCE = {"priority", "scheduler_name", "preemption_policy"}
 
 
 def as_written(given: Cluster, change: Change) -> Change | None:
-    """None if a workload has no field for the change, or would be refused with it."""
+    """The change as edits of workloads; None if a workload has no field for it, or would become invalid."""
     keys = dict.fromkeys(edited_key(obj) for obj in change.put if isinstance(obj, Pod | PodGroup))
     for key in keys:
         if (manifest := given.manifest(key)) is not None:
@@ -55,7 +55,7 @@ def _rewritten(given: Cluster, change: Change, key: str, manifest: Manifest) -> 
     patches = [(obj, patch) for obj, patch in change.patch if _belongs_to(key, obj)]
     added = [obj for obj in change.add if isinstance(obj, Pod) and _belongs_to(key, obj)]
     edited = _with_patches(given, manifest, patches)
-    if key.startswith("DaemonSet/"):  # it is not expanded, so the change of its pods stands as it is
+    if key.startswith("DaemonSet/"):  # a DaemonSet is not expanded, so its pods' patches are kept
         return change.then(Change(workloads=(workload_edit(manifest, edited),)))
 
     before = _expanded(given, change, manifest)
@@ -79,7 +79,7 @@ def _rewritten(given: Cluster, change: Change, key: str, manifest: Manifest) -> 
 
 
 def _returning(given: Cluster, key: str, expanded: Sequence[ClusterObject]) -> list[Pod]:
-    """A Job that is submitted again has all its pods, also those that it now lacks as they have failed or succeeded."""
+    """The pods that a resubmitted Job gets back: it recreates the ones that have failed or succeeded."""
     pods = [obj for obj in expanded if isinstance(obj, Pod) and not obj.group_name]
     existing = [pod for pod in given.pods.values() if _belongs_to(key, pod)]
     absent = [evolve(pod, workload=existing[0].workload) for pod in pods if pod.key not in given.pods]
@@ -97,7 +97,7 @@ def _belongs_to(key: str, obj: ClusterObject) -> bool:
 def _with_patches(
     given: Cluster, manifest: Manifest, patches: Sequence[tuple[ClusterObject, Mapping[str, Any]]]
 ) -> Manifest:
-    """A copy of the manifest, edited where the patched groups and pods come from."""
+    """A copy of the manifest with the patches of its groups and pods written into its own fields."""
     edited: Manifest = json.loads(json.dumps(manifest))
     for obj, patch in patches:
         if isinstance(obj, PodGroup):
@@ -127,12 +127,15 @@ def _replaceable(given: Cluster, key: str) -> list[Pod | PodGroup]:
 def _changed(
     actual: Sequence[Pod | PodGroup], before: Sequence[ClusterObject], after: Sequence[ClusterObject]
 ) -> Iterator[Pod | PodGroup]:
-    """Each object takes the changes of the expanded one of its name, or else of its role, or else of its kind."""
+    """Apply the difference between ``before`` and ``after`` to the ``actual`` objects, and yield the changed ones.
+
+    Each object is matched to an expanded object by name, or else by role, or else by kind.
+    """
 
     def likenesses(obj: ClusterObject) -> list[object]:
         return [(type(obj), "name", obj.name), (type(obj), role_of(obj) if isinstance(obj, Pod) else ""), type(obj)]
 
-    @cache  # pods that share a spec go on sharing one, which the accelerators rely on
+    @cache  # keeps equal specs shared between pods, which the accelerators rely on
     def spec(own: PodSpec, old: PodSpec, new: PodSpec) -> PodSpec:
         changes = _differences(own, old, new)
         return evolve(own, **changes) if changes else own

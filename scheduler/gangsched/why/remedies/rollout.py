@@ -1,4 +1,4 @@
-"""The remedy for a Deployment whose old pods stay until the new pods, which they keep out, are ready."""
+"""The remedy for a stuck rollout: a Deployment's old pods hold the room that its new pods need to become ready."""
 
 from __future__ import annotations
 
@@ -16,7 +16,10 @@ from gangsched_framework.objects import Pod
 
 
 def raise_max_unavailable(_cluster: Cluster, _finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
-    """One old pod goes for each new one that waits. The controller chooses them, so two opposite choices must work."""
+    """Raise maxUnavailable so that one old pod stops for each pending new pod.
+
+    The controller chooses which old pods stop, so the remedy must work for both the oldest and the newest.
+    """
     given, waiting = prover.given, len(prover.goal.pending)
     pods = [given.pods[pod.key] for pod in prover.goal.job.pods if pod.key in given.pods]
     old = old_pods_of_rollout(given, pods)

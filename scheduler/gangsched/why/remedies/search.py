@@ -20,13 +20,16 @@ from gangsched_framework.objects import EntityKey
 MAX_REMEDIES = 4
 _MAX_CHANGES = 4
 _LAST_RESORTS = ("lower-minimum", "wait-for-jobs")
-"""In a pair, their size follows from the other change, so no pair begins with them."""
+"""No pair begins with these kinds, because their size depends on the other change."""
 
 
 def search_remedies(
     cluster: Cluster, finding: Finding, prover: Prover, part: EntityKey | None
 ) -> tuple[list[Remedy], list[str]]:
-    """The first candidate that works of each kind that suits the cause. The lines say what a failed one uncovers."""
+    """Return the remedies, and detail lines on the cause that appears after a change that is not enough.
+
+    For each kind of remedy that suits the cause, the first candidate that works is kept.
+    """
     remedies = list(islice(_search(cluster, finding, prover), MAX_REMEDIES))
     lines: list[str] = []
     if all(remedy.kind == "lower-minimum" for remedy in remedies):  # few jobs can run at a smaller size
@@ -37,7 +40,7 @@ def search_remedies(
 
 
 def _rank(remedy: Remedy) -> tuple[bool, bool]:
-    """The owner's edits come before an administrator's. Last are those that do not start this job now, as it is."""
+    """A sort key: the owner's edits, then an administrator's. Shrinking the job and waiting come last."""
     is_last_resort = remedy.kind in _LAST_RESORTS
     return is_last_resort, remedy.who != "owner"
 
@@ -60,8 +63,9 @@ def _find_pair(
 ) -> tuple[tuple[Remedy, ...], list[str]]:
     """A job may wait for several reasons. Make a change that failed alone, ask again, and prove both together.
 
-    Returns one pair, or none and a sentence on the cause that shows after the first change. The ``known`` kinds
-    work alone, so they end no pair. While each change uncovers another cause, the second step may be a pair itself.
+    Returns one pair. If none works, it returns a sentence on the cause that appears after the first change. The
+    ``known`` kinds work alone, so they are not used as a second step. While each change uncovers another cause, the
+    second step may be a pair itself.
     """
     lines: list[str] = []
     sequels: Iterable[_Sequel] = _sequels(prover, finding, part)
@@ -81,7 +85,7 @@ def _find_pair(
 
 @frozen
 class _Sequel:
-    """What is left to do after a ``first`` change that is not enough. That change may itself follow one ``before``."""
+    """The state after a ``first`` change that is not enough. ``before`` is the previous step, if there is one."""
 
     first: Remedy
     cluster: Cluster
@@ -119,7 +123,7 @@ def _sequels(
 
 
 def _for_user(prover: Prover, remedy: Remedy) -> Remedy:
-    """With its costs, its commands, and who can run them."""
+    """Complete the remedy with its costs, its commands, and who can run them."""
     text = remedy.text
     in_cluster = any(map(prover.given.facts.is_observed, prover.goal.job.pods[:1]))
     if in_cluster and (deletion := disruption(prover.given, remedy.change)):

@@ -21,7 +21,7 @@ class Demand:
 
 
 def demand_up_to(goal: Goal, before: Simulator, fork: Simulator) -> Demand | None:
-    """Read from a ``fork`` that had room for the job. Its bindings are in the order in which they were made."""
+    """The demand, read from a ``fork`` in which the job started. The fork's bindings are in chronological order."""
     own = {pod.key for pod in goal.pending}
     new = [pod for key in fork.bindings if key not in before.bindings and (pod := fork.core.pod(key)) is not None]
     last = max((at for at, pod in enumerate(new) if pod.key in own), default=-1)
@@ -37,9 +37,12 @@ def demand_up_to(goal: Goal, before: Simulator, fork: Simulator) -> Demand | Non
 
 
 def first_true_near(test: Callable[[int], bool], fails: int, passes: int, lower: int, upper: int) -> int:
-    """As ``first_true``, between two known results, for a number that is likely ``upper`` or ``lower``.
+    """Like ``first_true``, for a result above ``fails`` and at most ``passes``.
 
-    Large pods need the nodes that the jobs ahead leave empty, and small ones fill the gaps.
+    ``upper`` and ``lower`` are tried first.
+
+    They are the likely results: large pods need nodes that the jobs ahead leave empty (``upper``), while small pods
+    fill the gaps (``lower``).
     """
     likely = [upper, upper - 1, lower, lower - 1]
     while passes - fails > 1:

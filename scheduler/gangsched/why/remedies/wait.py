@@ -1,4 +1,4 @@
-"""Remedies in which other jobs go. Finding the fewest is a set cover, so a greedy order stands in for it."""
+"""Remedies that end or delete other jobs. Finding the fewest jobs is a set cover problem, so the search is greedy."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ def wait_for(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Rem
 
 
 def delete_stuck(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
-    """Admitted jobs that do not start keep their part of the limit. Groups without pods go first."""
+    """Delete admitted jobs that cannot start, since they still count against the limit. Empty groups go first."""
     jobs = sorted(admitted_ahead(cluster, prover.goal, finding.attempt), key=lambda job: bool(job.pods))
 
     def remedy(count: int) -> Remedy:
@@ -74,7 +74,7 @@ def delete_quota_holders(cluster: Cluster, finding: Finding, prover: Prover) -> 
 
 
 def _owners(cluster: Cluster, jobs: Sequence[Job]) -> str:
-    """A controller would create a deleted PodGroup again, so the workload goes, if it has no other pods."""
+    """Name the objects to delete: a job's workload if it has no other pods, since it would recreate the PodGroup."""
     sizes = Counter(workload_key(pod) for pod in cluster.pods.values() if pod.workload)
 
     def name(job: Job) -> str:
@@ -86,7 +86,7 @@ def _owners(cluster: Cluster, jobs: Sequence[Job]) -> str:
 
 
 def _ends(given: Cluster, cluster: Cluster, job: Job) -> bool:
-    """Whether the job runs and will end. One that only the model has started still waits in its cluster."""
+    """Whether the job runs and will end. A job that only the model has started does not count as running."""
     bound = [pod for pod in job.pods if pod.node_name]
     if not bound or any(never_ends(given, pod) for pod in bound) or cluster.jobs.is_stalled(job):
         return False
@@ -115,7 +115,7 @@ def _candidates(cluster: Cluster, finding: Finding, prover: Prover) -> tuple[lis
 
 
 def _freeing(cluster: Cluster, left: list[Pod], domain: list[int] | None, ranks: dict[Job, int]) -> dict[Job, None]:
-    """Empty the nodes where the fewest jobs free the most, job by job, until the pods that are left would fit."""
+    """Choose jobs to end until the ``left`` pods would fit, starting on the nodes where few jobs free the most room."""
     nodes, requests = cluster.nodes, requests_of(left[0].spec)
     slots = nodes.slots(left[0])
     gain = (nodes.slots(left[0], empty=True) - slots) * nodes.allowed(left[0])

@@ -21,11 +21,14 @@ _QUEUE_PLUGINS = ("Proportion", "Capacity")
 
 @define(eq=False)
 class Attempt:
-    """``pod`` is the first that found no node, ``group`` its group, and ``placed`` how many of that group found one.
+    """The result of trying a job once.
 
-    ``reasons`` counts the nodes that refused ``pod``. ``refusal`` is one that looked at no node, such as PreFilter's.
-    ``queue`` is what the job's queue, or the order of jobs, has against it. ``rolled_back`` counts pods by group.
-    ``pipelined``: it fits once terminating pods have gone.
+    ``pod`` is the first pod that found no node, and ``group`` is its group. ``placed`` counts the pods of that group
+    that found a node. ``reasons`` counts the nodes that refused ``pod``, by reason.
+
+    ``refusal`` is a rejection that concerns no single node, such as PreFilter's. ``queue`` is a rejection by the job's
+    queue or by the order of jobs. ``rolled_back`` counts the reverted pods of each group. ``pipelined`` means that the
+    job fits once terminating pods are gone.
     """
 
     fits: bool = False

@@ -39,7 +39,7 @@ def was_refused(pod: Pod) -> bool:
 
 @define(eq=False)
 class Finding:
-    """A diagnosis, with what the search for remedies starts from. ``cause`` is None if the job could start now.
+    """A diagnosis, and the input of the search for remedies. ``cause`` is None if the job could start now.
 
     ``needed`` are the pods that must be bound, and ``left`` those of them that do not fit. ``group`` is the group that
     failed. ``domain`` holds the nodes of the best topology domain. ``row`` names the row of ``why.table`` that has the
@@ -69,7 +69,7 @@ class Running:
 
 
 class Cluster:
-    """Valid until the engine changes."""
+    """A cached view of an engine's jobs, nodes and queues. Valid until the engine changes."""
 
     def __init__(self, engine: Simulator) -> None:
         self.engine, self.core = engine, engine.core
@@ -99,13 +99,13 @@ class Cluster:
         return bool(self.caveats.of_volumes(self.jobs.pending(self.pods.values()))) if self.facts.is_dump else False
 
     def manifest(self, workload: str) -> dict[str, Any] | None:
-        """That of the applied or dumped workload ``Kind/namespace/name``. Copy it before you edit it."""
+        """The manifest of the applied or dumped workload ``Kind/namespace/name``. Copy it before you edit it."""
         manifest = self.engine.lifecycle.workloads.manifest(workload)
         return None if manifest is None else dict(manifest)
 
     @cached_property
     def titles(self) -> dict[str, str]:
-        """The name of each group that a workload has generated for all its pods -> the name of that workload."""
+        """Group name -> workload name, for each workload that has generated exactly one gang."""
         made = [job for job in self.jobs.by_name.values() if job.pods and job.groups and job.groups[0].workload]
         names = {job.name: self.jobs.index.workload_name_of(job.pods[0]) for job in made}
         counts = Counter(names.values())
@@ -122,7 +122,7 @@ class Cluster:
 
     @cached_property
     def real_schedulers(self) -> set[str]:
-        """Those that a cluster shows to exist, since they have bound or refused a pod."""
+        """The names of the schedulers that have bound or refused a pod in the real cluster, and so must exist."""
         pods = filter(has_server_uid, self.view.pods.values())
         return {pod.scheduler_name for pod in pods if pod.node_name or was_refused(pod)}
 
@@ -136,7 +136,7 @@ class Cluster:
         return {entity.key: entity for entity in (*state.active, *state.backoff, *state.parked)}
 
     def state_of(self, key: EntityKey) -> EntityState | None:
-        """The entity's place in the queue. Reading the whole queue is the last resort: it resumes every tree."""
+        """The entity's state in the queue. backoffQ is checked first: a full read resumes all suspended trees."""
         return self.view.backing_off(key) or self.entities.get(key)
 
     @cached_property
@@ -236,7 +236,7 @@ class Cluster:
         return profile is None or profile.fair_order is not None or self.has_queue_limits(pod)
 
     def entity_of(self, goal: Goal) -> EntityKey:
-        """What the scheduler tries: the tree, or the first of a workload's ungrouped pods."""
+        """The entity that the scheduler tries: the root group, or else the job's first pending pod."""
         return goal.job.root or goal.pending[0].entity_key
 
     def attempt(self, goal: Goal) -> Attempt:

@@ -14,10 +14,11 @@ from gangsched_framework.objects import Node, Pod, PodStatus
 
 
 def daemons_for(cluster: Cluster, node: Node, like: str = "") -> list[Pod]:
-    """One pod of each DaemonSet that selects ``node``, and the static pods of the node that it is a copy of.
+    """One pod of each DaemonSet that would run on ``node``, plus the static pods of the node named ``like``.
 
-    A DaemonSet that is not in the input is known by its pods. Their node affinity names one node, so it counts if it
-    runs on the node ``like``, or without one, if its node selector and tolerations allow ``node``.
+    A DaemonSet that is not in the input is inferred from its pods, whose node affinity names a single node. With
+    ``like``, such a DaemonSet counts if it runs on that node. Without ``like``, it counts if its node selector and
+    tolerations allow ``node``.
     """
     templates = {(pod.namespace, pod.owner): pod for pod in cluster.engine.lifecycle.daemon_sets.templates}
     found: dict[object, Pod] = {key: pod for key, pod in templates.items() if runs_on(pod, node)}

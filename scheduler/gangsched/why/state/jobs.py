@@ -53,7 +53,7 @@ class Jobs:
     def __init__(self, index: JobIndex) -> None:
         self.index, self.view = index, Inspector(index.core)
         self.pods = {**self.view.pods, **index.held} if index.held else self.view.pods
-        """With the pods that admission holds."""
+        """All pods, including those that admission holds back."""
         self.forest = self.view.forest
         by_job = index.by_job()
         self.by_name: dict[str, Job] = {}
@@ -81,7 +81,10 @@ class Jobs:
         return self.by_name.get(name) or self.by_name.setdefault(name, Job(name, root))
 
     def find(self, text: str, namespace: str | None) -> tuple[Name, list[Job]]:
-        """What ``[KIND/][NAMESPACE/]NAME`` means, and its jobs: a workload may have several. Raises GangschedError."""
+        """Resolve ``[KIND/][NAMESPACE/]NAME`` to a name and its jobs; a workload may have several.
+
+        Raises GangschedError.
+        """
         index: dict[Name, list[Job]] = {}
         for job in self.by_name.values():
             for name in job.names():
@@ -116,7 +119,7 @@ class Jobs:
         return not ran and not self.below(job.root) and not self.started(job.root)
 
     def is_stalled(self, job: Job) -> bool:
-        """Whether some pods are bound that can do no work until others are."""
+        """Whether the job has bound pods that can do no work until its pending pods are bound too."""
         pending = self.pending(job.pods)
         if not pending or len(pending) == len(job.pods):
             return False
@@ -147,7 +150,7 @@ class Jobs:
         return self.view.plugins_of(pods[0].scheduler_name).isdisjoint(("gang", "GangScheduling"))
 
     def missing(self, key: EntityKey, counts: Callable[[Pod], bool]) -> int:
-        """How many pods or child groups the minimum lacks, if of the pending pods only those that ``counts`` run."""
+        """How many pods or child groups the minimum lacks, if the pending pods that pass ``counts`` were bound."""
         group = self.forest.group(key)
         if group is None or (key.kind != POD_GROUP and self.forest.root(key) is None):
             return 1
@@ -186,7 +189,10 @@ class Jobs:
         return of_tasks + others[: max(0, required - len(done) - len(of_tasks))]
 
     def goal(self, job: Job, part: EntityKey | None = None) -> Goal:
-        """For the job, or a pod or group in it: the outermost minimum that is not met, or else all its pending pods."""
+        """The goal for the job, or for ``part``, which is a pod or group in it.
+
+        The goal is the outermost minimum that is not met. If all are met, it is to bind all the pending pods.
+        """
         key, pods = job.root, job.pods
         if part is not None and part.kind == POD:
             pods = [self.pods[part.full_name]]
@@ -221,7 +227,7 @@ def is_ungated(pod: Pod) -> bool:
 
 @define(eq=False)
 class Goal:
-    """What it means to start: ``group`` reaches its minimum or, without one, all ``pending`` pods are bound."""
+    """When a job counts as started: ``group`` reaches its minimum or, without one, all ``pending`` pods are bound."""
 
     job: Job
     group: EntityKey | None
@@ -230,7 +236,10 @@ class Goal:
     """The group that the user named, if it is below ``group``. It must reach its minimum too."""
 
     def is_met(self, index: JobIndex, jobs: Jobs | None = None) -> bool:
-        """In the engine of ``index``. Pass its ``jobs`` if you have them."""
+        """Whether the goal is met in the engine of ``index``.
+
+        Pass that engine's ``jobs`` to avoid building them again.
+        """
         bound = ((now := index.core.pod(pod.key)) is not None and bool(now.node_name) for pod in self.pending)
         if self.group is None:
             return all(bound)

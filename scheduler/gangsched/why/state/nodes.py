@@ -107,7 +107,10 @@ class Nodes:
         return slots
 
     def pack(self, shapes: Sequence[list[Pod]], *, rules: bool, rows: list[int] | None = None) -> list[Pod]:
-        """The pods that first fit leaves over, in the order of ``shapes``. ``rules``: heed the exclusions."""
+        """Pack the pods first-fit in the order of ``shapes``, and return those that do not fit.
+
+        With ``rules``, a pod is kept off the nodes that its rules exclude.
+        """
         within = slice(None) if rows is None else rows
         free: dict[str, Amounts] = {}
         left: list[Pod] = []
@@ -159,7 +162,7 @@ def terms_text(terms: Iterable[NodeSelectorTerm]) -> str:
 
 
 def broken_rules(spec: PodSpec, node: Node) -> Iterable[tuple[str, Exclusion]]:
-    """Each rule with its plugin. Upstream's messages name neither the taint nor the label."""
+    """The pod's rules that exclude the node, each with its plugin. Upstream's messages name no taint or label."""
     for label, value in (spec.node_selector or {}).items():
         if node.labels.get(label) != value:
             yield "NodeAffinity", Exclusion("selector", f"nodeSelector {label}={value}", labels=(label,))

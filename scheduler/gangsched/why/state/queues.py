@@ -1,4 +1,4 @@
-"""What a job's queue has to do with its waiting: its own limits, and what other queues have borrowed."""
+"""How a job's queue makes it wait: the queue's own limits, and the resources that other queues have borrowed."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def capability_of(queue: Queue, resource: str) -> int:
 
 
 def exceeded(cluster: Cluster, pods: Sequence[Pod], attempt: Attempt) -> Iterator[tuple[Queue, str, int]]:
-    """Queue, resource and required amount, for each capability of the pods' queue and its ancestors that is too low."""
+    """Yield (queue, resource, required amount) for each too low capability of the pods' queue or its ancestors."""
     name, queues, limit = cluster.queue_of(pods[0]), dict(cluster.view.queues), attempt.limit
     while (queue := queues.pop(name, None)) is not None and name in cluster.shares:
         for resource, value in total_of(pods).items():
@@ -42,7 +42,7 @@ def exceeded(cluster: Cluster, pods: Sequence[Pod], attempt: Attempt) -> Iterato
 
 
 def own_limit(cluster: Cluster, pods: Sequence[Pod], attempt: Attempt) -> str:
-    """A refusal by the queue that no number of new nodes would end; '' if there is none."""
+    """A refusal by the queue that adding nodes cannot fix; '' if there is none."""
     if not attempt.queue:
         return ""
     name = cluster.queue_of(pods[0])
@@ -103,7 +103,7 @@ def lineage(cluster: Cluster, name: str) -> list[str]:
 
 
 def budget_holders(cluster: Cluster, goal: Goal, attempt: Attempt) -> list[str]:
-    """Sentences on what takes from the limit that has refused the job, without running anything."""
+    """Sentences on the reservations that count against the limit which refused the job, although they run no pod."""
     ahead = admitted_ahead(cluster, goal, attempt)
     waiting, empty = (listed(job.name for job in ahead if bool(job.pods) == has) for has in (True, False))
     lines = (
@@ -116,10 +116,13 @@ def budget_holders(cluster: Cluster, goal: Goal, attempt: Attempt) -> list[str]:
 
 
 def overstated(cluster: Cluster, goal: Goal, attempt: Attempt) -> dict[str, int]:
-    """What all pods of a job request, where enqueue has refused it and its minResources ask for more than that."""
+    """The total requests of the job's pods, for each resource that its minResources overstate.
+
+    Empty unless enqueue has refused the job.
+    """
     pods = goal.job.pods
     group = cluster.root_of(pods[0]) if pods and not attempt.enqueued else None
-    # The minResources of Spark also stand for the executors, which do not exist yet.
+    # Spark's minResources also cover the executors, which do not exist yet.
     if group is None or len(pods) < group.required or all(role_of(pod) == "driver" for pod in pods):
         return {}
     total, asked = total_of(pods), group.min_resources or {}

@@ -1,4 +1,4 @@
-"""The reasons that Filter plugins give, as keys. Upstream has no other code for them than these fixed texts."""
+"""The messages of the Filter plugins, used as keys. Upstream has no reason codes, only these fixed texts."""
 
 from __future__ import annotations
 
@@ -37,5 +37,5 @@ RULES = {reason: rule for rule, reasons in _BY_RULE.items() for reason in reason
 
 
 def is_counted(reason: str) -> bool:
-    """Whether ``Nodes`` reports it in more detail. A shortage is ``Insufficient`` and the name of one resource."""
+    """Whether ``Nodes`` reports this reason in more detail: a rule on nodes, or ``Insufficient <resource>``."""
     return RULES.get(reason) == "node" or reason.rpartition(" ")[0] == "Insufficient"

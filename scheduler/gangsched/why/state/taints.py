@@ -1,4 +1,4 @@
-"""The taints that an operator would not let a job tolerate. Only their names show what they are for."""
+"""Recognizes the taints that a remedy must not tolerate. Their purpose is guessed from their keys and values."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ _RESERVED = (*_CONTROL_PLANE, "CriticalAddonsOnly", "components.gke.io/", "virtu
 
 
 def is_passing(taint: Taint) -> bool:
-    """Whether it marks a node that is not ready, broken or about to go. A new node of the same kind lacks it."""
+    """Whether the taint is temporary: its node is not ready, broken or about to go. A new node would not have it."""
     return taint.key.startswith(_PASSING) or bool(
         _PASSING_WORDS.search(f"{taint.key.rpartition('/')[2]}={taint.value}")
     )

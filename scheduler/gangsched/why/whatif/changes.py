@@ -28,7 +28,7 @@ _COPIES = re.compile(r"([0-9]{1,20})(?:x(.+))?")
 
 
 def add(engine: Engine, paths: Sequence[str]) -> None:
-    """Create or update the objects in the files. A workload that exists is submitted anew, in place of its pods."""
+    """Create or update the objects in the files. An existing workload is resubmitted, which replaces its pods."""
     with engine.api_server.applying(resubmit=True) as batch:
         batch.add(read_files(paths, decoder=engine.decoder, now=engine.now).objects)
 
@@ -90,9 +90,10 @@ def _node(engine: Engine, name: str, option: str) -> Node:
 
 
 def drain(engine: Engine, name: str) -> dict[str, str]:
-    """Cordon the node and evict its pods, as ``kubectl drain --force --ignore-daemonsets``. Returns them with why.
+    """Cordon the node and evict its pods, as ``kubectl drain --force --ignore-daemonsets`` does.
 
-    A pod that has a controller is pending again afterwards; any other is gone.
+    A pod that has a controller is pending again afterwards; any other is gone. Returns pod key -> reason for each
+    evicted pod.
     """
     node = _node(engine, name, "--drain")
     engine.apply(evolve(node, unschedulable=True))
@@ -107,7 +108,10 @@ def drain(engine: Engine, name: str) -> dict[str, str]:
 
 
 def delete(engine: Engine, text: str, namespace: str | None) -> dict[str, str]:
-    """Delete the objects in a file, or a node, queue, pod, group or workload with its pods. Returns as ``drain``."""
+    """Delete the objects in a file, or a named node, queue, pod, group or workload with its pods.
+
+    Returns the evicted pods, as ``drain`` does.
+    """
     view = Inspector(engine.core)
     evicted: dict[str, str] = {}
     if os.path.exists(text):

@@ -29,7 +29,7 @@ _EFFECTS = {
 
 @frozen
 class Effect:
-    """``before`` and ``after`` count the job's bound pods. ``answer`` says why pods of it wait after the change."""
+    """The effect on one job. ``before`` and ``after`` count its bound pods, and ``answer`` says why it still waits."""
 
     job: str
     kind: str
@@ -55,7 +55,10 @@ class Effect:
 
 
 def compare(unchanged: Engine, changed: Engine, drained: Mapping[str, str]) -> list[Effect]:
-    """Run both engines. Jobs that run alike in both are left out. ``drained`` are the pods that the change evicted."""
+    """Run both engines and compare each job. ``drained`` are the pods that the change itself evicted.
+
+    A job that runs unchanged in both is left out.
+    """
     old, new = Cluster(unchanged).jobs.by_name, Cluster(changed).jobs.by_name
     had_pods = groups_with_pods(unchanged) | groups_with_pods(changed)
     unchanged.run()
@@ -86,7 +89,7 @@ def compare(unchanged: Engine, changed: Engine, drained: Mapping[str, str]) -> l
 
 
 def disagreements(unchanged: Engine) -> list[str]:
-    """A caveat on the pods that wait in a real cluster and that the model, which has run, binds without a change."""
+    """A caveat on the jobs that wait in the real cluster, but that the ``unchanged`` engine has started in its run."""
     cluster = Cluster(unchanged)
     pods = filter(cluster.facts.is_observed, map(cluster.pods.__getitem__, unchanged.bindings))
     jobs = sorted({cluster.jobs.of_pod(pod).name for pod in pods})

@@ -39,14 +39,14 @@ _SHARED_KINDS = (
     "Quota",
     "Range",
 )
-"""Endings of the kinds that all copies share."""
+"""Suffixes of the kinds that are not copied, because all copies share them."""
 _REFERENCES = ("groupname", "group-name", "claimname", "labels", "labelselector")
-"""Endings of the keys below which a copied object may be named."""
+"""Suffixes of the keys whose values may refer to a copied object by name."""
 
 
 @frozen
 class Fit:
-    """``copies`` of ``pods`` pods each are bound in full without an eviction. ``cause`` is what stops one more."""
+    """How many ``copies`` of ``pods`` pods each are fully bound without an eviction. ``cause`` says why no more fit."""
 
     copies: int
     pods: int
@@ -62,7 +62,7 @@ class Fit:
 
 
 def fit(engine: Engine, path: str) -> Fit:
-    """Beside all that ``engine``, which has run, has bound. Raises GangschedError."""
+    """Count the copies that fit beside the pods that ``engine`` has bound. It must have run. Raises GangschedError."""
     if path == STDIN:
         raise GangschedError("--fit reads its input twice, so it cannot use standard input; name a file")
     decoder = engine.decoder
@@ -101,13 +101,14 @@ def fit(engine: Engine, path: str) -> Fit:
     too_many = first_true(lambda count: obstacle(count) is not None, guess + 1, most)
     if too_many is None or (found := obstacle(too_many)) is None:
         return Fit(most, len(pods), None, f"More may fit: the search ends at {MAX_PODS:,} pods.", rules)
-    # Elastic copies that arrive together share the shortage, so the message is about one that comes after the others.
+    # Elastic copies that arrive together may each get some of their pods. For a clear message, add the last copy after
+    # the others are placed.
     found = refusal(settled(engine, Change(add=copies(too_many - 1))), copy(too_many - 1)) or found
     return Fit(too_many - 1, len(pods), *found, rules)
 
 
 def _caveats(engine: Engine, path: str) -> tuple[str, ...]:
-    """The reader notes them only for what is applied, so the file is applied to a fork."""
+    """The caveats of the file's pods. They are recorded only when a file is applied, so it is applied to a fork."""
     fork = engine.fork()
     with fork.api_server.applying(resubmit=True) as batch:
         objects = read_files([path], decoder=fork.decoder, now=fork.now).objects
@@ -125,7 +126,7 @@ def _manifests(path: str) -> Iterator[Mapping[str, Any]]:
 
 
 def _renamed(manifests: list[Mapping[str, Any]], number: int) -> list[Mapping[str, Any]]:
-    """The manifests of one copy, as if they were submitted anew under other names. The first brings the shared ones."""
+    """The manifests of one copy, with new names and no status. Copy 0 also includes the shared objects."""
     own = [each for each in manifests if "metadata" in each and not each["kind"].endswith(_SHARED_KINDS)]
     old = [each["metadata"].get("name") or each["metadata"].get("generateName") for each in own]
     names = {name: f"{str(name)[:24].rstrip('.-')}-c{number}-{at}" for at, name in enumerate(old)}
