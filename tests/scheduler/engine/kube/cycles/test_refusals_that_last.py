@@ -21,8 +21,9 @@ class Cluster:
 
     def __init__(self) -> None:
         config = default_config()
-        settings = Settings(idle=True, slot_counts=False)  # else slot counts follow the gang, and the memo does not
-        self.core = Scheduler(config.profiles, default_registry(), settings=settings, feature_gates=config.gates)
+        self.core = Scheduler(
+            config.profiles, default_registry(), settings=Settings(idle=True), feature_gates=config.gates
+        )
         self.host = Host(self.core)
         for name, running in (("half", 1), ("full", 2)):
             self.core.add(node(name, pods=3))
