@@ -82,7 +82,10 @@ class GangScheduling:
         return self._unmet_task(group, progress) if group.group.min_task_member else None
 
     def _unmet_task(self, group: PodGroupInfo, progress: Progress) -> Status | None:
-        """Tasks are counted once, after the last pod."""
+        """Check the minimum of each task (``minTaskMember``).
+
+        The result is Wait until the group's last pod was tried.
+        """
         if progress.remaining:
             return _TASKS_UNCOUNTED
         assumed = (pod for pod, _ in self._handle.snapshot.steps_since(0) if pod.group_key == group.key)

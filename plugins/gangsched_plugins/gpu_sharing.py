@@ -155,7 +155,7 @@ class GPUSharing:
 
 
 def _every_gpu(node: NodeInfo, shared: Mapping[int, int]) -> Free:
-    """A node that is over-committed has nothing free."""
+    """The free thousandths of each GPU of the node. All are 0 if the node is over-committed."""
     count, whole = node.allocatable.scalars.get(GPU, 0), node.requested(GPU)
     idle, parts = count - whole - len(shared), sorted(shared.values())
     if idle < 0 or (parts and parts[0] < 0):

@@ -140,8 +140,8 @@ class NodeAffinity:
     def columns(self, pod: Pod, table: NodeTable) -> Columns | None:
         """Filter and score one node for each combination of the labels that the rules read.
 
-        Two cases need the per-node form: rules on the node's name, which narrow the search, and a malformed preference,
-        which is an Error.
+        In two cases this returns None, so that the plugin is called for each node: rules on the node's name, which
+        narrow the search, and a malformed preference, which is an Error.
         """
         affinity = pod.spec.node_affinity
         required = (affinity.required if affinity is not None else None) or ()

@@ -39,7 +39,10 @@ class NodeName:
         return _OTHER_NODE if pod.node_name and pod.node_name != node.name else None
 
     def columns(self, pod: Pod, table: NodeTable) -> Columns | None:
-        """No column is needed unless the pod names a node. That narrows the search, which needs the per-node form."""
+        """No column unless the pod names a node.
+
+        Then the result is None, so that PreFilter runs and narrows the search.
+        """
         return None if pod.node_name else SILENT
 
     def events_to_register(self) -> Iterable[ClusterEventWithHint]:

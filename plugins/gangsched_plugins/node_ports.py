@@ -21,7 +21,7 @@ from gangsched_plugins.names import NODE_PORTS
 
 _TAKEN = unschedulable("node(s) didn't have free ports for the requested pod ports", plugin=NODE_PORTS)
 _SAME_JOB = unschedulable(SAME_JOB, plugin=NODE_PORTS)
-_EVERY_ADDRESS = "0.0.0.0"  # the IPv6 wildcard is an ordinary text
+_EVERY_ADDRESS = "0.0.0.0"  # IPv6's `::` does not count as a wildcard
 
 HostPort = tuple[str, str, int]
 """(ip, protocol, port)."""

@@ -109,8 +109,8 @@ def _on_every_node(capacity: array[int]) -> bool:
 class _Pair:
     """Scores all nodes at once, for two resources that every node has. Valid until a Node object changes.
 
-    It uses the same float operations as the per-node form, in the same order. A node's current balance does not depend
-    on the pod, so it is cached and updated row by row.
+    It uses the same float operations as ``_score``, in the same order. A node's current balance does not depend on the
+    pod, so it is cached and updated row by row.
     """
 
     def __init__(self, resources: tuple[str, str], table: NodeTable) -> None:

@@ -45,7 +45,7 @@ class ConservativeBackfill(ReservingBackfill):
         self._plan: Plan | None = None
         self._jobs: dict[str, PlannedJob] = {}
         self._unbooked: dict[str, Promise] = {}
-        """Reservations from a checkpoint or an earlier plan, until ``_follow_jobs`` books them."""
+        """Reservations from a checkpoint or an earlier plan. They wait here until ``_follow_jobs`` books them."""
         self._released = False
         self._starting: list[str] = []
         """The keys of the pods that the last cycle should have started on their reserved nodes."""
@@ -149,7 +149,8 @@ class ConservativeBackfill(ReservingBackfill):
             return
         rows: list[int] | None = planned.rows
         self._starting = [pod.key for pod in planned.pods] if rows else []
-        if not rows and len(planned.demands) > 1:  # by score, one pod might take the only node that fits another
+        # Plan the nodes here: if each pod chose by score, one might take the only node that fits another.
+        if not rows and len(planned.demands) > 1:
             rows = plan.timeline.place(planned.demands, now, planned.length)
         if rows and self._plan_suffices(planned, rows):
             if planned.rows:
@@ -159,7 +160,8 @@ class ConservativeBackfill(ReservingBackfill):
             self._restrict(job, lambda pod: all_rows == row_of[pod.uid])
         else:
             plan.cancel(planned)
-            fits = self._space(planned.waiting.shape).fits_now(planned.waiting.shape)  # else the filters say why not
+            # A job that does not fit stays unrestricted, so that the filters say why it does not.
+            fits = self._space(planned.waiting.shape).fits_now(planned.waiting.shape)
             if fits and any(other.rows for other in self._jobs.values()):
                 self._restrict(job, self._unreserved_rows(plan, planned))
 

@@ -48,7 +48,10 @@ def _size(pod: Pod) -> tuple[int, int, int, str]:
 
 
 class Plan:
-    """Valid for one set of nodes and of requested resources. ``gains`` counts how often booked time was given back."""
+    """The bookings of running pods and waiting jobs. It is valid for one set of nodes and of requested resources.
+
+    ``gains`` counts how often booked time was given back.
+    """
 
     def __init__(self, space: FreeSpace, resources: Iterable[str], now: int) -> None:
         self.timeline = Timeline(space, resources, now)

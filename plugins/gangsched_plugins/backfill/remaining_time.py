@@ -68,7 +68,8 @@ class RemainingTimePreemption(NoBackfill):
     def plan_jobs(self, waiting: Sequence[WaitingJob]) -> Iterator[WaitingJob]:
         """A job that has evicted others goes first, so that its victims cannot take their nodes back."""
         yield from (each for each in waiting if each.nominated)
-        if self._handle.oracle or self._handle.snapshot.mark():  # an open cycle's assumed pods may yet be reverted
+        # Skip no job while a cycle is open, because its assumed pods may yet be reverted.
+        if self._handle.oracle or self._handle.snapshot.mark():
             yield from waiting
             return
         for each in waiting:
@@ -136,7 +137,8 @@ class RemainingTimePreemption(NoBackfill):
         if not longer or not self._fits_without(shape, longer):
             return None
         count = bisect_left(range(len(longer)), True, 1, key=lambda count: self._fits_without(shape, longer[:count]))
-        while not (nominations := self._place_without(longer[:count], place)):  # a filter other than resources rejects
+        # The resources suffice, but another filter rejects the pods. Try more victims.
+        while not (nominations := self._place_without(longer[:count], place)):
             if count == len(longer):
                 return None
             count = min(2 * count, len(longer))
@@ -148,7 +150,7 @@ class RemainingTimePreemption(NoBackfill):
         return PodGroupPostFilterResult(nominations, tuple(job.pods[k][0] for job in victims for k in sorted(job.pods)))
 
     def _being_emptied(self, pods: Sequence[Pod]) -> Nominations:
-        """The pods' nominations, while a victim on one of those nodes is in its grace period."""
+        """The pods' nominations if a pod is still terminating on one of those nodes; otherwise empty."""
         nominations = {pod.key: pod.status.nominated_node_name for pod in pods if pod.status.nominated_node_name}
         nodes = map(self._handle.snapshot.node, set(nominations.values()))
         leaving = any(pod.deleting for node in nodes if node is not None for pod in node.pods.values())

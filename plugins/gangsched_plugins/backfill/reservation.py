@@ -57,9 +57,11 @@ def _end_of(pod: Pod) -> int:
 
 
 class Reservation:
-    """``time`` is when enough running pods will have ended for ``first`` to fit; FOREVER if that is not in sight.
+    """The reservation of ``first``, the first waiting job.
 
-    It names no nodes. Another job may take any node, as long as ``first`` still fits somewhere at ``time``.
+    ``time`` is when enough running pods will have ended for ``first`` to fit; FOREVER if no expected end makes it fit.
+    The reservation names no nodes. Another job may take any node, as long as ``first`` still fits somewhere at
+    ``time``.
     """
 
     def __init__(self, first: JobShape, space: FreeSpace, ends: ExpectedEnds, now: int) -> None:

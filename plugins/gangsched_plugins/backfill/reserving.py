@@ -48,7 +48,10 @@ class ReservingBackfill(NoBackfill):
         return (frozenset(node_names[row] for row in rows), None) if rows else (None, self.refusal)
 
     def filter(self, state: CycleState, pod: Pod, node: NodeInfo) -> Status | None:
-        """PreFilter has chosen the nodes. The engine only uses the columns of a plugin that serves both points."""
+        """Pass every node, because PreFilter has chosen them.
+
+        The method exists because the engine calls ``columns`` only if a plugin has both PreFilter and Filter.
+        """
         return None
 
     def columns(self, pod: Pod, table: NodeTable) -> Columns:

@@ -18,7 +18,7 @@ def end_of(pod: Pod, length: int, now: int) -> int:
 
 
 class PodChanges:
-    """Follows the node table, for an owner that keeps a record of each pod."""
+    """Reports which pods on the nodes have changed, to a caller that keeps a record of each pod."""
 
     def __init__(self, table: NodeTable) -> None:
         self._table = table
@@ -29,7 +29,7 @@ class PodChanges:
     def read(self, known: Iterable[str]) -> list[tuple[str, int, Pod | None]]:
         """(key, row, pod) for each pod that may have changed; pod is None if it is gone.
 
-        ``known`` has the owner's keys.
+        ``known`` has the keys of the pods that the caller has a record of.
         """
         pods, moves = self._table.pods, self._cursor.read()
         if moves is None:

@@ -72,7 +72,8 @@ class RunningJobs:
     def longer_than(self, key: EntityKey, duration: int) -> list[RunningJob]:
         """The possible victims of a waiting job, last end first.
 
-        Its own running pods count towards its end, or two partly running jobs could evict each other for ever.
+        A victim must end later than the waiting job, including that job's own running pods. Otherwise two partly
+        running jobs could evict each other for ever.
         """
         own = self._jobs[key].rank if key in self._jobs else None
         end = max(self._handle.clock.time + duration, 0 if own is None else own[0])

@@ -1,4 +1,7 @@
-"""Float copies of the node table's columns. Updating them row by row saves converting whole columns for every pod."""
+"""Float copies of the node table's *columns*, the arrays that hold one amount for each node.
+
+Only the changed rows are copied again, which saves converting whole columns for every pod.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Sums over the pods of each node and each topology domain, updated from the node table's log of moves.
+"""Sums over the pods of each node and each topology domain, updated as pods are added and removed.
 
 A *measure* maps a pod to a number that depends only on the pod. Adding or removing a pod costs one call of the measure
 for each sum still in use, however many nodes, pods and domains there are.
@@ -25,7 +25,7 @@ Totals = NDArray[np.int64]
 Mask = NDArray[np.bool_]
 
 FEW_MOVES = 32
-"""Up to this many unread moves are always replayed; with more, recounting from the index may be cheaper."""
+"""Up to this many added or removed pods are always applied one by one. With more, a recount may be cheaper."""
 
 
 @frozen(eq=False)

@@ -1,4 +1,4 @@
-"""Counts the pods of each node that satisfy a condition, and updates the counts from the node table's row log.
+"""Counts the pods of each node that satisfy a condition, and keeps the counts up to date.
 
 Spreading and affinity test the same few conditions for every pod of a template. Between two pods only a few rows
 change, so only these are counted again.

@@ -23,7 +23,7 @@ GroupPriorities = tuple[tuple[EntityKey, int | None], ...]
 
 @frozen(eq=False)
 class DryRun:
-    """The answer, and the priorities that the groups on the node had at that time."""
+    """The result of a dry run, and the priorities that the groups on the node had at that time."""
 
     answer: Answer
     priorities: GroupPriorities

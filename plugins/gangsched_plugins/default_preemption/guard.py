@@ -65,7 +65,7 @@ class VictimRules:
             )
 
         ordered, taken = sorted(self.allowed(reversed(units)), key=cost), Counter[str]()
-        for unit in ordered:  # the cheapest members of a gang are its surplus
+        for unit in ordered:  # Cheapest first, so that a gang's cheapest members count as its surplus.
             gangs[unit] = max(self._gang(pod, taken) for pod, _ in unit.pods)
         return sorted(ordered, key=cost)
 

@@ -87,7 +87,8 @@ class DefaultPreemption:
             return PostFilterResult(nominated_node=""), refusal
         if self._asynchronous and result is not None and result.victims:
             if all(victim.deleting for victim in result.victims):
-                result = evolve(result, cleared=())  # Kubernetes 1.37 then clears no nominations either
+                # If all victims are already terminating, Kubernetes 1.37 clears no nominations.
+                result = evolve(result, cleared=())
             elif not self._handle.rehearsal:
                 self._gate.close(pod.entity_key, result.victims)
         return result, status

@@ -98,7 +98,7 @@ class PodPreemption:
         handle, pod, dry_runs = self._handle, self._pod, self._dry_runs
         if dry_runs is None or handle.tracing or not self._local:  # a trace must show each dry run
             return
-        if pod.spec.has_claims:  # they differ between the pods of one spec, and change while the node does not
+        if pod.spec.has_claims:  # Claims differ between the pods of one spec, and can change while the node does not.
             return
         self._cached, self._may_cache = dry_runs.of((pod.scheduler_name, pod.spec, pod.priority)), True
         own = self._snapshot.node(handle.nominations.nominated_node(pod))

@@ -1,7 +1,8 @@
 """The lower-priority units, which gang preemption removes from the snapshot before it tries the preemptor.
 
-``UnitByUnit`` is the plain way: it removes each pod. ``AllAtOnce`` swaps in a ``Vacancy`` that is kept between
-attempts, so an attempt visits only the nodes that changed since the last one and the nodes that the preemptor takes.
+``UnitByUnit`` is the plain way: it removes each pod. ``AllAtOnce`` swaps in a ``Vacancy``, which holds the nodes as
+they would be without those pods. It is kept between attempts, so an attempt visits only the nodes that changed since
+the last one and the nodes that the preemptor takes.
 """
 
 from __future__ import annotations
@@ -73,7 +74,11 @@ class UnitByUnit:
 
 @define(eq=False)
 class _LowerPods:
-    """The pods below one priority. ``stale`` rows must be read again. ``units`` caches the rows of single pods."""
+    """The pods below one priority.
+
+    ``stale`` has the rows that must be read again. ``units`` caches the units of each row whose units are all single
+    pods.
+    """
 
     vacancy: Vacancy
     stale: dict[int, None]
@@ -111,7 +116,8 @@ class AllAtOnce:
         units = self._lower.units.get(row)
         if units is None:
             units = self._finder.on_node(self._snapshot.all_nodes[row], self._priority)
-            if all(unit.key.kind == POD for unit in units):  # a group's unit also changes with other rows
+            # Only single pods are cached: a group's unit also changes when another row does.
+            if all(unit.key.kind == POD for unit in units):
                 self._lower.units[row] = units
         return units
 
@@ -133,7 +139,8 @@ class LowerPriorityUnits:
         self._classes: NodeClasses | None = None
         self._by_priority: dict[int, _LowerPods] = {}
         self._leaves: dict[EntityKey, _Leaf] = {}
-        self._members: dict[int, list[tuple[EntityKey, str]]] = {}  # by row: leaf and UID of its pods in groups
+        # For each row, the PodGroup key and the UID of each pod that has a group.
+        self._members: dict[int, list[tuple[EntityKey, str]]] = {}
         self._unchecked: dict[EntityKey, None] = {}  # the leaves that changed since their units were found disjoint
         self._regrouped = -1
 
@@ -188,7 +195,7 @@ class LowerPriorityUnits:
             self._unchecked = dict.fromkeys(self._leaves)
 
     def _follow_groups(self, finder: UnitFinder) -> None:
-        """A pod counts with its group's priority, which can change while the pod stays where it is."""
+        """Mark a group's rows as stale if its priority or its unit has changed, which can happen while no pod moves."""
         row_of = self._handle.snapshot.table.row_of
         for key in self._unchecked:
             leaf = self._leaves[key]

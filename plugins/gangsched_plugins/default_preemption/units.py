@@ -117,7 +117,8 @@ class UnitFinder:
                 elif group.key not in seen:
                     seen[group.key] = None
                     unit = self._unit_of(group, rank)
-                    if unit.pods:  # empty if its pods were deleted during this cycle, which only the forest shows yet
+                    # The unit is empty if its pods were deleted during this cycle, which only the forest shows so far.
+                    if unit.pods:
                         yield unit
 
     def _climb(self, pod: Pod) -> tuple[Group | None, int | None]:

@@ -132,7 +132,10 @@ class Allocator:
         return free
 
     def _has_counters(self, device: Device) -> bool:
-        """Partitions of one device, such as MIG profiles, draw on the counters of their pool."""
+        """Whether the device's pool has enough of the shared counters left.
+
+        Partitions, such as MIG profiles, use them.
+        """
         pool = self._node.pools[device.id[:2]]
         ours = {device.id, *(chosen.id for _, _, chosen in self._chosen)}
         users = [each.consumes for each in pool.devices if each.id in ours or each.id in self._taken]

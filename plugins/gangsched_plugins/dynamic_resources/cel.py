@@ -71,7 +71,7 @@ _FUNCTIONS = FUNCTIONS | {name: _checked(name) for name in OPERATORS}
 
 
 class _Domains(MapType):
-    """An unknown domain has no attributes, so that ``has()`` can test it."""
+    """A map in which an unknown domain is present but empty, so that ``has()`` can test its attributes."""
 
     def __missing__(self, key: object) -> MapType:
         return MapType()

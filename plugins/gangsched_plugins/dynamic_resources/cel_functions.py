@@ -108,7 +108,7 @@ def _item(holder: Any, key: Any) -> Any:
 
 
 def _duration(text: str) -> Any:
-    """Go's grammar. The library also takes days, and rounds."""
+    """Parse a duration by Go's grammar. The library's parser would also accept days, and would round."""
     if not re.fullmatch(f"[-+]?(?:0|(?:{_DURATION_PART})+)", text):
         return CELEvalError("type conversion error from 'string' to 'duration'")
     nano = sum(int(Decimal(number) * _NANOSECONDS[unit]) for number, unit in re.findall(_DURATION_PART, text))
@@ -135,7 +135,10 @@ def converted(to: str, value: Any) -> Any:
 
 
 def _parsed(to: str, text: str) -> Any:
-    """Python takes more spellings than Go does, such as spaces, underscores and the digits of other scripts."""
+    """Convert text to the type ``to`` as Go does; None where the library's own conversion is right.
+
+    Python accepts more spellings than Go does, such as spaces, underscores and the digits of other scripts.
+    """
     refusal = CELEvalError(f"type conversion error from 'string' to '{to}'")
     if to == "double":
         return refusal if re.search(r"[^!-~]|_", text) else None
@@ -199,7 +202,7 @@ class OptionalValue(MapType):
 
 
 def _untyped_number(value: Any) -> Any:
-    """Kubernetes compares an int with a uint or a double, which the library's own types refuse."""
+    """A CEL number as a plain int or float. Kubernetes compares mixed number types, which the library refuses."""
     if isinstance(value, BoolType | bool) or not isinstance(value, int | float):
         return value
     return int(value) if isinstance(value, int) else float(value)
@@ -212,7 +215,7 @@ def _comparable(a: Any, b: Any) -> tuple[Any, Any]:
 
 
 def _equal(a: Any, b: Any) -> bool:
-    """Values of different types are unequal. The library raises instead."""
+    """Whether two values are equal. Values of different types are unequal, where the library would raise."""
     if isinstance(a, OptionalValue) != isinstance(b, OptionalValue):  # Kubernetes does not compile that
         raise TypeError("no such overload")
     if isinstance(a, OptionalValue):

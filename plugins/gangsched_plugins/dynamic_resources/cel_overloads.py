@@ -61,5 +61,8 @@ def type_name(value: object) -> str:
 
 
 def accepts(function: str, arguments: Sequence[object]) -> bool:
-    """A method's receiver is its first argument. A function that is not listed checks its arguments itself."""
+    """Whether the function takes arguments of these types. A method's receiver is its first argument.
+
+    True for a function that ``_OVERLOADS`` does not list, because it checks its arguments itself.
+    """
     return function not in _OVERLOADS or " ".join(map(type_name, arguments)) in _OVERLOADS[function]

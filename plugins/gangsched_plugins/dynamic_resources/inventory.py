@@ -60,7 +60,7 @@ class NodeDevices:
 
 
 class Inventory:
-    """Keeps its answers until a slice, a class or a taint rule changes."""
+    """Finds the devices of each node, and caches them until a slice, a class or a taint rule changes."""
 
     def __init__(self, handle: Handle) -> None:
         self._handle = handle
@@ -107,7 +107,7 @@ class Inventory:
         return NodeDevices(node, pools, devices)
 
     def _with_rule_taints(self, pool: Pool, pool_name: str) -> Pool:
-        """The taint of a DeviceTaintRule counts as if the driver had published it."""
+        """The pool with the taints of DeviceTaintRules added, as if the driver had published them."""
         lister = self._handle.lister(DeviceTaintRule)
         rules = [*lister.indexed(("pool", pool_name)), *lister.indexed(("pool", None))]
         if not rules:

@@ -43,7 +43,8 @@ class CapacityBook(Book):
     def _on_requested(self, job: JobAccount) -> None:
         branch = (self._branches or {}).get(job.tenant.name)
         if self._not_ready or (self.hierarchical and branch is not None and branch.children):
-            self._branches = None  # jobs in an inner queue break the hierarchy
+            # Rebuild the tree, because a job in an inner queue makes the hierarchy invalid or may have left it.
+            self._branches = None
 
     def _start_anew(self) -> None:
         self._branches = None
@@ -96,7 +97,7 @@ class CapacityBook(Book):
         return ""
 
     def sates(self, tenant: TenantAccount) -> bool:
-        """Always False: a quota does not depend on the tenant's request, so it promises nothing."""
+        """Always False: a quota does not depend on the tenant's request, so it may not cover that request."""
         return False
 
     def room(self, tenant: str) -> Hashable:

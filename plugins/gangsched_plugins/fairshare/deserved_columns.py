@@ -1,4 +1,4 @@
-"""Water-filling for many tenants at once: ``deserved`` over numpy columns, bit for bit.
+"""Water-filling for many tenants at once, in numpy. The result equals that of ``deserved.divide`` bit for bit.
 
 Rows are tenants in name order, columns resources. Each matrix has a mask of the scalars that are *named*, that is,
 present in Volcano's map; the others are 0. The mask is needed because a tenant is *met*, and leaves the rounds, when
@@ -66,7 +66,7 @@ class DeservedTable:
     """Flat positions of each row's amounts with the resources in name order, which is the same for all tables."""
     _setting: Hashable = field(init=False)
     _ordinary: bool = field(init=False)
-    """No guarantee, no negative limit, and positive weights and totals: ``divide_lists`` handles nothing else."""
+    """True with no guarantee, no negative limit, and positive weights and totals, as ``divide_lists`` requires."""
     _stale: bool = field(init=False, default=True)
 
     def __attrs_post_init__(self) -> None:

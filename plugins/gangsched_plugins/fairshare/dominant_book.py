@@ -10,7 +10,10 @@ from gangsched_plugins.fairshare.dominant_share import DominantShare, dominant_s
 
 
 class DominantBook(Book):
-    """A binding marks only its own job as moved. A change of the cluster's total marks every job with resources."""
+    """Computes the jobs' dominant shares, and marks a job as moved when its share may have changed.
+
+    A binding marks only its own job. A change of the cluster's total marks every job that holds resources.
+    """
 
     def __init__(self, accounts: Accounts) -> None:
         super().__init__(accounts)

@@ -32,7 +32,7 @@ Vector = list[float]
 class HdrfNode:
     """A job or an inner node.
 
-    ``share`` and ``dominant`` follow its scaled ``allocated``. Only jobs have a ``request``.
+    ``share`` and ``dominant`` are computed from its scaled ``allocated``. Only jobs have a ``request``.
     """
 
     name: str

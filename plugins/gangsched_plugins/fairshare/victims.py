@@ -77,7 +77,7 @@ class Reclaim:
 
 
 def hdrf_victims(tree: HdrfTree, reclaimer: Reclaim, candidates: Sequence[tuple[str, Reclaim]]) -> list[str]:
-    """Tasks without which their tenant would still be served after the reclaimer's.
+    """The candidates whose tenant, once they are evicted, would still sort after the reclaimer's tenant.
 
     Each candidate is checked on its own, so equal candidates are all returned. The tree is left as it was.
     """

@@ -1,4 +1,4 @@
-"""Builds the report of tenants' and jobs' shares from the policies' books."""
+"""Builds the report of tenants' and jobs' shares, from the figures that the fair-share plugins keep."""
 
 from __future__ import annotations
 
@@ -76,7 +76,7 @@ class ShareWatch:
     # --- everything -------------------------------------------------------------------------------------------------
 
     def view(self) -> SharesView:
-        """Everything by name; O(tenants + jobs)."""
+        """The shares of all tenants and jobs, in name order. O(tenants + jobs)."""
         accounts = self.accounts
         jobs = sorted(accounts.jobs.values(), key=lambda job: job.key)
         shares = {job.key: self._dominant.dominant(job.key) for job in jobs}
@@ -103,7 +103,7 @@ class ShareWatch:
         )
 
     def natural(self, vector: Sequence[float] | Vector) -> Natural:
-        """A vector of stored units in natural ones."""
+        """Convert a vector from the units of ``amounts.py`` to those of the report, by resource name."""
         return _natural(dict(zip(self.accounts.names, vector, strict=False)))
 
     def _queue(self, tenant: TenantAccount, guaranteed: Amounts) -> QueueShare:

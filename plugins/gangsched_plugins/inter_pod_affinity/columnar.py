@@ -1,4 +1,4 @@
-"""The columnar form of inter-pod affinity: ``filtering`` and ``scoring`` over domains.
+"""Filters and scores inter-pod affinity for all nodes at once, with the results of ``filtering`` and ``scoring``.
 
 If each domain of a topology key is a single node, anti-affinity is checked per node. Everything else is checked per
 domain.
@@ -68,7 +68,7 @@ class AffinitySums:
         return [self._weighed(table, key, (), _amounts_of(regards, key, repelling=True)) for key in keys]
 
     def weights(self, table: NodeTable, terms: PodTerms, regards: Sequence[Regard]) -> list[_Count]:
-        """What own preferences and the terms of running pods add to the score, per key."""
+        """For each topology key, what the pod's preferred terms and the running pods' terms add to the score."""
         own = preferences(terms)
         keys = [term.key for term, _ in own] + [key for regard in regards for key, _ in regard.weights]
         return [
@@ -116,8 +116,8 @@ class Rules:
     ``near`` counts the pods that match all its affinity terms. ``away`` counts the pods that match one of its
     anti-affinity terms. ``repelling`` counts other pods' anti-affinity terms that match it.
 
-    With ``alone``, the pod matches its own terms, so it passes if no other pod does. With ``anywhere`` (the hostname
-    fast path), that test also counts matching pods on nodes without a domain.
+    With ``alone``, the pod matches its own affinity terms, so it passes them if no other pod matches them. With
+    ``anywhere`` (the hostname fast path), that test also counts matching pods on nodes without a domain.
     """
 
     near: Sequence[_Count]
@@ -153,7 +153,7 @@ class Rules:
 
 
 def _struck(counts: Sequence[_Count], rows: Rows) -> Mask:
-    """Which rows have a count in one of their domains."""
+    """Which rows lie in a domain where one of ``counts`` is above 0."""
     struck = np.zeros(len(rows), np.bool_)
     for count in counts:
         struck |= count.at(rows) > 0
@@ -224,7 +224,7 @@ def score_column(counts: Sequence[_Count]) -> DomainScore | None:
         lowest, highest = int(feasible.min()), int(feasible.max())
         if lowest == highest:
             return np.zeros(len(raw), np.int64)
-        # float64 in the order of the per-node form, truncated
+        # The same float64 operations as in `scoring.normalize`, in the same order, then truncated.
         return (MAX_NODE_SCORE * ((raw - lowest) / (highest - lowest))).astype(np.int64)
 
     return DomainScore([count.domains.ids for count in counts], scores)

@@ -1,4 +1,4 @@
-"""Queueing hints for a pod that was rejected by its own required terms, or by those of other pods.
+"""Queueing hints for a pod that InterPodAffinity rejected, for its own required terms or those of other pods.
 
 Hints do not look up namespaces: they test a namespaceSelector against empty labels. They ignore preferred terms, even
 malformed ones.

@@ -111,7 +111,7 @@ class InterPodAffinity:
     # --- columns ----------------------------------------------------------------------------------------------------
 
     def columns(self, pod: Pod, table: NodeTable) -> Columns | None:
-        """Filter and score by topology domain. Malformed terms need the per-node form."""
+        """Filter and score by topology domain. None if a term is malformed: the plugin is then called for each node."""
         compiled, problem = compile_terms(pod.spec, pod.namespace)
         if problem:
             return None

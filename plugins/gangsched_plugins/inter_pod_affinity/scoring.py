@@ -54,7 +54,7 @@ class Weigher:
                     self._add(term.key, node.labels, weight * column[node.row])
 
     def add_theirs(self, opinions: Opinions, nodes: Sequence[NodeInfo]) -> None:
-        """The terms of the running pods of ``nodes``. O(pods with terms)."""
+        """Add the weights of the terms that the running pods of ``nodes`` have. O(pods with terms)."""
         for node in nodes:
             for other in node.pods_with_affinity.values():
                 for key, weight in opinions.of(other):

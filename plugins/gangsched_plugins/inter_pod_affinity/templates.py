@@ -134,7 +134,7 @@ def _by_key(amounts: Iterable[tuple[str, int]]) -> Amounts:
 
 
 def meaning_of(terms: PodTerms) -> Hashable:
-    """Equal exactly for terms that say the same about every pod."""
+    """A key that is equal for two sets of terms exactly if they have the same effect on every pod."""
     kinds = (terms.required_affinity, terms.required_anti, terms.preferred_affinity, terms.preferred_anti)
     return tuple(tuple(_meaning(term) for term in kind) for kind in kinds)
 

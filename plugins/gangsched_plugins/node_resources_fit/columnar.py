@@ -1,4 +1,4 @@
-"""The columnar form of Fit's Filter: ``fitting`` over whole columns."""
+"""NodeResourcesFit's Filter for all nodes at once, in numpy. It gives the results of ``fitting``."""
 
 from __future__ import annotations
 
@@ -146,7 +146,10 @@ def _refusals(
     free: Sequence[Vector] | Vector,
     allocatable: Sequence[Vector] | Vector,
 ) -> Refusals:
-    """``free`` and ``allocatable`` hold a vector over ``rows`` for pods, and then one for each of ``names``."""
+    """The status of each of ``rows`` that lacks a resource.
+
+    ``free`` and ``allocatable`` each hold one vector over ``rows`` for pod slots, and then one for each of ``names``.
+    """
     code = (free[0] < 1).astype(np.int64)  # bit 0: too many pods; then two bits for each resource
     for at, amount in enumerate(amounts):
         lacks = amount > free[at + 1]

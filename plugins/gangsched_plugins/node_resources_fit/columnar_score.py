@@ -1,7 +1,7 @@
-"""The columnar form of Fit's Score: ``strategies`` over whole columns.
+"""NodeResourcesFit's Score for all nodes at once, in numpy. It gives the results of ``strategies``.
 
 The amounts here are never negative. So ``//`` on int64, and a truncated quotient of exact floats, both equal the
-division of the per-node form.
+integer division in ``strategies``.
 """
 
 from __future__ import annotations
@@ -106,7 +106,7 @@ class _Floats:
 def score_column(
     pod: Pod, resources: Weights, strategy: Strategy, table: NodeTable, cache: ByNodes[Weights, Capacities]
 ) -> ScoreColumn | None:
-    """The strategy's weighted mean; None for strategies and amounts that need the per-node form."""
+    """The strategy's weighted mean for all nodes; None if the strategy or the amounts need scoring node by node."""
     formula = _FORMULAS.get(strategy)
     amounts = [asked_of(pod, name) for name, _ in resources]
     if 0 in amounts:

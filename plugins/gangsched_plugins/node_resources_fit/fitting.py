@@ -1,4 +1,4 @@
-"""What a node lacks for a pod."""
+"""Checks one pod's requests against one node, and names the resources that the node lacks."""
 
 from __future__ import annotations
 

@@ -19,7 +19,7 @@ Strategy = Callable[[int, int], int]
 
 _FIXED = (CPU, MEMORY, EPHEMERAL_STORAGE)
 Weights = tuple[tuple[str, int], ...]
-"""Resources and their parts in the mean, 1…100."""
+"""Each resource with its weight in the mean, 1…100."""
 
 
 @value

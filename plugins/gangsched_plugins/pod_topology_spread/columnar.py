@@ -1,7 +1,7 @@
-"""The columnar form of topology spread: ``filtering`` and ``scoring`` over domains.
+"""Filters and scores topology spread for many nodes at once, with the results of ``filtering`` and ``scoring``.
 
-It evaluates all items of a view at once. It uses the same counts as the per-node form, and the same float operations in
-the same order.
+It evaluates a ``View``, in which each *item* is one node or stands for several equivalent ones. It uses the same counts
+as those two modules, and the same float operations in the same order.
 """
 
 from __future__ import annotations
@@ -154,7 +154,7 @@ class SpreadSums:
 
 
 def _with_missing(domains: Domains) -> Domains:
-    """The domains where nodes without the label share that of the empty value."""
+    """A copy of ``domains`` in which the nodes without the label belong to the domain of the empty value."""
     empty = domains.values.index("") if "" in domains.values else domains.count
     ids = np.where(domains.present, domains.ids, empty)
     return Domains(ids, domains.values if empty < domains.count else (*domains.values, ""), single=False)

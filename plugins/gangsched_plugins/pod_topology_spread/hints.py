@@ -1,4 +1,4 @@
-"""Which events may help a pod that its hard constraints rejected."""
+"""Queueing hints for a pod that was rejected by its hard spread constraints."""
 
 from __future__ import annotations
 

@@ -111,7 +111,10 @@ class PodTopologySpread:
     # --- columns ----------------------------------------------------------------------------------------------------
 
     def columns(self, pod: Pod, table: NodeTable) -> Columns | None:
-        """Filter and score by topology domain. A malformed selector needs the per-node form."""
+        """Filter and score by topology domain.
+
+        None if a selector is malformed: the plugin is then called for each node.
+        """
         try:
             hard, soft = self._constraints(pod, HARD), self._constraints(pod, SOFT)
         except SelectorError:
@@ -141,7 +144,7 @@ class PodTopologySpread:
         return (pod.namespace, *((action, *each.meaning(pod)) for action, each in constraints))
 
     def column_version(self, table: NodeTable) -> Hashable:
-        """Default constraints depend on the owners of pods."""
+        """Changes with the listers if there are default constraints, whose selectors come from the pods' owners."""
         return self._handle.lister_version if self._defaults else 0
 
     # --- scoring ----------------------------------------------------------------------------------------------------

@@ -61,7 +61,7 @@ class DecayedUsage:
         return (float(f"{share:.9e}"),)  # equal usage must tie, in whatever steps it was summed
 
     def settle(self) -> None:
-        """Every share changes with the time and with the size of the cluster."""
+        """Mark the tenants as moved if the time or the cluster's size has changed, as every share depends on both."""
         now = self._clock.time, self._accounts.total
         if now != self._settled_for:
             self._settled_for, moved = now, self._accounts.moved

@@ -14,7 +14,7 @@ from gangsched_plugins.fairshare.book import Book
 
 
 class Gang:
-    """QueueSort of jobs: not ready first. Takes no arguments.
+    """QueueSort of jobs: those below their minimum, called *not ready*, go first. Takes no arguments.
 
     A PodGroup is ready when its minimum of pods are bound; waiting pods that request nothing count too. A composite
     group is ready when its minimum of children are. A plain pod that waits is not ready.

@@ -1,4 +1,4 @@
-"""Priority: jobs of higher priority first, as a tier among others."""
+"""Priority: jobs of higher priority go first. Other QueueSort plugins may come before or after it."""
 
 from __future__ import annotations
 

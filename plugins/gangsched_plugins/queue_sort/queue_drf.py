@@ -26,7 +26,7 @@ class QueueDRF:
         return (max((held / (total * weight) for held, total in amounts if total > 0), default=0.0),)
 
     def settle(self) -> None:
-        """Every share changes with the size of the cluster."""
+        """Mark all tenants as moved if the cluster's size has changed, because every share depends on it."""
         if self._total != self._accounts.total:
             self._total = self._accounts.total
             for name in self._accounts.tenants:

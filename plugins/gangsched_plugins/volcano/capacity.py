@@ -140,7 +140,10 @@ class Capacity(InTreePlugin):
     # --- order ------------------------------------------------------------------------------------------------------
 
     def _rank(self, account: _Account) -> CapacityRank:
-        """Volcano updates only the shares of leaves during a session."""
+        """The queue's sort key.
+
+        An inner queue keeps its share from the session's start, as Volcano updates only leaves.
+        """
         allocated = account.allocated if account.leaf else account.allocated_at_open
         return _rank(self._session.resources, allocated, account.deserved_vector)
 
@@ -206,7 +209,7 @@ class Capacity(InTreePlugin):
             ancestors = self._near_ancestors(own)
             related = any(above in takers_ancestors for above in ancestors)
             if related and not _shared(request, own.deserved) and not _shared(wanted, taker.deserved):
-                continue  # neither has a better claim than the other
+                continue  # The queues share a near ancestor, and neither deserves any of its task's resources.
             checked = [own, *(above for at, above in enumerate(ancestors) if [above] != takers_ancestors[at : at + 1])]
             if all(_borrows(self._amounts(left.get(a, a.allocated)), a.deserved, request) for a in checked):
                 left.update({a: minus(left.get(a, a.allocated), task.request) for a in checked})

@@ -52,7 +52,10 @@ class _Hierarchy:
         return not self._weights_differ
 
     def note_move(self, job: JobInfo) -> None:
-        """A task of the job took or gave up resources. ``catch_up`` reads a job that the tree lacks anyway."""
+        """Note that a task of the job took or gave up resources.
+
+        A job that is not in the tree needs no note, because ``catch_up`` reads it in full.
+        """
         if job in self._requests:
             self._moved[job] = None
 

@@ -93,7 +93,7 @@ def _above_minimum(preemptor: TaskInfo, candidates: Sequence[TaskInfo]) -> list[
 
 
 def _only_leaving(job: JobInfo) -> bool:
-    """A job whose pods are terminating, with no replacement waiting, is not unschedulable."""
+    """Whether the job is below its minimum only because pods are terminating, and no replacement waits."""
     if job.counts.pending or job.counts.pipelined:
         return False
     leaving = any(task.status == RELEASING and task.node_name for task in job.tasks)

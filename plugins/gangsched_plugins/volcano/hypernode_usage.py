@@ -17,8 +17,8 @@ Floats = NDArray[np.float64]
 class HyperNodeUsage:
     """Matrices with one line per resource and one column per HyperNode.
 
-    As in Volcano, ``used()`` follows the session, while ``future_idle`` stays as the session found it. The sums are
-    kept as integers, so that a reverted step leaves no rounding error.
+    As in Volcano, ``used()`` changes with each allocation of the session, while ``future_idle`` stays as the session
+    found it. The sums are kept as integers, so that a reverted step leaves no rounding error.
     """
 
     def __init__(self, session: Session) -> None:

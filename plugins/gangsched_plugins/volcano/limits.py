@@ -18,7 +18,10 @@ from gangsched_plugins.volcano.base import amounts_of, vector_of
 
 @value(eq=False)
 class Ceiling:
-    """An upper limit. It is reported as ``capability`` for a resource in which it equals the queue's own."""
+    """An upper limit on each resource.
+
+    A refusal calls the limit ``name``, or "capability" if it equals the queue's ``capability`` in that resource.
+    """
 
     name: str
     queue: str
@@ -89,7 +92,7 @@ def not_open(queue: QueueInfo) -> Refusal | None:
 
 
 def promised(allocated: Vector, inqueue: Vector, elastic: Vector) -> Vector:
-    """What counts against a queue when it admits a job: elastic resources could be taken back, so they do not."""
+    """What counts against a queue when it admits a job. Elastic resources are left out, as they can be taken back."""
     return minus(plus(allocated, inqueue), elastic)
 
 

@@ -70,11 +70,11 @@ class NetworkTopologyAware(InTreePlugin):
         session.add_hypernode_gradients(self._gradients)
         session.add_hypernode_order(self._hypernode_scores)
         session.add_event_handler(self._usage.add, self._usage.remove)
-        if session.topology.top.children:  # else all nodes score the same
+        if session.topology.top.children:  # Without HyperNodes, all nodes would score the same.
             session.add_row_order(self._node_scores)
 
     def _gradients(self, of: JobInfo | SubJobInfo, within: HyperNodeInfo) -> Gradients:
-        """Lowest tier first to allocate, highest first to evict.
+        """The HyperNodes to try, grouped by tier: lowest tier first to allocate, highest first to evict.
 
         Until its first pod runs, a job needs room for its minResources, and a subgroup for all its pending pods.
         """
@@ -136,7 +136,10 @@ class NetworkTopologyAware(InTreePlugin):
         return self._scale * self._ties_broken(closeness[leaves], leaves, sub_job)
 
     def _pod_scores(self, task: TaskInfo, rows: Rows) -> Floats:
-        """A pod without a topology prefers full HyperNodes, and most of all a node that is in none."""
+        """Score the nodes for a pod without a network topology.
+
+        A node in fuller HyperNodes scores higher, and a node that is in no HyperNode scores highest.
+        """
         total, weights = np.zeros(len(rows)), sum(self._tier_weights.values())
         if not self.args[_PACK_PODS] or not 0 < weights < np.inf:
             return total

@@ -46,14 +46,17 @@ class NodeGroup(InTreePlugin):
     def _affinity(self, info: QueueInfo) -> NodeGroupAffinity:
         """With ``enableHierarchy``, a queue without an affinity has that of its nearest ancestor."""
         queue, queues = info.queue, self._session.queues
-        for _ in queues if self._inherits else ():  # the bound ends a cycle of parents
+        for _ in queues if self._inherits else ():  # At most one step for each queue, in case the parents form a cycle.
             if queue.affinity is not None or queue.name == "root" or (queue.parent or "root") not in queues:
                 break
             queue = queues[queue.parent or "root"].queue
         return queue.affinity or _NO_AFFINITY
 
     def _predicate(self, task: TaskInfo, node: NodeInfo) -> Status | None:
-        """A group must be named to be allowed. Naming it in the preferred anti-affinity allows it too."""
+        """Reject a node unless the queue's affinity names its group.
+
+        The preferred anti-affinity counts as naming it.
+        """
         queue, group = task.job.queue, node.node.labels.get(NODE_GROUP)
         affinity, limits = self._affinity(queue), _parse_limits(queue.queue.annotations.get(_LIMITS) or "{}")
         if limits is None:

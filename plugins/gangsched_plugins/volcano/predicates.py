@@ -60,7 +60,8 @@ class Predicates(InTreePlugin):
     def on_session_open(self, session: Session) -> None:
         if not self._filters:
             names = ["NodeUnschedulable", *(name for switch, name in _FILTERS.items() if self.args[switch])]
-            if "VolumeBinding" in names:  # Volcano lacks it, and would bind a pod that can never mount its volume
+            # Volcano lacks VolumeRestrictions, and would bind a pod that can never mount its volume.
+            if "VolumeBinding" in names:
                 names.append("VolumeRestrictions")
             self._filters = [_PodCount(), *(session.kube_plugin(name, {}) for name in names)]
             self._pre_filters = [plugin for plugin in self._filters if hasattr(plugin, "pre_filter")]

@@ -23,7 +23,10 @@ from gangsched_plugins.volcano.proportion import Proportion
 
 
 def session_shares(session: Session, plugins: Mapping[str, Any], handle: Handle) -> SharesView:
-    """Where neither proportion nor capacity says what queues deserve, proportion measures it."""
+    """The shares of the session's queues and jobs.
+
+    If neither proportion nor capacity says what the queues deserve, a new proportion plugin computes it for the report.
+    """
     names, drf = session.resources, plugins.get("drf")
     tree = (
         tree_share(drf.tree().root, names) if isinstance(drf, Drf) and session.config.plugins["drf"].hierarchy else None

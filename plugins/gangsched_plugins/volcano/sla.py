@@ -41,7 +41,7 @@ class Sla(InTreePlugin):
 
 @lru_cache(256)
 def _nanoseconds(text: str) -> int:
-    """Volcano treats a malformed duration as absent."""
+    """Parse a duration. A malformed one gives 0, because Volcano treats it as absent."""
     try:
         return parse_duration(text)
     except ValueError:

@@ -102,7 +102,7 @@ class VolumeBinding(ClaimWriter):
         return None
 
     def _find(self, claims: _Claims, node: Node) -> _Choice | Status:
-        """FindPodVolumes."""
+        """How the node would serve the waiting claims, or why it cannot. Upstream: ``FindPodVolumes``."""
         reasons = [_NO_VOLUME] if claims.volume_missing else []
         if not all(matches_any(terms, node) for terms in claims.affinities):
             reasons = [_NODE_CONFLICT]

@@ -27,5 +27,5 @@ def claims_of(handle: Handle, pod: Pod, *, ephemeral: bool) -> list[PersistentVo
 
 
 def is_own_claim(pod: Pod, old: object, new: PersistentVolumeClaim) -> bool:
-    """A queueing hint."""
+    """A queueing hint: True if the changed claim is one of the pod's."""
     return new.key in volume_claims(pod)

@@ -42,7 +42,11 @@ class VolumeRestrictions(ClaimPlugin):
         return bool(spec.disks) or super().applies_to(spec)
 
     def _prepare(self, pod: Pod) -> _Exclusive | Status:
-        """Does not skip an unused claim: gang preemption removes its user before PreFilter and adds it again later."""
+        """Find the pod's ReadWriteOncePod claims and their other users.
+
+        A claim without a user is no reason to skip Filter: gang preemption removes the user before PreFilter, and may
+        add it again later.
+        """
         claims = claims_of(self._handle, pod, ephemeral=False)
         if isinstance(claims, Status):
             return claims
