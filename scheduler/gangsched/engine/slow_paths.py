@@ -17,7 +17,7 @@ _EFFECTS = {
     "refuses_by_kind": "failures are not cached",
 }
 
-# By extension point: the declaration that makes a plugin's answer there depend on the cluster alone.
+# For each extension point, the attribute by which a plugin declares that its answer depends only on the cluster.
 _REPEATABLE_IF = {
     "reserve": "reserves_always",
     "bind": "binds_always",
@@ -28,7 +28,7 @@ _REPEATABLE_IF = {
 
 @frozen
 class SlowPath:
-    """``plugin`` is empty if the cause is a setting of the profile."""
+    """One reason why a fast path is off. ``plugin`` is empty if the cause is a setting of the profile."""
 
     profile: str
     plugin: str

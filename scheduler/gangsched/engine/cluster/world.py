@@ -113,7 +113,7 @@ class World:
     # --- accounts ---------------------------------------------------------------------------------------------------
 
     def keep_accounts(self, snapshot: Snapshot) -> Accounts:
-        """The accounts. From the first call on, they follow the world and the snapshot's undo log."""
+        """The accounts. The first call creates them; they are then kept up to date with the world and the undo log."""
         if self.accounts is None:
             self.accounts = Accounts(self.forest, snapshot.follow())
             self._count_all(self.accounts)
@@ -188,7 +188,8 @@ class World:
         self.pods[key] = new
         if self.changed_pods is not None:
             self.changed_pods.setdefault(key, False)
-        takes_part = node_name != "" or self._takes_part(new)  # saves a call for each bound pod
+        # Testing `node_name` first saves a call for each bound pod.
+        takes_part = node_name != "" or self._takes_part(new)
         if takes_part and (old.group_key is not None or new.group_key is not None):
             self.forest.update_pod(old, new)
         assumed = key in self._assumed

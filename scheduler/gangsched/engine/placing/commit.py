@@ -67,7 +67,8 @@ class Committer:
             if failure is not None:
                 return failure
             claims = world.store.assumed(pod.uid)
-            if not world.is_assumed(pod):  # it was deleted during its cycle, so no later event would free them
+            # The pod was deleted during its cycle, so no later event would free its claims.
+            if not world.is_assumed(pod):
                 world.store.forget(pod.uid)
                 claims = ()
         bind = Bind(pod.key, pod.uid, node, claims)

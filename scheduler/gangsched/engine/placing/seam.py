@@ -53,7 +53,7 @@ class Candidates(Protocol):
 
 
 class Accelerator(Protocol):
-    """Three questions and two notices. No call leaves a change in the snapshot."""
+    """Answers three questions of the algorithm, and hears of failed trees. No call leaves a change in the snapshot."""
 
     def nodes_for(
         self, framework: Framework, state: CycleState, pods: Sequence[QueuedPodInfo]

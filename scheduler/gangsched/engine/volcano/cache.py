@@ -44,10 +44,11 @@ class Records:
 
 
 class SessionCache:
-    """Derived from the World and the Records, so it can be dropped at any time.
+    """The jobs, queues and nodes as sessions read them.
 
-    The owner puts the keys of changed jobs into ``stale``. Nodes follow the node table's change log. ``left_out`` holds
-    the jobs whose PodGroup or Queue does not exist.
+    All of it is derived from the World and the Records, so it can be dropped at any time. The owner puts the keys of
+    changed jobs into ``stale``. Changed nodes are found in the node table's change log. ``left_out`` holds the jobs
+    whose PodGroup or Queue does not exist.
     """
 
     def __init__(self, world: World, records: Records, search: Search, *, builtin_queues: bool) -> None:

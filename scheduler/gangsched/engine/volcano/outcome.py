@@ -16,7 +16,7 @@ from gangsched_framework.volcano.job_status import SCHEDULABLE, UNSCHEDULABLE, f
 
 
 class Outcome:
-    """Bindings and evictions in the order of their commits, then what ``add_job`` and ``add_left_out`` write.
+    """A session's decisions: bindings and evictions in commit order, then what ``add_job`` and ``add_left_out`` write.
 
     ``jobs`` lists, for each job that has verdicts, its keys in ``pods``.
     """

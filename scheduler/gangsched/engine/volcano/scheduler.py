@@ -109,7 +109,8 @@ class VolcanoScheduler:
 
     def answered(self, key: str, uid: str) -> tuple[Pod, str] | None:
         """The host has answered a Bind. Returns its pod and node, or None if the kube cycle decided it."""
-        self._earliest = _whole_second(self.handle.clock.time + 1)  # kube cycles come after the second's session
+        # A kube cycle runs after its second's session, so the next session is in a later second.
+        self._earliest = _whole_second(self.handle.clock.time + 1)
         self._wake()
         uid = uid or next((each for name, each in self.binding if name == key), "")
         found = self.binding.pop((key, uid), None)

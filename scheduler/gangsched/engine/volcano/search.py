@@ -1,6 +1,6 @@
 """How actions find jobs and nodes, in the plain form: every waiting job, and every node one by one.
 
-This class is the seam of sessions. Wiring may choose a subclass that gives the same answers faster.
+``wiring.py`` may replace ``Search`` with a subclass that gives the same answers faster.
 """
 
 from __future__ import annotations

@@ -38,7 +38,7 @@ def _sub_job_of(task: TaskInfo, found: dict[str, SubJobInfo]) -> SubJobInfo:
 def locate(job: JobInfo, topology: Topology, row_of: Mapping[str, int]) -> None:
     """Set ``tier`` and ``hypernode`` of the job and its subgroups (adjustNetworkTopologySpec).
 
-    Volcano remembers the HyperNode that it chose. Here it follows from the pods' nodes, as after Volcano's restart.
+    Volcano remembers the HyperNode that it chose. Here it is derived from the pods' nodes, as after Volcano's restart.
     """
     job.tier, job.hypernode = _tier(job.group.network_topology, topology, topology.top.tier), None
     for sub_job in job.sub_jobs:

@@ -79,7 +79,10 @@ def is_preemptable(obj: Pod | PodGroup) -> bool:
 
 
 def _status(pod: Pod, assumed_on: str) -> str:
-    """No kubelet runs here, so a pod with a node and a start time counts as Running even in phase Pending."""
+    """The pod's task status.
+
+    No kubelet runs here, so a pod with a node and a start time counts as Running even in phase Pending.
+    """
     phase = pod.status.phase
     if phase != PENDING and phase != RUNNING:
         return phase

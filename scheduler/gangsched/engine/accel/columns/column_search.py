@@ -1,4 +1,6 @@
-"""Finds a pod's node from columns. The result equals that of the per-node form, without checking every node.
+"""Finds a pod's node without calling the plugins for every node. The result equals that of ``PodAlgorithm``.
+
+It reads the pod's *column*: a cached array with each node's total score, or -1 if a Filter rejects the node.
 
 Nominations are handled as follows. The pod's own nominated node is tried first. Nodes with nominated pods get an extra
 filter (``PromisedRoom``). The nominated nodes of the pod's own tree are checked one by one.
@@ -41,9 +43,11 @@ class _OwnRows:
 
 
 class ColumnSearch:
-    """The columnar form of the pod algorithm. ``cache`` holds the columns; ``run`` is the run over all nodes.
+    """The pod algorithm, computed from columns.
 
-    ``rotates`` is True if some profile samples nodes, so that the algorithm's ``next_start`` must be kept exact.
+    ``cache`` holds the columns. ``run`` tracks the identical pods that were last placed one after another, outside any
+    placement. ``rotates`` is True if some profile samples nodes, so that the algorithm's ``next_start`` must be kept
+    exact.
     """
 
     def __init__(self, world: World, algorithm: PodAlgorithm, *, rotates: bool, scan: bool, plans: bool) -> None:

@@ -1,4 +1,7 @@
-"""Each plugin's part of a column, and these parts sorted by what can change them."""
+"""The parts of a *column*, which is the cached array of all nodes' total scores for one kind of pod.
+
+A ``Slot`` is one plugin's part. ``ColumnParts`` sorts the parts by what can change them.
+"""
 
 from __future__ import annotations
 

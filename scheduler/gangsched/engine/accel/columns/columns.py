@@ -1,4 +1,4 @@
-"""Caches one column for each kind of pod, and decides which pods can be placed by columns.
+"""Caches all nodes' Filter results and total scores for each kind of pod, in an array called a *column*.
 
 A *kind* is a profile, a *signature* (the content of the pod's spec), and the ``column_key`` of each plugin that reads
 more. A column is built on first use and dropped when a node changes, and the cache is bounded. A plugin without columns
@@ -95,7 +95,8 @@ class ColumnCache:
         if known is not None and known.serves(pod, framework, self.table):
             return known.column if known.column.usable() else None
         plugins = framework.capabilities.for_spec[pod.spec].particular
-        versions = tuple((plugin, plugin.column_version(self.table)) for plugin in plugins)  # before the keys
+        # `column_version` lets a plugin catch up with the table, so it must run before `column_key`.
+        versions = tuple((plugin, plugin.column_version(self.table)) for plugin in plugins)
         keys = tuple(plugin.column_key(pod, self.table) for plugin in plugins)
         column = self._find(framework, pod, keys)
         if len(self._known) >= MAX_COLUMNS:

@@ -92,7 +92,10 @@ class Layout:
 
 @lru_cache(maxsize=32)
 def _layout(splits: tuple[bytes, ...], rows: int, _max_classes: int) -> Layout:
-    """Cached, as many services spread over the same keys. The limit is in the cache key as ``classes_of`` reads it."""
+    """The layout of these splits. It is cached, because many services spread over the same topology keys.
+
+    ``_max_classes`` is only part of the cache key: ``classes_of`` reads ``MAX_CLASSES``, so the layout depends on it.
+    """
     return Layout([np.frombuffer(split, np.intp) for split in splits], rows)
 
 

@@ -1,8 +1,8 @@
-"""Reserves the resources of nominated pods, as one more filter of a column.
+"""Keeps other pods out of the resources that are held for nominated pods, when all nodes are filtered at once.
 
-If a node has nominated pods of equal or higher priority, the pod must fit both with and without them. If every plugin
-of the column reads only one node, that result depends only on the row and its nominations. So the per-node form
-computes it once, and it is cached until the row or its nominations change.
+On a node with nominated pods of equal or higher priority, another pod must fit both with and without them. If every
+Filter reads only one node, that result depends only on the node, its pods and its nominations. So the Filter plugins
+run once for such a node, and their result is cached until one of these changes.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Caches what plugins read of single rows. A changed row is read once for all columns with the same readers."""
+"""Caches what plugins read of single nodes, so that a changed node is read once for many kinds of pods."""
 
 from __future__ import annotations
 

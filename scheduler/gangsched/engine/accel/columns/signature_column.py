@@ -1,8 +1,8 @@
-"""One column of total scores for all pods of a signature, kept up to date with the node table.
+"""The total score of every node for one kind of pod, kept up to date with the node table. This array is a *column*.
 
-A total of -1 means infeasible. The table's row log says which rows to repair, and the best node is one ``argmax``. Rows
-are in name order, so the first of equal totals wins. ``domain_choice`` handles the filters and scores that depend on
-other nodes.
+A total of -1 means infeasible. Only the rows that have changed are computed again, and the best node is one ``argmax``.
+Rows are in name order, so the first of equal totals wins. ``domain_choice`` handles the filters and scores that depend
+on other nodes.
 """
 
 from __future__ import annotations
@@ -87,7 +87,10 @@ class SignatureColumn:
 
     @cached_property
     def may_read_pods(self) -> bool:
-        """Only a column that gives ``room`` or ``ahead`` promises to read a node's sums, not its pods."""
+        """Whether a plugin may read a node's pods.
+
+        One that gives ``room`` or ``ahead`` promises to read only their sums.
+        """
         return not can_plan(self._parts.filters, self._parts.scores)
 
     @cached_property
@@ -234,7 +237,7 @@ class SignatureColumn:
 
     def refresh(self) -> None:
         """Bring the column up to date: repair the touched rows, or rebuild when there are many."""
-        # With more entries, a rebuild is as fast as deduplicating them.
+        # If the log has more entries than this limit, a rebuild is as fast as removing the duplicates.
         rows = self._cursor.read(8 * self._most_repairs)
         if rows is None:
             self._rebuild()
@@ -260,7 +263,7 @@ class SignatureColumn:
         tests, ones, repaired = self._tests, self._ones, 0
         for row in rows:
             total = static[row]
-            if total >= 0:  # otherwise a static filter rejects the row, whatever its pods
+            if total >= 0:  # A negative total means that a static filter rejects the row, whatever its pods.
                 seen = known[row] or facts.read(row)
                 for test, at in tests:  # ``_total``, inlined: with many kinds, each pod repairs ten rows
                     if not test(seen[at]):
@@ -372,5 +375,5 @@ class SignatureColumn:
 
 @lru_cache(maxsize=4)
 def _whole(rows: int) -> View:
-    """One object per table size, because plugins cache by view."""
+    """The view of all rows. There is one object for each table size, because plugins cache by view."""
     return View(np.arange(rows), whole=True)

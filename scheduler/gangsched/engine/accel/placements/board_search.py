@@ -1,4 +1,4 @@
-"""Answers ``best_placement`` from a board: only placements whose nodes changed are simulated again."""
+"""Finds a group's best placement from cached results. Only placements whose nodes changed are simulated again."""
 
 from __future__ import annotations
 

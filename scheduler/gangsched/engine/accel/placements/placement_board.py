@@ -1,8 +1,8 @@
 """Caches the result of each candidate placement for a kind of group. Such a cache is a *board*.
 
-If every plugin declares it, a simulation depends only on the group and on the placement's nodes. So only the placements
-whose nodes changed are simulated again. The cache is exact: a group's *kind* covers everything that a simulation reads
-of it, and a cached result refers to no object of the original group.
+It applies if every plugin declares that a simulation depends only on the group and on the placement's nodes. Then only
+the placements whose nodes changed are simulated again. The cache is exact: a group's *kind* covers everything that a
+simulation reads of it, and a cached result refers to no object of the original group.
 """
 
 from __future__ import annotations

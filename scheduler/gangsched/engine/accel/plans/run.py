@@ -18,7 +18,7 @@ from gangsched_framework.status import Rows
 START = 32
 """Pods that a run must have placed before it plans."""
 AHEAD = 3
-"""A plan covers this many times the pods that the run has placed."""
+"""A plan is ``AHEAD`` times as long as the run has been so far."""
 LONGEST = 4096
 """The most pods in one plan."""
 

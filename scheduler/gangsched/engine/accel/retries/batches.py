@@ -1,4 +1,4 @@
-"""The backoff timers of suspended trees, advanced by arithmetic instead of by attempts."""
+"""Backoff timers for the trees whose retries are skipped (*suspended* trees). Arithmetic advances them."""
 
 from __future__ import annotations
 

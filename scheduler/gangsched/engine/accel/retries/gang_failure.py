@@ -1,4 +1,4 @@
-"""Derives the failure of a gang of identical pods that has too few slots, without running its cycle."""
+"""Derives the failure of a gang of identical pods of which too few fit, without running its cycle."""
 
 from __future__ import annotations
 
@@ -17,9 +17,11 @@ from gangsched_framework.placement import Progress
 
 @frozen(eq=False)
 class GangFailure:
-    """The gang's first pods take the slots. The next are rejected until too few remain to reach the minimum.
+    """Builds a gang's failure from its number of *slots*, which is how many of its pods fit.
 
-    ``post_filter`` is the reason that PodGroupPostFilter appends. It has no victims, so the slots do not change it.
+    The gang's first pods take the slots. The next are rejected until too few remain to reach the minimum.
+    ``post_filter`` is the reason that PodGroupPostFilter appends. That plugin finds no victims, so the number of slots
+    does not change its reason.
     """
 
     framework: Framework

@@ -1,1 +1,1 @@
-"""Searches columns in node order: for node sampling, upstream's node order and plugins without columns."""
+"""Searches cached node results in node order: for sampling, upstream's node order and plugins called per node."""

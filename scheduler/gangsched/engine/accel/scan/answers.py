@@ -1,6 +1,7 @@
-"""Calls a plugin that has no columns, and caches its answers if it declares ``locality = "node"`` and ``sign_pod``.
+"""Calls a plugin node by node if it cannot judge all nodes at once, and caches its answers where it may.
 
-The answers of DynamicResources are cached too, by what the claims ask for.
+The plugin allows that by declaring ``locality = "node"`` and ``sign_pod``. The answers of DynamicResources are cached
+too, by what the claims ask for.
 """
 
 from __future__ import annotations

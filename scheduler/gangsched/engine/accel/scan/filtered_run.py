@@ -1,4 +1,4 @@
-"""Plans a run of identical pods over the nodes that Filter plugins without columns let pass."""
+"""Plans the nodes for a series of identical pods, when some Filter plugins must be called node by node."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Filters and scores rows for one pod: from its column where a plugin has columns, by calls where it has none."""
+"""Filters and scores the nodes for one pod. It uses cached results where it can, and calls the other plugins."""
 
 from __future__ import annotations
 

@@ -106,7 +106,8 @@ class Scanner:
     def _fit_error(self, scan: PodScan, order: Rows) -> FitError:
         refusals = scan.refusals(order)
         statuses: Mapping[str, Status] = refusals
-        if self._algorithm.upstream_order:  # preemption would walk grouped refusals in name order
+        # List the statuses in search order. From grouped refusals, preemption would take the nodes in name order.
+        if self._algorithm.upstream_order:
             by_row = {row: status for status, rows in refusals.groups for row in rows.tolist()}
             names = self._snapshot.table.names
             statuses = {names[row]: by_row[row] for row in order.tolist()}

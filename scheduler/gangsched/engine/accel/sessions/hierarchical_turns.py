@@ -85,7 +85,10 @@ class HierarchicalTurns:
         return jobs
 
     def next_job(self, job: JobInfo) -> JobInfo | None:
-        """Each visit moves its queue in the heap, so no job is left out until all that remain are hopeless."""
+        """The next job to hand to the action, if any.
+
+        Each visit moves its queue in the heap, so allocate gets every job until none of the remaining ones can succeed.
+        """
         if self._session.action == "enqueue":
             return self._backlog.next_job(job)
         if not self._one_by_one:

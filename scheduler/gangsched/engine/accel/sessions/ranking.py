@@ -1,4 +1,4 @@
-"""All nodes' verdicts and scores for one kind of task, from the columnar forms of the wrapped kube plugins."""
+"""All nodes' Filter results and scores for one kind of task, computed at once by the wrapped kube plugins."""
 
 from __future__ import annotations
 

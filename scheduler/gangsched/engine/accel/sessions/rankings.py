@@ -1,4 +1,4 @@
-"""The cache of rankings, one for each kind of task."""
+"""Caches the ranking of the nodes for each kind of task."""
 
 from __future__ import annotations
 

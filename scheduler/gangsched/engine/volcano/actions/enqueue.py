@@ -11,7 +11,7 @@ from gangsched_framework.volcano.infos import INQUEUE, PENDING
 
 
 def enqueue(session: Session, search: Search) -> None:
-    """Admission changes no share, so the queues are served one after the other."""
+    """Admit the Pending jobs, one queue after the other. Admission changes no share, so the queues keep their order."""
     pending = by_queue(search, lambda job: job.phase == PENDING)
     for queue in in_order(session, pending, session.queue_key):
         jobs = [(session.job_key(job), job) for job in pending[queue]]

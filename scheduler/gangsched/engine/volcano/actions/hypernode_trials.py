@@ -27,7 +27,10 @@ class Trial:
 
 @define(eq=False)
 class HyperNodeTrials:
-    """A method that returns a Trial leaves its steps in the session. One that returns None has changed nothing."""
+    """Tries jobs and subgroups in HyperNodes.
+
+    A method that returns a Trial leaves its steps in the session. One that returns None has changed nothing.
+    """
 
     session: Session
     search: Search
@@ -39,7 +42,10 @@ class HyperNodeTrials:
         return self._best(sub_job, within, lambda hypernode: self.sub_job_in(sub_job, tasks, hypernode))
 
     def job_in(self, job: JobInfo, sheet: SubJobSheet, hypernode: HyperNodeInfo) -> Trial | None:
-        """Place subgroups until the job is ready. The score is the sum of theirs."""
+        """Place subgroups in the HyperNode until the job is ready.
+
+        The trial's score is the sum of the subgroups' scores.
+        """
         session = self.session
         trial, line = Trial(hypernode, Statement(session), dict(sheet.tasks)), sheet.line(session)
         before: dict[SubJobInfo, HyperNodeInfo | None] = {}

@@ -19,7 +19,10 @@ def reclaim(session: Session, search: Search) -> None:
 
 
 def _reclaim(session: Session, search: Search, statement: Statement, task: TaskInfo) -> Refusal | None:
-    """Unlike preempt, this neither scores nodes nor checks the predicates again after the evictions."""
+    """Evict tasks of other queues for one task.
+
+    Unlike preempt, this neither scores nodes nor checks the predicates again after the evictions.
+    """
     if task.pod.preemption_policy == "Never":
         return NEVER
     queue = task.job.queue
