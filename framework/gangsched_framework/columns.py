@@ -1,8 +1,9 @@
-"""The columnar form of Filter and Score, which evaluates all nodes at once.
+"""An optional fast form of Filter and Score, which evaluates all nodes at once with numpy.
 
-The per-node methods define what a plugin does. ``columns`` is an optional second form that works on the node table. The
-engine uses columns for a pod if all its plugins have them, and the per-node methods otherwise. Both forms must agree
-exactly on every node; a property test compares them.
+A plugin's ``filter`` and ``score`` methods, called node by node, define what it does. Its ``columns`` method computes
+the same from *columns*: arrays that have one entry for each row (node) of the node table. The engine uses columns for a
+pod if all its plugins have them, and calls the plugins node by node otherwise. Both forms must agree exactly on every
+node; a property test compares them.
 """
 
 from __future__ import annotations
@@ -113,7 +114,10 @@ class FilterColumn:
     facts: Callable[[int], Any] | None = None
     resources: ResourceFit | None = None
     one_per_node: Status | None = None
-    """Set if the filter rejects, with this status, exactly the nodes that hold another pod of the same job."""
+    """The status with which the filter rejects the nodes that hold another pod of the same job.
+
+    Set it only if the filter rejects exactly those nodes.
+    """
 
 
 @value(eq=False)

@@ -71,7 +71,7 @@ class CycleState(_Store):
         self.skip_filter = self.skip_score = _NOBODY
 
     def export_state(self) -> State:
-        """A copy of the values that Unreserve may still read.
+        """Copy the stored values, because Unreserve may still read them.
 
         The values for Filter and Score are left out, because they refer to this engine's nodes.
         """

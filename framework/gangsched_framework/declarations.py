@@ -37,7 +37,8 @@ class StableKey(Plugin, Protocol):
 class ReadsPreparedState(Plugin, Protocol):
     """A plugin whose ``filter`` or ``score`` fails if the profile disables its PreFilter or PreScore.
 
-    ``unprepared`` maps each such point to upstream's error message, up to the name of the missing state.
+    ``unprepared`` maps ``"filter"`` or ``"score"`` to the first words of upstream's error message, such as
+    ``"error reading"``. The engine appends the name of the missing state.
     """
 
     @property
@@ -48,7 +49,8 @@ class ReadsPreparedState(Plugin, Protocol):
 class PreparesState(Plugin, Protocol):
     """A PostFilter plugin that calls ``Framework.prepare`` before it reads the cycle state.
 
-    When columns reject every node, the engine can then leave PreFilter unrun until the plugin needs it.
+    The engine skips PreFilter when it filters all nodes at once. With this promise it need not run PreFilter before
+    PostFilter either.
     """
 
     @property
@@ -82,7 +84,7 @@ class JudgesPodAlone(PreFilterPlugin, Protocol):
 
 @runtime_checkable
 class KeepsToPlacement(Plugin, Protocol):
-    """A PlacementGenerate, PlacementFeasible or PlacementScore plugin whose answers similar groups can share.
+    """A PlacementGenerate, PlacementFeasible or PlacementScore plugin whose answers can be reused for similar groups.
 
     - An answer depends only on the group, the progress and the nodes of the placement.
     - From the group it reads only ``required``, the topology constraint, the shape of the tree, the number of scheduled

@@ -89,7 +89,10 @@ def is_timedelta(value: object) -> bool:
 
 
 def whole(what: str, found: object, unit: str) -> int:
-    """A whole number of units, not negative. Raises GangschedError, beginning with ``what``, for anything else."""
+    """Return ``found`` as a whole, non-negative number of ``unit``.
+
+    Anything else raises a GangschedError whose message begins with ``what``.
+    """
     # The fast path: a check against a Protocol is slow, and a replay calls this at every instant.
     if type(found) is int and found >= 0:
         return found

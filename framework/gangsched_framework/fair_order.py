@@ -107,9 +107,9 @@ class FairOrder:
     accounts: Accounts
     plugins: Sequence[DynamicSortPlugin]
     preempts: bool = False
-    """Whether the profile preempts, and checks its limits at PreFilter, too."""
+    """True if the profile can evict pods, and also checks the tenants' limits at PreFilter."""
     watch: KeyWatch | None = None
-    """Set if there is a third-party plugin, whose keys may read the clock."""
+    """Detects sort keys that read the clock. It is set only if there is a third-party plugin."""
     _tenant_keys: list[Callable[[TenantAccount], Key]] = field(init=False)
     _keys_in_branch: list[Callable[[TenantAccount], Key]] = field(init=False)
     _job_keys: list[Callable[[Job], Key]] = field(init=False)
@@ -139,7 +139,7 @@ class FairOrder:
         return plugin.job_key if self.watch is None else self.watch.watched(plugin.job_key, plugin)
 
     def tenant_of(self, entity: Job) -> str:
-        """The root group's queue applies to the whole tree."""
+        """The name of the job's Queue. For a tree, the root group's queue applies to all of it."""
         return queue_of(entity.source)
 
     def account(self, tenant: str) -> TenantAccount:

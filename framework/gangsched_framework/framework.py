@@ -70,7 +70,7 @@ class Framework:
         self.fair_order = FairOrder(handle.accounts, tiers, preempts, self.key_watch) if tiers else None
         """The dynamic form of queueSort; None if the profile uses the static form."""
         self.sort_key: Callable[[Sortable], tuple[int, ...]] = sort[0].sort_key if not tiers else _waits_longest
-        """The static order of activeQ. Under a dynamic queueSort, it puts the longest-waiting entity first."""
+        """The sort key of activeQ. Under a dynamic queueSort, this key only puts the longest-waiting entity first."""
         if self.key_watch is not None:
             self.sort_key = self.key_watch.watched(self.sort_key, sort[0])
         self._pre_enqueue = self._at("preEnqueue")
@@ -94,7 +94,8 @@ class Framework:
         self.placement_scorers = self._weighted("placementScore")
         self._group_post_filter = self._at("podGroupPostFilter")
         self.capabilities = can = Capabilities.of(profile, self._called_at)
-        # Public since 0.1.0; they describe a pod without claims. New code reads ``capabilities``.
+        # These attributes have been public since 0.1.0, and describe a pod without claims. New code reads
+        # ``capabilities``.
         self.node_plugins, self.pod_judges, self.all_nodes = can.node_plugins, can.pod_judges, can.all_nodes
         can = can.for_spec[PodSpec()]
         self.reserves, self.binds_plainly = can.reserves, can.binds_plainly
@@ -121,7 +122,10 @@ class Framework:
         return tuple((self.plugins[ref.name], ref.weight) for ref in self.profile.points.get(point, ()))
 
     def _called_at(self, point: str) -> tuple[Any, ...]:
-        """The plugins that run at a point: ``_at``, plus the stand-ins of ``_prepared`` and every scorer."""
+        """The plugins that run at a point.
+
+        Unlike ``_at``, this has the stand-ins of ``_prepared`` and inert scorers.
+        """
         if point in ("score", "placementScore"):
             return tuple(plugin for plugin, _ in (self.score_plugins if point == "score" else self.placement_scorers))
         return self.filter_plugins if point == "filter" else self._at(point)
@@ -296,12 +300,13 @@ class Framework:
         return run_podgroup.weigh_placement_score(*self.placement_scorers[number], state, raw)
 
     def refusal_lasts(self, priority: int) -> bool:
-        """Whether the post-filters allow caching the rejection of a root of this priority.
+        """Whether the post-filters allow the engine to cache the rejection of a tree of this priority.
 
-        For a root without topology constraints, the rejection then repeats as long as each node's result for its pods
-        stays the same, and so do the ``rests_on`` keys of the PreFilter plugins that read no nodes.
+        A tree without topology constraints is then rejected again as long as two things stay the same: each node's
+        result for its pods, and the ``rests_on`` keys of the PreFilter plugins that read no nodes.
         """
-        # A plugin with ``applies_to`` need not declare ``powerless``: no failure is cached for its pods then.
+        # A plugin with ``applies_to`` need not define ``powerless``. Without it, no rejection is cached for the pods
+        # that the plugin applies to.
         return all(
             plugin.powerless(priority) if hasattr(plugin, "powerless") else hasattr(plugin, "applies_to")
             for plugin in self._group_post_filter

@@ -56,7 +56,10 @@ class NetworkTopology:
 
     @classmethod
     def of_pod(cls, annotations: Mapping[str, str]) -> NetworkTopology | None:
-        """What Volcano's controller gives the PodGroup that it creates for a pod (parseNetworkTopologyFromPod)."""
+        """The topology that a pod's annotations ask for, or None (Volcano's parseNetworkTopologyFromPod).
+
+        Volcano's controller copies it to the PodGroup that it creates for the pod.
+        """
         if TOPOLOGY_MODE not in annotations and TOPOLOGY_TIER not in annotations:
             return None
         tier = re.fullmatch(r"[-+]?[0-9]{1,18}", annotations.get(TOPOLOGY_TIER, ""))
@@ -65,7 +68,10 @@ class NetworkTopology:
 
 @frozen
 class SubGroupPolicy:
-    """Selected pods with equal values of ``label_keys`` form a gang of ``size``. The job needs ``minimum`` of those."""
+    """Splits a job into subgroups: the selected pods with equal values of ``label_keys`` form one.
+
+    Each subgroup is a gang of ``size`` pods, and the job needs ``minimum`` such subgroups.
+    """
 
     name: str
     label_keys: tuple[str, ...] = ()
@@ -82,7 +88,7 @@ class SubGroupPolicy:
 
 @lru_cache(1 << 12)
 def compile_pattern(pattern: str) -> re.Pattern[str]:
-    """A regular expression in Go's syntax. Raises ValueError."""
+    """Compile a regular expression that is written in Go's syntax. Raises ValueError if it is not supported."""
 
     def translated(token: re.Match[str]) -> str:
         if token[0] not in _GO_SYNTAX and _REFUSED.fullmatch(token[0]):
@@ -96,7 +102,11 @@ def compile_pattern(pattern: str) -> re.Pattern[str]:
 
 
 def link_parents(hypernodes: Iterable[HyperNode]) -> tuple[dict[str, str], dict[str, str]]:
-    """Returns each child's parent, and for each HyperNode why a member was left out: a cycle or a second parent."""
+    """Link each HyperNode to its parent. Returns two dicts, both keyed by HyperNode name.
+
+    The first gives each child's parent. The second gives an error message for each HyperNode that lists a child which
+    cannot be linked, because it would close a cycle or already has a parent.
+    """
     parents: dict[str, str] = {}
     problems: dict[str, str] = {}
     for parent in sorted(hypernodes, key=lambda each: (-each.tier, each.name)):

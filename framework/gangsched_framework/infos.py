@@ -60,7 +60,7 @@ class PodGroupInfo:
 
 
 NO_ENTITY = EntityKey("")
-"""The key of a group's member, which is not an entity itself."""
+"""The ``key`` of a pod that belongs to a group. Such a pod is not an entity itself."""
 NO_PLUGINS: frozenset[str] = frozenset()
 
 
@@ -90,7 +90,7 @@ class QueueingParams:
     awaits_release: bool = field(default=False, init=False)
     """Under ``retry: on-release``: it was rejected, and nothing has been released since."""
     set_aside: bool = field(default=False, init=False)
-    """Under a Backfill plugin: it failed on an empty cluster, so no job waits behind it."""
+    """True if a Backfill plugin saw it fail on an empty cluster. It then holds no other job back."""
 
     def members(self) -> Iterable[QueuedPodInfo]:
         raise NotImplementedError
@@ -99,7 +99,7 @@ class QueueingParams:
     def source(self) -> Pod | Group:
         raise NotImplementedError
 
-    # What a QueueSort plugin reads; ``interface.Sortable`` describes each.
+    # A QueueSort plugin reads the properties below. ``interface.Sortable`` describes each.
 
     @property
     def pods(self) -> list[Pod]:
@@ -127,7 +127,10 @@ class QueueingParams:
         return self.source.creation_timestamp
 
     def __lt__(self, other: object) -> bool:
-        """Always False. Two records tie on key and sort key only if one has left the queue, so either order is fine."""
+        """Always False. It lets a heap compare two entries whose sort key and entity key are equal.
+
+        That happens only if one of the two records has left the queue, so either order is fine.
+        """
         return False
 
 

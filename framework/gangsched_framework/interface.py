@@ -60,7 +60,7 @@ class Sortable(Protocol):
 
     @property
     def sequence(self) -> int:
-        """Its number in the order of entry; for the jobs of a table, by arrival and then row."""
+        """Its position in the order of entry into the queue. Jobs of a CSV enter by arrival time, then by row."""
         ...
 
     @property
@@ -85,7 +85,10 @@ class Sortable(Protocol):
 
     @property
     def columns(self) -> Mapping[str, str]:
-        """Its cells in the other columns of its job table, such as a user or a deadline. Empty cells are left out."""
+        """Its cells in the columns of its CSV that the replay does not use, such as a user.
+
+        Empty cells are left out.
+        """
         ...
 
 
@@ -137,14 +140,14 @@ class EnqueueExtensions(Plugin, Protocol):
 
 @frozen
 class PreHint:
-    """Answer of a pre-hint: the pods (``namespace/name``) an event concerns; ``None`` = all."""
+    """The result of ``pre_queueing_hint``: the pods (``namespace/name``) that an event concerns, or None for all."""
 
     pods: tuple[str, ...] | None = None
 
 
 @runtime_checkable
 class PreQueueingHintPlugin(Plugin, Protocol):
-    """Narrow an event to a list of pods, once per event (KEP-6132). Its gate is off in v1.37: never called today."""
+    """Narrows an event to a list of pods (KEP-6132). It is never called, because its feature gate is off in v1.37."""
 
     def pre_queueing_hint(self, event: ClusterEvent, old: object, new: object) -> PreHint: ...
 

@@ -18,7 +18,7 @@ def queue_of(head: Group | Pod, session_pod: Pod | None = None) -> str:
     """The name of a job's queue. ``head`` is the job's root group, or its pod if it has no group.
 
     Volcano's controller copies the queue of a pod to the group that it creates for it. So if Volcano's sessions
-    schedule the job, pass one of its pods too: it decides where the group names no queue.
+    schedule the job, pass one of its pods as ``session_pod``. That pod's queue is used if the group names none.
     """
     if name := head.annotations.get(QUEUE_NAME):
         return name
@@ -28,15 +28,16 @@ def queue_of(head: Group | Pod, session_pod: Pod | None = None) -> str:
 
 
 def follows_its_pods(group: Group) -> bool:
-    """Whether the group's priority depends on its pods. Only Kubernetes' own groups must agree with their pods."""
+    """Whether the group's priority is derived from its pods. It is not if the API requires the two to be equal."""
     return not group.requires_equal_priority
 
 
 def priority_with_pods(group: Group, highest_of_pods: int) -> int:
     """The priority of a Volcano or Coscheduling group in the kube cycle.
 
-    kube-scheduler does not know such a group, and never evicts a pod for one of a lower priority. A victim counts with
-    its group's priority here, so the group must not rank below its pods.
+    It is never below the highest priority of the group's pods. kube-scheduler does not know such a group, so it judges
+    a victim by the pod's own priority. Our preemption uses the group's priority, so a lower one would allow evictions
+    that kube-scheduler never makes.
     """
     if group.priority_class_name:
         return max(highest_of_pods, group.effective_priority)
@@ -44,7 +45,7 @@ def priority_with_pods(group: Group, highest_of_pods: int) -> int:
 
 
 def session_priority(group: Group, classes: Mapping[str, PriorityClass]) -> int:
-    """The priority of a job in Volcano's sessions: that of its group's class, whatever its pods have."""
+    """The priority of a job in Volcano's sessions. It comes from the group's PriorityClass, not from the pods."""
     if (named := classes.get(group.priority_class_name)) is not None:
         return named.value
     is_from_pods = group.api_group == VOLCANO_GROUP_API and not group.priority_class_name
@@ -56,7 +57,7 @@ def session_priority(group: Group, classes: Mapping[str, PriorityClass]) -> int:
 def has_minimum(group: Group, children: Callable[[Group], Iterable[Group]], count: Callable[[Group], int]) -> bool:
     """Whether a PodGroup has enough pods, or a CompositePodGroup has enough children that have their minimum.
 
-    ``count`` gives the pods of a PodGroup that count for the question: those that run, say, or those that exist.
+    ``count`` returns a PodGroup's number of pods. The caller chooses which pods count, such as the running ones.
     """
     if group.kind == POD_GROUP:
         return count(group) >= group.required

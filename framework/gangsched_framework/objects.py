@@ -50,7 +50,10 @@ class Condition:
 
 @frozen
 class PodStatus:
-    """A pod's status. ``allocated`` has the amounts that count for a resize, by container; '' is the whole pod."""
+    """A pod's status. ``allocated`` maps container names to the amounts that the kubelet reports for a resize.
+
+    The name '' stands for the whole pod.
+    """
 
     phase: str = "Pending"
     nominated_node_name: str = ""
@@ -190,9 +193,10 @@ def replace_condition(conditions: tuple[Condition, ...], new: Condition) -> tupl
 
 @frozen
 class SelectorOwner:
-    """A Service, ReplicationController, ReplicaSet or StatefulSet: what default spread constraints read.
+    """A Service, ReplicationController, ReplicaSet or StatefulSet, whose selector default spread constraints use.
 
-    A DaemonSet has no selector here, since those constraints ignore it. It has the ``template`` of its pods instead.
+    A DaemonSet is stored as one too. It has no selector here, because those constraints ignore it, but it has the
+    ``template`` of its pods.
     """
 
     kind: str
@@ -219,7 +223,7 @@ class ContainerImage:
 
 @frozen(eq=False)
 class Node:
-    """A node. A manifest without ``allocatable`` gets its ``capacity`` there.
+    """A node. If its manifest has no ``allocatable``, its ``capacity`` is used instead.
 
     ``written_allocatable`` holds the amounts as written, in nano-units, including zero and unused ones. A change to any
     of them is a cluster event.

@@ -1,4 +1,4 @@
-"""Placements of a group and the progress inside one."""
+"""The values that placement plugins receive: a set of nodes, a group's progress in it, and each placed pod."""
 
 from __future__ import annotations
 

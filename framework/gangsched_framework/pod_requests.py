@@ -1,4 +1,4 @@
-"""From the containers of a pod to its request vectors.
+"""Computes a pod's total requests from its containers.
 
 Sums and maxima are taken in nano-units and rounded once, at the end, away from zero.
 """
@@ -37,7 +37,7 @@ __all__ = [
 
 DEFAULT_CPU = 100 * MILLI
 DEFAULT_MEMORY = 200 * 2**20 * UNIT
-"""The nano-units that a container counts in the NonZero vector if it does not request the resource."""
+"""The default requests, in nano-units, that scoring assumes for a container without one (upstream's NonZero)."""
 
 _SILENT = StatusAmounts()
 _NATIVE_PREFIXES = (HUGE_PAGES, VOLUMES)
@@ -50,7 +50,7 @@ Amounts = Mapping[str, int]
 
 
 class SpecAmounts(Protocol):
-    """The containers and amounts of a ``PodSpec``. That class calls this module, so it cannot be imported here."""
+    """The fields of a ``PodSpec`` that this module reads. Importing ``PodSpec`` itself would be circular."""
 
     @property
     def containers(self) -> tuple[Container, ...]: ...
@@ -79,7 +79,7 @@ def requests_of_spec(spec: SpecAmounts) -> PodRequests:
 
 
 def requests_of_assigned(pod: PodAmounts) -> PodRequests:
-    """Request vectors of a pod as it counts on its node, with what its status shows."""
+    """The request vectors of a pod on its node, including the resized amounts that its status reports."""
     return _requests(pod.spec, *_counted(pod))
 
 
@@ -140,13 +140,13 @@ def containers_need(spec: SpecAmounts) -> Amounts:
 
 
 def resources_from_amounts(amounts: Amounts) -> Resources:
-    """The vector of a node's capacity or allocatable: milli-CPU, else whole units; other names are ignored."""
+    """Convert a node's capacity or allocatable to milli-CPU and whole units. Unknown resource names are ignored."""
     return _vector(amounts, amounts.get(PODS, 0))
 
 
 @lru_cache(maxsize=1024)
 def is_scalar(name: str) -> bool:
-    """Whether the scheduler counts resource ``name`` beside the four fixed ones."""
+    """Whether ``name`` is a scalar resource: one that the scheduler counts besides CPU, memory, storage and pods."""
     return "kubernetes.io/" in name or name.startswith(_NATIVE_PREFIXES) or _is_extended(name)
 
 

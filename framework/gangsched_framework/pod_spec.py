@@ -1,8 +1,10 @@
-"""The scheduling content of a pod's spec: containers, affinity, tolerations, spread (Kubernetes core/v1 names).
+"""The parts of a pod's spec that affect scheduling: containers, affinity, tolerations and spread constraints.
 
-A ``PodSpec`` is a frozen value that pods of one template share, so what is derived from it (requests, ports) is
-computed once, with it. Amounts of containers are integers in **nano-units** (1 cpu = 10**9, 1 byte = 10**9), the
-smallest step a Kubernetes quantity has, so that sums stay exact and are rounded once.
+The names are those of Kubernetes' core/v1. A ``PodSpec`` is frozen, and the pods of one template share it, so its
+requests and ports are computed only once.
+
+Container amounts are integers in **nano-units** (1 cpu = 10**9, 1 byte = 10**9). That is the smallest step of a
+Kubernetes quantity, so sums stay exact and are rounded once.
 """
 
 from __future__ import annotations
@@ -17,9 +19,12 @@ from gangsched_framework.pod_requests import requests_of_spec
 from gangsched_framework.resources import PodRequests
 
 JOB_PORT = "job"
-"""The protocol of a host port that keeps the pods of a table's job on different nodes. The port is the job's number."""
+"""A made-up protocol for host ports, with which a replay puts the pods of one job on different nodes.
+
+All pods of the job ask for the same port, which is the job's number.
+"""
 SAME_JOB = "node(s) already run a pod of this job"
-"""Why NodePorts rejects a node for such a pod."""
+"""The reason that NodePorts gives when a ``JOB_PORT`` is taken."""
 
 
 @frozen
@@ -43,7 +48,7 @@ class LabelSelector:
         return not self.match_labels and not self.match_expressions
 
     def matches(self, labels: Mapping[str, str]) -> bool:
-        """For a valid selector and few objects. Plugins compile the selectors that they test on many."""
+        """Whether the labels match. The selector must be valid. To test many objects, plugins compile it instead."""
         for line in self.match_expressions:
             hit = labels.get(line.key) in line.values if line.operator in ("In", "NotIn") else line.key in labels
             if hit != (line.operator in ("In", "Exists")):
@@ -183,7 +188,7 @@ class PodSpec:
     unsupported: tuple[str, ...] = ()
     claim_templates: tuple[VolumeClaimTemplate, ...] = ()
     resource_claim_templates: tuple[tuple[str, str], ...] = ()
-    """Each entry of ``resourceClaims`` with its template, until the pod's status names a claim for the entry."""
+    """(entry, template) for each entry of ``resourceClaims`` whose claim the pod's status does not name yet."""
     disks: tuple[tuple[str, bool], ...] = ()
     """In-line disks that only one pod of a node may write: the disk's identity, and whether it is read-only."""
     resource_claim_names: tuple[str, ...] | None = None

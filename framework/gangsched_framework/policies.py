@@ -45,10 +45,11 @@ class PodDisruptionBudget:
 
 @frozen
 class ResourceQuota:
-    """Amounts are nano-units by the quota's own names, such as ``requests.cpu``. ``used`` is None without a status.
+    """A ResourceQuota. Amounts are in nano-units, under the quota's own names such as ``requests.cpu``.
 
-    ``scopes`` holds ``spec.scopes`` and the scope selector. ``used_elsewhere`` is the part of ``used`` that the pods
-    read with the quota do not explain; None if the quota was read alone.
+    ``used`` is None if the quota has no status. ``scopes`` holds ``spec.scopes`` and the scope selector.
+    ``used_elsewhere`` is the part of ``used`` that the pods in the same input do not account for. It is None if the
+    quota was read alone.
     """
 
     namespace: str

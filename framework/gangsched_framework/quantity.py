@@ -1,7 +1,7 @@
 """Kubernetes quantities: ``500m``, ``1.5Gi``, ``12e6`` as exact integers.
 
-Every amount is an integer of **nano-units**, the smallest step a quantity has. ``parse_quantity`` reads all that the
-real parser reads; ``parse_amount`` is the strict reader for amounts of resources.
+Every amount is an integer of **nano-units**, the smallest step a quantity has. ``parse_quantity`` accepts what
+Kubernetes' parser accepts; ``parse_amount`` is the strict reader for amounts of resources.
 """
 
 from __future__ import annotations
@@ -70,7 +70,7 @@ class Quantity:
 
 
 def parse_quantity(text: str) -> Quantity:
-    """Parse as the real parser does: no white space, negative numbers and digitless zeros allowed.
+    """Parse as Kubernetes does: white space is refused, a sign is allowed, and a text without digits means 0.
 
     Raises ValueError with one of the two messages of upstream's ParseQuantity, or for numbers of absurd length.
     """
@@ -116,7 +116,7 @@ def round_away(amount: int, unit: int) -> int:
 
 
 def round_up_to_milli(nano: int) -> int:
-    """``nano`` rounded to whole milli-units, away from zero: what the API server does first."""
+    """Round ``nano`` away from zero to whole milli-units, as the API server does. The result is in nano-units."""
     return round_away(nano, MILLI) * MILLI
 
 

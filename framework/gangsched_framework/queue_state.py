@@ -1,4 +1,4 @@
-"""What a user may see of the queue at one moment: frozen values (field names of the conformance format)."""
+"""Frozen copies of the scheduling queue's contents, for users. The field names match the conformance recordings."""
 
 from __future__ import annotations
 

@@ -36,7 +36,8 @@ class _Classes(UserDict[str, Any]):
 class Registry:
     """Maps names to plugin classes, which are called as ``cls(args, handle)``.
 
-    ``plugins`` are trusted; those that join by ``register`` are guarded: each call is checked (``guards.py``).
+    The classes in ``plugins`` are trusted and called directly. For a class added with ``register``, every call is
+    checked (``guards.py``).
     """
 
     def __init__(self, plugins: Mapping[str, type[Any]] | None = None) -> None:
@@ -79,7 +80,8 @@ class Registry:
     def _add(self, name: str, cls: type[Any]) -> None:
         if name in self._classes:
             raise ConfigurationError(f'plugin "{name}" is registered twice')
-        if not isinstance(cls, type):  # a factory has no methods, so it would serve no point and pass unnoticed
+        # Refuse a factory function: it has no plugin methods, so it would be ignored silently.
+        if not isinstance(cls, type):
             raise ConfigurationError(f'plugin "{name}": found a {type(cls).__name__}, but expected a class')
         called = getattr(cls, "name", None)
         if called is None:
@@ -134,7 +136,7 @@ class Registry:
         return all(hasattr(self._classes[name], method) for method in POINTS[point])
 
     def sorts_dynamically(self, name: str) -> bool:
-        """Whether the plugin is a tier of a dynamic queueSort (``fair_order.py``)."""
+        """Whether the plugin is a dynamic queueSort plugin, such as DRF (``fair_order.py``)."""
         return any(hasattr(self._classes[name], method) for method in DYNAMIC_SORT)
 
     def build(self, name: str, args: Mapping[str, Any], handle: Handle) -> Plugin:
@@ -211,7 +213,7 @@ def _guarded(guard: Guard) -> Callable[..., Any]:
 
 
 def _positional(function: Any, *, bound: bool) -> range | None:
-    """Call ``_count_positional`` in a way that keeps the user's object out of its cache."""
+    """Like ``_count_positional``, but keeps a user's plugin instance out of that function's cache."""
     if inspect.ismethod(function):
         return _count_positional(function.__func__, bound=False)
     if hasattr(function, INSTANCE):
@@ -236,7 +238,7 @@ def _count_positional(function: Any, *, bound: bool) -> range | None:
 
 
 def _how_to_define(method: str) -> str:
-    """``; write def score(self, state, pod, node)``, or '' if ``interface`` does not declare the method."""
+    """An error's hint, such as ``; write def score(self, state, pod, node)``; '' if ``interface`` lacks the method."""
     for protocol in vars(interface).values():
         if isinstance(protocol, type) and protocol.__module__ == interface.__name__ and method in vars(protocol):
             return f"; write def {method}({', '.join(inspect.signature(vars(protocol)[method]).parameters)})"

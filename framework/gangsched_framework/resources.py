@@ -18,7 +18,7 @@ VOLUMES = "attachable-volumes-"
 
 
 def known_to_pods(name: str) -> bool:
-    """Whether pods may request a resource of that name: one of those above, or with a domain (``example.com/gpu``)."""
+    """Whether pods may request the resource: it is in ``REQUESTED``, is huge pages, or has a domain (``a.com/gpu``)."""
     return name in REQUESTED or "/" in name or name.startswith(HUGE_PAGES)
 
 
@@ -69,7 +69,7 @@ NOTHING = Resources()
 
 
 class StatusAmounts(NamedTuple):
-    """Nano-units a status shows: ``allocatedResources`` and ``resources.requests``, None where absent."""
+    """The ``allocatedResources`` and ``resources.requests`` of a pod's status, in nano-units; None where absent."""
 
     allocated: Mapping[str, int] | None = None
     actual: Mapping[str, int] | None = None

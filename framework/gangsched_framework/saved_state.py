@@ -21,7 +21,7 @@ _SCALARS = (str, int, float, type(None))
 
 @frozen
 class Derived:
-    """A value that can be recomputed from the rest of a state. A fork takes it over; a checkpoint stores None."""
+    """Marks a part of a state that can be recomputed from the rest. A fork reuses it; a checkpoint stores None."""
 
     value: Any
 

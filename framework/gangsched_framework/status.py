@@ -51,7 +51,8 @@ _REJECTED = (_UNSCHEDULABLE, _UNRESOLVABLE, Code.PENDING)
 class Status:
     """The result of a plugin call: a code, its reasons and the plugin's name.
 
-    Statuses compare by identity, because group messages depend on which groups share one. Compare ``code`` instead.
+    ``==`` compares identity, because a group's condition message depends on whether it shares its Status object with
+    another group. To compare two outcomes, compare their ``code``.
     """
 
     code: Code
@@ -160,8 +161,8 @@ class GroupedRefusals(Mapping[str, Status]):
 class FitError:
     """Why a pod fits on no node: one status per node, or one PreFilter verdict.
 
-    ``node_count`` counts the nodes of the current placement. ``node_statuses`` maps node names to their refusal; nodes
-    that PreFilter excluded carry ``excluded`` instead, so that a cluster-wide exclusion costs one status.
+    ``node_count`` counts the nodes of the current placement. ``node_statuses`` maps node names to their refusal; it
+    leaves out the nodes that PreFilter excluded, which all share the one status ``excluded``.
     """
 
     node_count: int

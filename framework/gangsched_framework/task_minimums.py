@@ -15,7 +15,11 @@ def task_of(pod: Pod) -> str:
 
 
 def missing_by_task(group: Group, placed: Iterable[Pod]) -> Counter[str]:
-    """How many more pods each task needs. Empty if the gang's minimum is below their sum (JobInfo.CheckTaskReady)."""
+    """How many more pods each task needs (Volcano's JobInfo.CheckTaskReady).
+
+    The result is empty if the gang's minimum is below the sum of the tasks' minimums, because Volcano then ignores
+    them.
+    """
     if (group.minimum or 0) < sum(group.min_task_member.values()):
         return Counter()
     return Counter(group.min_task_member) - Counter(map(task_of, placed))

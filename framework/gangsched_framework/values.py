@@ -21,7 +21,7 @@ else:
 
 
 class Unset(int):
-    """The creation time of an object that gives none. It counts as 0, and ``Engine.apply`` replaces it by now."""
+    """The creation time of an object whose manifest has none. It equals 0; ``Engine.apply`` sets the current time."""
 
     __slots__ = ()
 

@@ -66,7 +66,7 @@ class PodBatch:
 
 
 Branch = tuple[str, ...]
-"""Names a set of tenants in a queue hierarchy. When an ancestor's share changes, they move in the order together."""
+"""Identifies a set of tenants in a queue hierarchy. When their ancestor's share changes, they are sorted as one."""
 
 
 @define(eq=False)
@@ -74,7 +74,7 @@ class Moved:
     """The tenants, jobs and branches whose sort keys may have changed."""
 
     tenants: dict[str, bool]
-    """True for a tenant that may also have more room than before."""
+    """Maps each such tenant to True if it may also have more room than before."""
     jobs: dict[EntityKey, None]
     branches: dict[Branch, None]
 

@@ -37,7 +37,10 @@ class Accounts:
     """
 
     def __init__(self, forest: Forest, steps: Sequence[Step] = ()) -> None:
-        """``steps`` is the snapshot's undo log, from which ``tentative`` reads."""
+        """``steps`` is the snapshot's undo log.
+
+        ``tentative`` reads from it which pods the running cycle has assumed.
+        """
         self.tentative = Tentative(self._charge_of, steps)
         self.names: list[str] = [CPU, MEMORY]
         self.total: Vector = ()
@@ -46,9 +49,16 @@ class Accounts:
         self.version = 0
         """Counts the changes of committed amounts, of the total and of Queues."""
         self.on_allocated: list[Callable[[JobAccount, bool], None]] = []
-        """Called with True for a batch's first placed pod since the last read, and False when a pod leaves a node."""
+        """Called when a job's allocation changes.
+
+        The flag is True when a pod is placed, and False when a pod leaves its node. Of the pods of one batch that are
+        placed between two reads, only the first causes a call.
+        """
         self.on_requested: list[Callable[[JobAccount], None]] = []
-        """Called for a batch's first new pod since the last read, and for each removed pod."""
+        """Called when a job gains or loses a pod.
+
+        Of the pods of one batch that are added between two reads, only the first causes a call.
+        """
         self.on_total: list[Callable[[], None]] = []
         """Called when the cluster's total changes, or a new resource name appears."""
         self.on_queue: list[Callable[[], None]] = []
@@ -60,7 +70,10 @@ class Accounts:
         self._placed: dict[str, PodBatch] = {}
         """Each counted pod is in ``_waiting`` or ``_placed``, by key."""
         self._latest: PodBatch | None = None
-        """The batch of the last member added; the next member probably fits it too. None after a removal or regroup."""
+        """The batch of the last member added, which the next member probably fits too.
+
+        It is reset to None when a pod is removed or a group changes.
+        """
         self._changed: list[PodBatch] = []
         """The batches with changes that the totals do not show yet."""
         self._any_removed = False
@@ -186,7 +199,7 @@ class Accounts:
         key, name, of_group = self._owner(pod)
         if name is None:
             return None
-        request = self.vector(pod)  # first, so that listeners learn of a new resource before the job exists
+        request = self.vector(pod)  # before the job is created, so that listeners learn of a new resource name first
         batch = PodBatch(
             self._job(key, name, pod), pod.spec, pod.group_key, None if of_group else pod.annotations, request
         )
@@ -372,7 +385,10 @@ class Accounts:
     # --- fork and checkpoint ----------------------------------------------------------------------------------------
 
     def export_state(self) -> State:
-        """Saves only the order of resources and tenants, on which sums of floats depend. The amounts are recounted."""
+        """Save only the order of resources and tenants, because sums of floats depend on it.
+
+        The amounts are counted again after a restore.
+        """
         return {"resources": self.names.copy(), "tenants": list(self.tenants)}
 
     def restore_state(self, state: State) -> None:

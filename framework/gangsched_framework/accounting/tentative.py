@@ -10,10 +10,11 @@ from gangsched_framework.state.snapshot import Step
 
 
 class Tentative:
-    """Catches up with the undo log at each read, so a read costs only the steps and reverts since the last one.
+    """Sums, by tenant, the requests of the pods in the snapshot's undo log.
 
-    The log is a stack. If a step is still at its old position, all steps below it are unchanged too. A pod counts with
-    the tenant and request that it had when its step was first read.
+    A read processes only the steps and reverts since the last read. The log is a stack, so if a step is still at its
+    old position, all steps below it are unchanged too. A pod counts with the tenant and request that it had when its
+    step was first read.
     """
 
     def __init__(self, charge_of: Callable[[Pod], tuple[str, Vector]], steps: Sequence[Step]) -> None:

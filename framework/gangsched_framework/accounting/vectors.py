@@ -32,7 +32,10 @@ def stored_amounts(resources: Resources, pods: int = 0) -> dict[str, int]:
 
 
 def written_amounts(nano_units: Mapping[str, int]) -> dict[str, int]:
-    """A resource list of an API object in the same units. Names that Volcano does not count are dropped."""
+    """Convert an API object's resource list to the units of ``stored_amounts``.
+
+    Resources that Volcano does not count are dropped.
+    """
     amounts = {}
     for name, nano in nano_units.items():
         if name in (MEMORY, PODS):

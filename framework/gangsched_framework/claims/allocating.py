@@ -9,9 +9,10 @@ from gangsched_framework.objects import Pod
 
 
 class AllocatesDevices(Protocol):
-    """Filter and Score of a node read only the Node, the pod's claims, and which devices near the node are taken.
+    """A plugin that allocates DRA devices, and whose results the engine may cache.
 
-    NormalizeScore scales the scores so that the largest becomes 100.
+    Its Filter and Score read only the Node, the pod's claims, and which of the devices that the node can reach are
+    taken. Its NormalizeScore scales the scores so that the largest becomes 100.
     """
 
     def sign_claims(self, pod: Pod) -> Hashable:
@@ -22,5 +23,5 @@ class AllocatesDevices(Protocol):
         ...
 
     def nodes_near(self, keys: Iterable[Hashable]) -> Iterable[str]:
-        """The nodes whose answers may change when the ResourceClaims under these index keys change."""
+        """The nodes whose results may change when ResourceClaims change. ``keys`` are those claims' ``index_keys``."""
         ...

@@ -24,7 +24,10 @@ Counters = Mapping[tuple[str, str], int]
 
 @frozen
 class Device:
-    """Attribute and capacity names include their domain. The node fields repeat the slice's, unless set per device."""
+    """One device of a ResourceSlice. Attribute and capacity names include their domain.
+
+    ``node_name`` and ``node_selector`` are copied from the slice, unless the device sets its own.
+    """
 
     id: DeviceID
     node_name: str = ""
@@ -74,7 +77,10 @@ class DeviceTaintRule(Stored):
 
 @frozen
 class DeviceConfig:
-    """Parameters that the scheduler passes on to the driver: ``opaque`` as JSON text. No ``requests`` means all."""
+    """Parameters that the scheduler passes on to the driver.
+
+    ``opaque`` holds them as JSON text. If ``requests`` is empty, they apply to all requests.
+    """
 
     source: str
     requests: tuple[str, ...]
@@ -101,13 +107,16 @@ class DeviceRequest:
     admin_access: bool = False
 
     def is_among(self, names: tuple[str, ...]) -> bool:
-        """Whether a constraint or a configuration for these requests applies."""
+        """Whether a constraint or configuration that lists the requests ``names`` applies to this request."""
         return not names or self.name in names or self.name.partition("/")[0] in names
 
 
 @frozen
 class DeviceConstraint:
-    """``matchAttribute``, or ``distinctAttribute``. No ``requests`` means all."""
+    """A ``matchAttribute`` or ``distinctAttribute`` constraint.
+
+    If ``requests`` is empty, it applies to all requests.
+    """
 
     attribute: str
     requests: tuple[str, ...] = ()

@@ -24,11 +24,10 @@ def named_resource_claims(spec: PodSpec) -> tuple[str, ...]:
 
 
 def resource_claims(pod: Pod) -> dict[str, str]:
-    """The pod's ResourceClaims by key.
+    """Maps the key of each of the pod's ResourceClaims to the name of its template.
 
-    The value is the template if the simulated controller creates the claim, else ''.
-
-    Upstream gives such a claim a random name. Ours is ``POD.ENTRY``, which is unique because an entry has no dot.
+    The name is '' unless the simulated controller creates the claim. Upstream gives such a claim a random name. Ours is
+    ``POD.ENTRY``, which is unique because an entry has no dot.
     """
     found = {f"{pod.namespace}/{name}": "" for name in named_resource_claims(pod.spec)}
     return found | {f"{pod.key}.{entry}": template for entry, template in pod.spec.resource_claim_templates}

@@ -25,7 +25,7 @@ class PersistentVolumeClaim(Stored):
     owner_uid: str | None = ""
     """The uid of the claim's controller. None lets any pod use the claim as its ephemeral volume."""
     from_server: bool = False
-    """A cluster's controllers have seen the claim, so the simulated ones do not bind it at once."""
+    """True if the claim comes from a real cluster. The simulated controllers then do not bind it at once."""
 
     def index_keys(self) -> Iterable[Hashable]:
         if self.owner_uid:
@@ -53,7 +53,7 @@ class PersistentVolume(Stored):
     deleting: bool = False
 
     def index_keys(self) -> Iterable[Hashable]:
-        """A free volume is filed under a label that its nodes must have, so a node is matched against few volumes."""
+        """Index a free volume under a label that its nodes must have, so that each node has few volumes to check."""
         if self.claim:
             yield "claim", self.claim
             return

@@ -1,7 +1,9 @@
-"""The writes that must succeed before a pod with claims is bound. ``claim`` is ``namespace/name``.
+"""The API writes that must succeed before a pod with claims is bound. ``claim`` is ``namespace/name``.
 
-Pods that share a claim each carry the whole write, so any of their bindings may fail alone. ``applied`` returns the
-target as it is after the write. It returns the target itself if that shows the write already, or contradicts it.
+If pods share a claim, each of them carries the whole write, so one failed binding does not affect the others.
+
+``applied`` returns the written object as it is after the write. It returns its argument unchanged if that already shows
+the write, or contradicts it.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Which shortcuts the plugins of one profile allow, and which plugin rules out each of the others.
+"""Works out which of the engine's shortcuts a profile allows, and which plugin is to blame if one is off.
 
 Plugins opt in through the attributes in ``declarations.py``. A plugin that declares nothing is always correct; it only
 switches shortcuts off.
@@ -62,7 +62,7 @@ class Capabilities:
     """Some plugin runs at PostBind."""
 
     blockers: Mapping[str, tuple[Blocker, ...]]
-    """By the name of each flag below that is False: what switches it off."""
+    """Maps the name of each flag below that is False to the reasons why it is off."""
     all_nodes: bool
     """Every node is filtered and scored, so the result does not depend on where the search starts."""
     columns: bool
@@ -80,7 +80,8 @@ class Capabilities:
     refuses_by_kind: bool
     """A tree's failure may be reused for an equal tree.
 
-    That needs columns, equal nodes, equal answers from ``pod_judges``, and the same start of the node search.
+    The plugins must have run as columns. The nodes, the answers of ``pod_judges`` and the first node of the search must
+    all be unchanged.
     """
 
     for_spec: Mapping[PodSpec, Capabilities] = field(repr=False)

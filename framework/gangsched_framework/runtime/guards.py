@@ -84,7 +84,7 @@ def _is_placements(found: object) -> bool:
 
 
 def _is_order(found: object) -> bool:
-    """NaN is refused: it is neither before nor after any key, so it would silently break the order."""
+    """Whether ``found`` is a tuple of numbers. NaN is refused, because it would silently break the order."""
     return isinstance(found, tuple) and all(isinstance(each, Real) and each == each for each in found)
 
 
@@ -257,7 +257,8 @@ class Guard:
             except BaseException:
                 with self.blaming(method):
                     raise
-            # One pass in C for the usual list of ints: two calls for each node would cost more than the plugin.
+            # Check the whole list of scores in one pass in C. Two Python calls per node would cost more than the
+            # plugin.
             suspect = contract.scores_in_place and (len(arguments[-1]), set(map(type, arguments[-1]))) != (count, {int})
             if suspect:
                 arguments[-1][:] = map(plain_scalar, arguments[-1])
@@ -272,7 +273,7 @@ class Guard:
         return guard
 
     def _per_node(self, method: str, call: Callable[..., Any]) -> Callable[..., Any]:
-        """``_checked`` for a method of ``_PER_NODE``. The general guard would cost more than a small plugin does."""
+        """A faster ``_checked`` for the methods in ``_PER_NODE``. ``_checked`` would cost more than a small plugin."""
         contract, usual = CONTRACT[method], _PER_NODE[method]
 
         def guard(plugin: object, state: object, pod: object, node: object) -> Any:
@@ -308,7 +309,7 @@ class Guard:
 
     def _columnar(self, part: Any) -> Any:
         """A columnar form, or a part of one, with each of its functions guarded."""
-        if isinstance(part, ResourceFit):  # a subclass may have changed the filter that this describes
+        if isinstance(part, ResourceFit):  # drop this shortcut: a user's subclass may have changed the filter
             return None
         if isinstance(part, _COLUMNAR):
             held = {each.name: getattr(part, each.name) for each in fields(type(part))}
@@ -349,7 +350,10 @@ class _OfColumns:
 
 
 def call_for_nodes(method: Any, state: object, pod: Pod, nodes: Iterable[object]) -> list[Any]:
-    """A plugin's bound ``filter`` or ``score`` for each node. A guarded one is guarded once for all of them."""
+    """Call a plugin's bound ``filter`` or ``score`` for each node.
+
+    For a third-party plugin, one guard covers all calls.
+    """
     if hasattr(method, "for_nodes"):
         return cast("list[Any]", method.for_nodes(method.__self__, state, pod, nodes))
     return [method(state, pod, node) for node in nodes]
@@ -377,7 +381,10 @@ def _inherited(method: str) -> Callable[..., Any]:
 
 
 def _place(failure: BaseException, cls: type[Any]) -> str:
-    """`` (file:line)``: the last line of the class's own file on the way to the raise, else the last of all."""
+    """Where the plugin failed, as the text `` (file:line)``.
+
+    That is the traceback's innermost frame in the file of ``cls``, or else its innermost frame in any file.
+    """
     file = getattr(sys.modules.get(cls.__module__), "__file__", None)
     steps = [step for step in traceback.extract_tb(failure.__traceback__) if step.filename != __file__]
     steps = [step for step in steps if step.filename == file] or steps

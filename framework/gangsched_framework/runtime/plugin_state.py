@@ -44,7 +44,7 @@ def restore_plugins(plugins: Mapping[str, Any], saved: State) -> None:
 
 
 def _differs(saved: str, new: str) -> bool:
-    """Older checkpoints hold the size of a collection without the digest of its content."""
+    """Whether two fingerprints differ. One from an older checkpoint has no digest, so only its size is compared."""
     return saved != new and saved != new.partition(" #")[0]
 
 

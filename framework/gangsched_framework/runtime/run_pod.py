@@ -115,7 +115,7 @@ def run_filter(plugins: Sequence[FilterPlugin], state: CycleState, pod: Pod, nod
 def run_extension(
     plugins: Sequence[PreFilterExtensions], state: CycleState, pod: Pod, other: Pod, node: NodeInfo, *, add: bool
 ) -> Status | None:
-    """AddPod / RemovePod of every not-skipped plugin."""
+    """Run AddPod, or RemovePod if ``add`` is False, on each plugin that did not return Skip at PreFilter."""
     for plugin in plugins:
         if plugin.name in state.skip_filter:
             continue

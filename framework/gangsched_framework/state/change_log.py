@@ -1,4 +1,4 @@
-"""A log of changes, and the cursors with which caches follow it.
+"""A log of changes. Caches read it through cursors to find out what is stale.
 
 A cache keeps one cursor. Before it answers, it reads the cursor. If the read returns None, the cache rebuilds itself.
 Otherwise it repairs only the entries that were returned.
@@ -33,7 +33,7 @@ class ChangeLog(Generic[T]):
         return Cursor(self)
 
     def read_all(self) -> list[T]:
-        """``entries``, for a reader that keeps its own position. ``rewind`` treats it like a cursor at the end."""
+        """Return ``entries`` to a reader that keeps its own position. ``rewind`` then treats all of them as read."""
         self._furthest = len(self.entries)
         return self.entries
 

@@ -1,7 +1,7 @@
 """Groups equal nodes into classes, so that a plugin checks one node of each class instead of every node.
 
 A cluster has few distinct taint lists, and few distinct combinations of the labels that a pod selects. A plugin that
-reads only these runs its per-node form on one node of each class, and numpy copies the result to the others.
+reads only these runs its Filter or Score on one node of each class, and numpy copies the result to the others.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ class NodeClasses:
         self._known: dict[Hashable, NodeClass] = {}
 
     def renewed(self, nodes: Sequence[Node]) -> NodeClasses:
-        """The classes after a change."""
+        """A new, empty set of classes with the next ``version``, for use after a Node object has changed."""
         return NodeClasses(nodes, self.version + 1)
 
     def by_taints(self) -> NodeClass:

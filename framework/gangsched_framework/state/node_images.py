@@ -15,7 +15,7 @@ class _Image:
 
 
 class ImageIndex:
-    """Image name -> size as the first reporting node gave it, and the nodes that report it. O(images) per change."""
+    """Maps each image name to its size and to the nodes that have it. The first node to report it sets the size."""
 
     def __init__(self) -> None:
         self._images: dict[str, _Image] = {}

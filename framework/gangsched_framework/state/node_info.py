@@ -1,4 +1,4 @@
-"""NodeInfo: a node as plugins see it. A view of one row of the node table, never a second store."""
+"""NodeInfo: a node as plugins see it. It reads one row of the node table, and copies none of the pods or sums."""
 
 from __future__ import annotations
 

@@ -23,7 +23,10 @@ T = TypeVar("T")
 FIXED = (CPU, MEMORY, EPHEMERAL_STORAGE, PODS)
 
 MANY = 50
-"""From this many noted changes on, updating whole columns is faster (measured: 40 at 5,000 nodes, 75 at 15,000)."""
+"""With at least this many noted changes, one numpy pass over all rows is faster than applying each change.
+
+The measured break-even is 40 changes at 5,000 nodes, and 75 at 15,000.
+"""
 
 
 class NodeRows:
@@ -32,8 +35,9 @@ class NodeRows:
     ``pods`` has each row's pods by key. ``affinity_pods`` and ``ports`` are sparse. The sums are the columns ``used``
     (by resource), ``nonzero_cpu`` and ``nonzero_memory``.
 
-    ``noted`` lists the changes that the sums do not include yet: ``row`` where a pod that requests ``kind`` arrived,
-    ``~row`` where one left. Nothing is noted once a ``large`` pod has arrived, because a sum could overflow unseen.
+    ``noted`` lists the changes that the sums do not include yet. They are all for pods whose requests are ``kind``. An
+    entry is ``row`` if such a pod arrived, and ``~row`` if one left. Nothing is noted once a ``large`` pod has arrived,
+    because a sum could overflow unseen.
     """
 
     def __init__(self) -> None:
@@ -79,7 +83,10 @@ class NodeRows:
             self._any_large = True
 
     def swap(self, vacancy: Vacancy, sign: int) -> None:
-        """The bulk remove (-1) and its undo (1): exchange the pods of all rows, and shift each column in one pass."""
+        """Remove all pods of ``vacancy`` at once (``sign`` -1), or put them back (1).
+
+        This swaps the pods of all rows with the vacancy's, and updates each sum in one numpy pass.
+        """
         other = vacancy.rows
         self.pods[:], other.pods = other.pods, self.pods[:]
         other.affinity_pods = _exchange(self.affinity_pods, other.affinity_pods)
@@ -172,7 +179,7 @@ class NodeRows:
         }
 
     def restore_state(self, state: State) -> None:
-        """The rows exist already and are empty. The table holds the same containers, so they are filled in place."""
+        """Restore the pods into the empty rows. The containers are filled in place, because the table shares them."""
         self.pods[:] = state["pods"]
         self.ports.update(state["ports"])
         self.images.restore_state(state["images"])
@@ -212,7 +219,7 @@ class Vacancy:
         self.rows.renumber([-1] * size)
         self.leaving: dict[int, Sequence[Pod]] = {}
         self.moves: dict[int, dict[int, list[tuple[Pod, int, int]]]] = {-1: {}, 1: {}}
-        """The entries for the log of moves, by sign and row."""
+        """The entries for ``NodeTable.move_log``, by sign (-1 for the removal, 1 for its undo) and then by row."""
         self.priorities = Tally()
         self.leaves: dict[EntityKey, int] = {}
 

@@ -47,8 +47,9 @@ class NodeTable:
     priorities. ``epoch`` changes when the rows are renumbered. ``classes`` groups equal nodes, and is replaced when a
     Node object changes.
 
-    A cache follows the table with a cursor: ``row_cursor`` for the rows that changed, ``move_cursor`` for the pods that
-    arrived or left. A column of sums that a cache holds on to is up to date after each read of a row cursor.
+    A cache learns of changes through a cursor: ``row_cursor`` for the rows that changed, ``move_cursor`` for the pods
+    that arrived or left. Reading a row cursor also brings the sums up to date, so a cache may keep a reference to their
+    columns.
     """
 
     def __init__(self) -> None:
@@ -138,7 +139,10 @@ class NodeTable:
         self._stale = True
 
     def update_node(self, node: Node, *, moved_to_end: bool = False) -> None:
-        """Replace the object of a known node. ``moved_to_end``: its zone changed, so it counts as added last."""
+        """Replace the object of a known node.
+
+        Pass ``moved_to_end`` if its zone changed: it then counts as added last.
+        """
         old = self._known[node.name]
         if moved_to_end:
             del self._known[node.name]
@@ -281,8 +285,8 @@ class NodeTable:
     def replace_pod(self, pod: Pod, node_name: str, like: Pod | None = None) -> None:
         """Replace the stored pod with the same key. This is cheap if the amounts are equal, as after a binding.
 
-        ``like`` is an object that differs from ``pod`` only in its node and its status, but not in the status's
-        amounts.
+        ``like`` may be an older copy of ``pod`` that differs only in its node and status, and has the same amounts. If
+        that copy is the stored one, the two need not be compared.
         """
         key, row = pod.key, self.row_of.get(node_name)
         old = self.pods[row].get(key) if row is not None else None
@@ -391,7 +395,10 @@ class NodeTable:
     # --- fork and checkpoint ----------------------------------------------------------------------------------------
 
     def export_state(self) -> State:
-        """Does not ``settle``: until the next cycle, plugins still see the rows of the last one."""
+        """The table's state.
+
+        Pending node changes stay pending, because plugins must not see them before the next cycle.
+        """
         return {
             "known": self._known.copy(),
             "nodes": self.nodes.copy(),

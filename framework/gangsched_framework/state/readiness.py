@@ -2,7 +2,7 @@
 
 A leaf is ready when it has its minimum of pods, waiting or scheduled. A composite group is ready when its minimum of
 direct children are. A crossing changes the parent's counter by one and may continue upwards, in O(depth). A cycle of
-parents is harmless, because every crossing fires once.
+parents is harmless: the update stops at the first group whose readiness does not change.
 """
 
 from __future__ import annotations
@@ -76,7 +76,7 @@ class Record:
 
 
 def refresh(record: Record | None) -> None:
-    """Recompute readiness from ``record`` upward, as far as thresholds are crossed."""
+    """Recompute readiness from ``record`` upwards, and stop at the first group where it does not change."""
     while record is not None:
         ready = record.count() >= record.required
         if ready == record.ready:

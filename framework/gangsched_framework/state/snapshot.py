@@ -48,7 +48,7 @@ class Snapshot:
         """True if the undo log has a reader. ``vacate`` then logs a step for each pod."""
         self._order = order
         self._undo: list[Step] = []
-        self._claim_steps: list[tuple[int, str]] = []  # length of the undo log, and the pod whose claims were assumed
+        self._claim_steps: list[tuple[int, str]] = []  # (length of the undo log, pod UID) of each `assume_claims`
         self._group_delta: dict[EntityKey, int] = {}
         self._nodes: Sequence[NodeInfo] | None = None
 
@@ -110,7 +110,8 @@ class Snapshot:
     def assume(self, pod: Pod, node_name: str, row: int | None = None) -> None:
         """Add a pod to a node until the next rollback. ``row`` is the node's row in the table, if known."""
         table = self.table
-        kept = table.keep(node_name) if pod.spec.host_ports else None  # the port may be in use already
+        # Save the ports for the revert: another pod may use this one.
+        kept = table.keep(node_name) if pod.spec.host_ports else None
         table.add_pod(pod, node_name, row)
         leaf = pod.group_key
         if leaf is not None:
@@ -202,7 +203,10 @@ class Snapshot:
             self._shift(leaf, sign * count)
 
     def begin_trial(self) -> Trial:
-        """Begin a series of tentative steps. No cache should read the table's logs until ``end_trial``."""
+        """Begin a trial: tentative steps that ``end_trial`` will undo.
+
+        No cache should read the table's logs in between.
+        """
         moves = self.table.move_log
         return len(self._undo), self.table.row_log.mark(), None if moves is None else moves.mark()
 

@@ -220,7 +220,10 @@ class _PodShape:
         return self._with_spec(node_selector={**(self._spec.node_selector or {}), key: value})
 
     def node_affinity(self, key: str, *values: str, operator: NodeOperator = "In", weight: int | None = None) -> Self:
-        """A term of one requirement on node labels, required (ORed with earlier ones) or, with a weight, preferred."""
+        """Add a node affinity term on one label.
+
+        Without ``weight`` it is required, and ORed with the earlier terms. With ``weight`` it is preferred.
+        """
         term = NodeSelectorTerm((Requirement(key, operator, values),))
         affinity = self._spec.node_affinity or NodeAffinity()
         if weight is None:
@@ -255,7 +258,7 @@ class _PodShape:
         effect: Effect | Literal[""] = "",
         operator: TolerationOperator | Literal[""] = "",
     ) -> Self:
-        """Tolerate taints: with a value ``Equal``, without one ``Exists``, unless ``operator`` says otherwise."""
+        """Add a toleration. The default ``operator`` is ``Equal`` if a value is given, and ``Exists`` otherwise."""
         toleration = Toleration(key, operator or ("Equal" if value else "Exists"), value, effect)
         return self._with_spec(tolerations=(*self._spec.tolerations, toleration))
 

@@ -75,7 +75,7 @@ def checked_call(function: _Function) -> _Function:
 
 @frozen
 class _Kind:
-    """What an annotation allows: instances of ``classes``, one of ``words``, and mappings of texts if ``labels``."""
+    """What an annotation allows: instances of ``classes``, any of ``words``, and, if ``labels``, string mappings."""
 
     classes: tuple[type, ...]
     words: tuple[str, ...]
@@ -91,7 +91,10 @@ class _Kind:
         )
 
     def converted(self, value: object) -> object:
-        """A numpy value as Python's own, and 8.0 as 8: a DataFrame row that has one float holds only floats."""
+        """Convert numpy values to Python's own, and 8.0 to 8 where an int is allowed.
+
+        pandas turns all numbers of a DataFrame row into floats if one of them is a float.
+        """
         value = plain_document(value) if isinstance(value, Mapping) else plain_scalar(value)
         return int(value) if isinstance(value, float) and value.is_integer() and int in self.classes else value
 

@@ -1,4 +1,4 @@
-"""Builders of PodGroups and CompositePodGroups; values like those of ``builders``.
+"""Builders of PodGroups and CompositePodGroups. As in ``builders``, each method returns a new builder.
 
 make_composite_pod_group("root").min_group_count(2).obj()
 make_pod_group("train").min_count(3).parent("root").topology("rack").obj()

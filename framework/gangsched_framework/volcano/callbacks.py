@@ -36,7 +36,10 @@ Wrapper = Callable[[str, Callable[..., Any]], Callable[..., Any]]
 
 
 class Callbacks:
-    """The half of a Session that holds callbacks. ``option`` is the entry of the plugin that is being opened."""
+    """The base class of Session that stores the callbacks.
+
+    ``option`` is the configuration of the plugin being opened.
+    """
 
     option: PluginOption
 
@@ -75,7 +78,10 @@ class Callbacks:
         self._add("task_order", "enableTaskOrder", key)
 
     def add_victim_queue_order(self, key: Callable[[QueueInfo, QueueInfo], Any]) -> None:
-        """``key(victim's queue, preemptor's queue)``: the smallest loses its tasks first."""
+        """Order the queues for eviction by ``key(victim's queue, preemptor's queue)``.
+
+        The smallest loses tasks first.
+        """
         self._add("victim_queue_order", "", key)
 
     def queue_key(self, queue: QueueInfo) -> Key:
@@ -112,7 +118,7 @@ class Callbacks:
     # --- checks: every plugin of every tier must agree --------------------------------------------------------------
 
     def add_job_valid(self, check: Callable[[JobInfo], Refusal | None]) -> None:
-        """Every action but enqueue ignores a refused job."""
+        """Add a check of jobs. If it refuses a job, every action except enqueue ignores that job."""
         self._add("job_valid", "", check)
 
     def add_allocatable(self, check: QueueCheck) -> None:
@@ -124,7 +130,7 @@ class Callbacks:
         self._add("preemptive", "enablePreemptive", check)
 
     def add_overused(self, check: Callable[[QueueInfo], Refusal | None]) -> None:
-        """allocate and reclaim pass over a refused queue."""
+        """Add a check of queues. If it refuses a queue, the actions allocate and reclaim skip that queue."""
         self._add("overused", "enabledOverused", check)
 
     def add_job_ready(self, check: Callable[[JobInfo], bool]) -> None:
@@ -192,7 +198,10 @@ class Callbacks:
         self._add("reclaimable", "enableReclaimable", choose)
 
     def add_gang_evictable(self, choose: Callable[[JobInfo, Sequence[TaskInfo]], Sequence[TaskInfo] | None]) -> None:
-        """``choose(job, candidates of one HyperNode)``, for gangpreempt and gangreclaim (UnifiedEvictable)."""
+        """As ``add_preemptable``, for gangpreempt and gangreclaim (Volcano's UnifiedEvictable).
+
+        ``choose`` receives the job and the candidates of one HyperNode.
+        """
         self._add("gang_evictable", "", choose)
 
     def victims(
@@ -254,9 +263,10 @@ class Callbacks:
         self._add("row_order", "enableNodeOrder", scores)
 
     def add_task_kind(self, kind: Callable[[TaskInfo], Hashable]) -> None:
-        """For in-tree plugins: a cache key for what their predicate and node order read besides the node and pod spec.
+        """For in-tree plugins: declare a cache key for the plugin's predicate and node order.
 
-        Tasks with the same key share their results. None means that a node's result depends on other nodes.
+        ``kind(task)`` must cover all that they read besides the node and the pod's spec. Tasks with the same key share
+        their results. None means that a node's result depends on other nodes.
         """
         self.task_kinds.append(kind)
 
@@ -310,18 +320,21 @@ class Callbacks:
         self._add("sub_job_pipelined", "enabledSubJobPipelined", vote)
 
     def add_hypernode_gradients(self, find: Callable[[JobInfo | SubJobInfo, HyperNodeInfo], Gradients]) -> None:
-        """Where inside the given HyperNode the running action may put a job or subgroup. The first plugin decides."""
+        """``find`` lists the HyperNodes, inside the given one, in which an action may place a job or subgroup.
+
+        Only the first plugin that registers one is asked.
+        """
         self._add("hypernode_gradients", "enabledHyperNodeGradient", find)
 
     def add_hypernode_order(self, scores: Callable[[SubJobInfo, Sequence[HyperNodeInfo]], ArrayLike]) -> None:
-        """Scores the HyperNodes that a subgroup fits into, in their order."""
+        """Score the HyperNodes that a subgroup fits into. ``scores`` returns one score for each, in the given order."""
         self._add("hypernode_order", "enabledHyperNodeOrder", scores)
 
     def sub_job_key(self, sub_job: SubJobInfo) -> Key:
         return (*[key(sub_job) for _, _, key in self.callbacks["sub_job_order"]], sub_job.index, sub_job.name)
 
     def sub_job_ready(self, sub_job: SubJobInfo) -> bool:
-        """Whether a subgroup is ready. A job without a subgroup policy has one, which is ready when the job is."""
+        """Whether a subgroup is ready. Without a subgroup policy, the job's only subgroup is ready when the job is."""
         if not sub_job.job.group.sub_groups:
             return self.job_ready(sub_job.job)
         return all(check(sub_job) for _, _, check in self.callbacks["sub_job_ready"])
@@ -350,7 +363,10 @@ class Callbacks:
     def add_event_handler(
         self, allocate: Callable[[TaskInfo], object], deallocate: Callable[[TaskInfo], object]
     ) -> None:
-        """``allocate``: a task is allocated or pipelined, or its eviction is undone. ``deallocate``: the reverse."""
+        """Call ``allocate`` when a task is allocated or pipelined, or its eviction is undone.
+
+        ``deallocate`` is called for the opposite changes.
+        """
         self._add("allocate", "", allocate)
         self._add("deallocate", "", deallocate)
 

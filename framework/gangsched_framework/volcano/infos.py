@@ -38,7 +38,7 @@ _READY = HOLDING | {SUCCEEDED}
 
 @define(eq=False)
 class Counts:
-    """Tasks of a job, or of one of its roles. ``ready`` ones hold resources or have succeeded.
+    """Counts the tasks of a job, or of one of its roles. ``ready`` tasks hold resources or have succeeded.
 
     ``best_effort`` counts the pending tasks that request nothing; a gang does not wait for them.
     """
@@ -104,8 +104,9 @@ class TaskInfo:
 class SubJobInfo:
     """A subgroup of a job. The tasks that no policy selects form one too, whose ``policy`` is None.
 
-    ``tier`` is the highest tier of the HyperNode that must hold all tasks; None if nothing limits them. ``hypernode``
-    holds those that have a node. ``near`` is set while allocate places tasks: the HyperNode of those placed so far.
+    All its tasks must be inside one HyperNode of at most ``tier``; None means no limit. ``hypernode`` is the HyperNode
+    that spans the tasks that already have a node. ``near`` is set only while allocate places tasks, and is the
+    HyperNode that spans the tasks placed so far.
     """
 
     job: JobInfo = field(repr=False)
@@ -134,9 +135,9 @@ class SubJobInfo:
 class JobInfo:
     """A PodGroup and its tasks. A pod without a group is a job of its own, whose ``key`` is the pod's.
 
-    ``allocated`` follows the session and includes pipelined tasks. ``gated`` is what tasks behind scheduling gates
-    request. ``roles`` counts the tasks of each role that has a minimum. Only a job with a network topology or a
-    subgroup policy has ``sub_jobs``; ``tier`` and ``hypernode`` are as in SubJobInfo.
+    ``allocated`` changes with each step of the session, and includes pipelined tasks. ``gated`` is what tasks behind
+    scheduling gates request. ``roles`` counts the tasks of each role that has a minimum. Only a job with a network
+    topology or a subgroup policy has ``sub_jobs``; ``tier`` and ``hypernode`` are as in SubJobInfo.
     """
 
     key: EntityKey
@@ -186,11 +187,11 @@ class JobInfo:
 
 @define(eq=False)
 class QueueInfo:
-    """A Queue and its jobs. ``allocated`` follows the session; the other fields are as the session found them.
+    """A Queue and its jobs. ``allocated`` changes during the session; the other fields keep their opening values.
 
     ``request`` is allocated plus pending. ``inqueue`` is the part of admitted jobs' minResources that they do not hold
-    yet; ``admitted`` is the same with the full minResources of jobs in phase Inqueue. ``elastic`` is what jobs hold
-    above their minResources. ``waiting`` holds the jobs that are not admitted or have a pending task.
+    yet; ``admitted`` is like ``inqueue``, but counts the full minResources of jobs in phase Inqueue. ``elastic`` is
+    what jobs hold above their minResources. ``waiting`` holds the jobs that are not admitted or have a pending task.
     """
 
     name: str

@@ -32,7 +32,10 @@ def scheduled_count(job: JobInfo) -> int:
 
 
 def next_phase(job: JobInfo, *, unschedulable: bool) -> str:
-    """Volcano's getPodGroupPhase. ``unschedulable``: this session gave the job that condition."""
+    """The job's phase after this session (Volcano's getPodGroupPhase).
+
+    ``unschedulable`` is True if this session gave the job the Unschedulable condition.
+    """
     if unschedulable and any(task.status == RUNNING for task in job.tasks):
         return UNKNOWN
     scheduled = scheduled_count(job)

@@ -54,7 +54,10 @@ class Refusal:
 
 @value
 class Veto:
-    """``plugin`` kept ``action`` from evicting ``victim``; ``plugin`` is '' when no plugin chooses victims."""
+    """Records that ``plugin`` kept ``action`` from evicting ``victim``.
+
+    ``plugin`` is '' if no plugin chooses victims.
+    """
 
     action: str
     plugin: str
@@ -86,10 +89,11 @@ class FitErrors:
 
 @value
 class Shortfall:
-    """Why a network topology keeps a job, or its subgroup ``sub_job`` of ``policy``, from nodes that have room.
+    """Why a network topology keeps a job from nodes that have room.
 
-    ``hypernode`` is the one of at most ``tier`` that takes the most pods: ``fits`` of the ``pending`` ones, where
-    ``needed`` must start together. It is '' if no HyperNode is allowed.
+    If the problem is one subgroup's, ``sub_job`` and ``policy`` name it. ``hypernode`` is the HyperNode of at most
+    ``tier`` that takes the most pods, or '' if none is allowed. It takes ``fits`` of the ``pending`` pods, but
+    ``needed`` pods must start together.
     """
 
     sub_job: str
@@ -105,12 +109,13 @@ class Shortfall:
 class Diagnosis:
     """What one session found out about one job. Pods are named ``namespace/name``.
 
-    ``refusals`` holds the first refusal of each action, or under ``session`` why no action sees the job. ``discarded``
-    maps the pods that had found a node, before the gang fell short, to that node. ``vetoes`` is filled by
-    ``VolcanoScheduler.diagnose`` and while tracing. Only ``diagnose`` fills ``kept``: the status, Pipelined or
-    Allocated, of each pod that held a node to the end of the session and was not bound. ``warnings`` names the
-    surprising rules of Volcano that decide about the job. ``topology_limit``, filled like ``vetoes``, names the best
-    HyperNode of a job that would not start without its topology either.
+    - ``refusals`` maps each action to its first refusal. The key ``session`` says why no action sees the job.
+    - ``discarded`` maps each pod that had found a node before the gang fell short to that node.
+    - ``warnings`` names the surprising rules of Volcano that affect the job.
+    - ``kept`` maps each pod that held a node to the end of the session, but was not bound, to its status: Pipelined or
+      Allocated. Only ``VolcanoScheduler.diagnose`` fills it.
+    - ``topology_limit`` describes the best HyperNode of a job that would not start without its topology either. Like
+      ``vetoes``, it is filled only by ``diagnose`` and while tracing.
     """
 
     refusals: dict[str, Refusal] = field(factory=dict)

@@ -40,8 +40,8 @@ class ClusterInfo:
 class Session(Callbacks):
     """The cluster, the plugins' callbacks and the decisions of one cycle.
 
-    ``resources`` names the positions of every amount. ``total`` and ``used`` sum all nodes at the opening.
-    ``kube_plugin(name, args)`` builds a kube plugin, for a session plugin that wraps one. While
+    ``resources`` names the positions of every amount. ``total`` and ``used`` are sums over all nodes, taken when the
+    session opens. ``kube_plugin(name, args)`` builds a kube plugin, for a session plugin that wraps one. While
     ``has_sub_groups`` or ``evicts_gangs`` is false, a plugin need not register the callbacks for them.
 
     ``changed`` holds the jobs whose status is written when the session closes: their objects or phase changed, or a
@@ -125,7 +125,7 @@ class Session(Callbacks):
         return now
 
     def reached(self, deadline: int) -> bool:
-        """Whether engine time has reached ``deadline``. If not, a session runs then even if nothing else happens."""
+        """Whether engine time has reached ``deadline``. If it has not, this also requests a session at that time."""
         if self._handle.clock.time >= deadline:
             return True
         self.wake_at = deadline if self.wake_at is None else min(self.wake_at, deadline)
@@ -161,7 +161,7 @@ class Session(Callbacks):
 class SessionPlugin(Protocol):
     """A Volcano plugin. The engine builds it once, as ``cls(arguments, handle)``.
 
-    Its answers must follow from the session alone. The engine skips sessions in which nothing can change and builds new
+    Its answers must depend only on the session. The engine skips sessions in which nothing can change and builds new
     plugins for a fork, so anything a plugin keeps between sessions must be a cache.
     """
 

@@ -35,7 +35,7 @@ class _Step:
 
 
 class Statement:
-    """Each step shows in the session at once. ``commit``, ``keep`` or ``discard`` ends the statement."""
+    """A transaction within a session. Each step takes effect at once; ``commit``, ``keep`` or ``discard`` ends it."""
 
     def __init__(self, session: Session) -> None:
         self._session = session
@@ -131,12 +131,12 @@ class Statement:
 
 def dispatch(session: Session, task: TaskInfo) -> None:
     """Bind an allocated task."""
-    task.status = BINDING  # counted like Allocated, so the job's counters stay
+    task.status = BINDING  # Binding counts like Allocated, so the job's counters need no update
     session.binds.append(task)
 
 
 def unpipeline(session: Session, task: TaskInfo) -> None:
-    """Make a task that an earlier action pipelined pending again."""
+    """Return a task to Pending after an earlier action has pipelined it."""
     node = session.node(task.node_name)
     assert node is not None
     _show(session, task, node, present=False)
@@ -144,7 +144,10 @@ def unpipeline(session: Session, task: TaskInfo) -> None:
 
 
 def _show(session: Session, task: TaskInfo, node: NodeInfo, *, present: bool) -> None:
-    """Update the snapshot that kube plugins read: it has pipelined tasks and lacks this session's victims."""
+    """Add the task to the snapshot that kube plugins read, or remove it.
+
+    That snapshot includes the pipelined tasks, and leaves out this session's victims.
+    """
     if present:
         session.snapshot.assume(task.pod, node.name)
     else:

@@ -28,7 +28,7 @@ class PluginOption:
 
 @frozen
 class VolcanoConfig:
-    """``source`` names the file, or is ``default``.
+    """A parsed volcano-scheduler.conf. ``source`` is the file's name, or ``default``.
 
     ``no_error_cache`` lists the actions with ``predicateErrorCacheEnable: false``. With ``builtin_queues`` the queues
     ``default`` and ``root`` exist even if nobody wrote them, as Volcano creates both when it starts.

@@ -45,7 +45,8 @@ Gradients = Sequence[Sequence[HyperNodeInfo]]
 def capped(gradients: Gradients, limit: int) -> Gradients:
     """The gradients that contain the first ``limit`` HyperNodes.
 
-    The last one is kept whole. Volcano cuts it at random in each session, so it tries all its HyperNodes in the end.
+    The last gradient is kept whole. Volcano takes a random part of it in each session, and so tries all of it sooner or
+    later.
     """
     return [gradient for at, gradient in enumerate(gradients) if sum(map(len, gradients[:at])) < limit]
 
@@ -111,7 +112,13 @@ class Topology:
         return next(each for each in holders[rows[0]] if all(each in holders[row] for row in rows)) if rows else None
 
     def allowed(self, within: HyperNodeInfo, tier: int, allocated: HyperNodeInfo | None) -> Gradients:
-        """The HyperNodes in ``within`` that keep pods within ``tier`` of those in ``allocated``, lowest tier first."""
+        """The HyperNodes inside ``within``, of at most ``tier``, that may take more pods.
+
+        Grouped by tier, lowest first.
+
+        ``allocated`` spans the pods that are placed already. The new pods must share a HyperNode of at most ``tier``
+        with them.
+        """
         if allocated is not None:
             if allocated.tier > tier:
                 return ()
@@ -133,7 +140,7 @@ class Topology:
 
 
 def selected_rows(hypernodes: Sequence[HyperNode], nodes: Sequence[Node]) -> Iterable[set[int]]:
-    """For each HyperNode, the rows of the nodes that it selects itself."""
+    """For each HyperNode, the rows of the nodes that it selects directly, not through its children."""
     row_of = {node.name: row for row, node in enumerate(nodes)}
     names = tuple(row_of)
     by_label: dict[str, dict[str | None, list[int]]] = {}
