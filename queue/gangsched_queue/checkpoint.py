@@ -61,7 +61,7 @@ def _put_back(waiting: WaitingEntities, entity: Entity, place: Place, sort_key: 
 def _sort_key(waiting: WaitingEntities, entity: Entity, place: Place) -> SortKey | None:
     """The entity's static sort key. It is saved because the plugin might return another one later."""
     if waiting.key_watch is not None and waiting.key_watch.timed:
-        return None  # the copy must call the plugin itself, to find out that its keys read the clock
+        return None  # not saved: the copy must call the plugin itself, to learn that its keys read the clock
     if place is ACTIVE and waiting.backlog is not None:
         return waiting.backlog.static_key(entity.key)
     if not isinstance(waiting.active, EntityHeap):

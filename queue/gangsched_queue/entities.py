@@ -81,7 +81,7 @@ class QueuedPodGroupInfo(QueueingParams):
     """The number of members."""
     by_leaf: Members
     never_active: dict[str, QueuedPodInfo]
-    """The members that still need an ``initial_attempt_timestamp``. Empty until the tree has its own."""
+    """The members without an ``initial_attempt_timestamp``. It is filled only once the tree itself has one."""
     _rejected: RejectedMembers | None
 
     def __init__(self, key: EntityKey, group: Group, timestamp: int, sequence: int = 0) -> None:
@@ -138,7 +138,7 @@ class QueuedPodGroupInfo(QueueingParams):
         return bool(self.rejected.unrejected)
 
     def gating_plugins(self) -> dict[str, str]:
-        """The plugin that gated each member last, by pod key; ``''`` for a member that passed."""
+        """Maps each member's pod key to the plugin that gated it last, or to ``''`` if it passed."""
         return {info.pod.key: info.gating_plugin for info in self.members()}
 
     def insert(self, leaf: EntityKey, info: QueuedPodInfo) -> None:
@@ -163,7 +163,7 @@ class QueuedPodGroupInfo(QueueingParams):
             info.unschedulable_plugins |= {plugin}
 
     def set_rejectors(self, plugins: Mapping[str, frozenset[str]]) -> None:
-        """Replace every member's rejectors with those of a skipped retry. ``plugins`` has them by pod key."""
+        """Set every member's rejectors after an accelerator skipped a retry. ``plugins`` has them by pod key."""
         for info in self.members():
             info.unschedulable_plugins = plugins[info.pod.key]
         self._rejected = None

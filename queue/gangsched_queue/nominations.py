@@ -8,7 +8,7 @@ from gangsched_framework.objects import Pod
 
 
 class PodNominator(Protocol):
-    """Follows ``status.nominatedNodeName`` of the pods that enter, change in and leave the queue."""
+    """Tracks ``status.nominatedNodeName`` as pods enter the queue, change and leave it."""
 
     def add(self, pod: Pod) -> None: ...
     def update(self, old: Pod, new: Pod) -> None: ...

@@ -42,7 +42,8 @@ class PreEnqueue:
     def add_member(self, tree: QueuedPodGroupInfo, leaf: EntityKey, info: QueuedPodInfo) -> bool:
         """Insert a new pod into the tree, and run the plugins for the tree.
 
-        Returns whether the caller has to move the tree. A subclass may know that it stays gated exactly as it was.
+        Returns True if the caller has to move the tree, which is always the case here. A subclass returns False if it
+        knows that the tree stays gated exactly as it was.
         """
         tree.insert(leaf, info)
         self.passes(tree)

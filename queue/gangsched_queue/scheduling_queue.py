@@ -60,7 +60,7 @@ class SchedulingQueue:
         self.last_popped: EntityKey | None = None
         """The tree whose cycle is open. Its members wait in ``pending`` until the cycle ends."""
         self._popped_at = 0
-        """The position of that tree's marks in ``in_flight``."""
+        """The position in ``in_flight`` at which that tree's members were popped."""
 
     # --- pods: the forest is updated before add and update, and after delete ------------------------------------------
 
@@ -80,7 +80,7 @@ class SchedulingQueue:
         tree = self._place_member(leaf, info, announce)
         if not announce:
             return
-        # Usually nothing can react to the event, and then it is not sent.
+        # Send the event only if something can react to it, which is rare.
         if tree or self.in_flight.marks or self.waiting.parked.ignore_hints or self.registrations.arrival_is_global:
             self._waker.member_added(pod, tree)
 
@@ -177,8 +177,8 @@ class SchedulingQueue:
     def _place_member(self, leaf: EntityKey, info: QueuedPodInfo, arrives: bool = False) -> EntityKey | None:
         """Put a member in the store that its tree's state calls for. Upstream: ``addPodGroupMember``.
 
-        ``arrives`` is True if the caller will send UnscheduledPod/Add. Returns the root of the tree that has to get
-        that event, or None if it would change nothing for the member's own tree.
+        ``arrives`` is True if the caller will send UnscheduledPod/Add. Returns the root of the member's tree if that
+        tree needs the event, and None if the event would change nothing for it.
         """
         root = self.forest.roots.get(leaf)
         if root is None:
@@ -300,7 +300,7 @@ class SchedulingQueue:
         waiting = self.waiting
         while (entity := waiting.active.pop() or waiting.backoff.pop_early()) is not None:
             if isinstance(entity, QueuedPodInfo):
-                if self.in_flight.mark(entity.pod):  # as upstream, drop a pod that is in flight already
+                if self.in_flight.mark(entity.pod):  # False if the pod is in flight already: upstream drops it too
                     entity.attempts += 1
                     return entity
                 continue
@@ -403,14 +403,16 @@ class SchedulingQueue:
     # --- suspended trees, for the accelerator that skips retries ------------------------------------------------------
 
     def suspend(self, root: EntityKey) -> QueuedPodGroupInfo | None:
-        """Hand the backoff timer of a rejected tree to the caller. Returns its record, or None if it has to stay.
+        """Take a rejected tree out of backoffQ; the caller then runs its timer.
+
+        Returns the tree, or None if it must stay.
 
         Any operation on the tree resumes it, and calls ``waiting.before_resume`` first.
         """
         return self.waiting.suspend(root)
 
     def resume(self, root: EntityKey) -> None:
-        """Take a tree's timer back; does nothing if the tree is not suspended."""
+        """Put a suspended tree back into the queue. Does nothing if the tree is not suspended."""
         self.waiting.resume(root)
 
     def resume_all(self) -> None:

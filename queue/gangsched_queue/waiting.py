@@ -113,7 +113,8 @@ class WaitingEntities:
     def suspend(self, root: EntityKey) -> QueuedPodGroupInfo | None:
         """Take a rejected tree out of backoffQ, so that the caller can skip its retries.
 
-        Returns None if the tree has a pod that is not waiting, or if PreEnqueue would run when its backoff ends.
+        Returns the tree. Returns None instead if it is not backing off after a rejection, if it has a pod that is not
+        waiting, or if PreEnqueue would run when its backoff ends.
         """
         entity = self.backoff.error_heap.get(root)
         if not isinstance(entity, QueuedPodGroupInfo) or entity.consecutive_errors:

@@ -1,7 +1,8 @@
-"""``PreEnqueue`` with a cache: the same results, from a few plugin calls for each move of a tree.
+"""``PreEnqueue`` with a cache. It gives the same results without running the plugins for every member of a tree.
 
-``scopes`` says which results may be reused, and ``CachedTree`` stores them. A uniform tree needs one check for all its
-members. Any other tree needs one for each cohort, and one for each member that is new, changed or uncacheable.
+``scopes`` says which results may be reused, and ``CachedTree`` stores them. A tree is *uniform* if all its members must
+get the same result, and then one check is enough. In any other tree, the members that must get the same result form a
+*cohort*. That tree needs one check for each cohort, and one for each member that is new, changed or uncacheable.
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ from gangsched_queue.wakeup.registrations import Frameworks
 _NO_PLUGINS = ScopedPlugins()
 
 _Results = dict[tuple[str, int], Status | None]
-"""What the tree plugins have returned during this run, by profile and leaf depth."""
+"""The results of the plugins with the scope ``tree`` during this run, by profile and leaf depth."""
 
 _Rejected = tuple[QueuedPodInfo, Status]
 
@@ -39,7 +40,7 @@ class CachedPreEnqueue(PreEnqueue):
         self._kinds: dict[tuple[str, int], MemberKind] = {}
 
     def _run_for_pod(self, info: QueuedPodInfo) -> Status | None:
-        """Leaves out the plugins that only look at claims, if the pod has none."""
+        """Check a pod that has no group. If it has no claims, skip the plugins that only look at claims."""
         pod = info.pod
         plugins = self._scoped.get(pod.scheduler_name, _NO_PLUGINS)
         status = run_pre_enqueue(
@@ -68,7 +69,7 @@ class CachedPreEnqueue(PreEnqueue):
         status = run_pre_enqueue(plugins.all if pod.spec.has_claims else plugins.without_claims, pod)
         plugin = status.plugin if status is not None else ""
         same_gate = plugin == tree.gating_plugin
-        # If another plugin gates the tree now, each member needs a new rejector, which takes the full run.
+        # If the gating plugin changes, every member must record the new one as a rejector. That takes the full run.
         stays_uniform = (not plugin or same_gate) if tree.size else plugin in plugins.shared_results
         if not stays_uniform:
             return super().add_member(tree, leaf, info)
@@ -91,7 +92,7 @@ class CachedPreEnqueue(PreEnqueue):
         return kind if leaf in tree.by_leaf or kind.depth == self._depth(tree, leaf) else None
 
     def _run_uniform(self, tree: CachedTree, kind: MemberKind) -> Status | None:
-        """Check one member for all."""
+        """Check one member of a uniform tree, and use its result for all."""
         status = run_pre_enqueue(kind.plugins.all, tree.any_member().pod, tree.gating_plugin)
         if status is None or status.plugin == tree.gating_plugin:
             return status
@@ -136,7 +137,8 @@ class CachedPreEnqueue(PreEnqueue):
         results: _Results = {}
         unchecked, cache.unchecked = cache.unchecked, {}
         rejected = self._check_members(tree, (*unchecked.values(), *cache.uncached.values()), results)
-        if len(cache.cohorts) != 1 or not results:  # otherwise a member has just refreshed the only cohort
+        # Check the cohorts, unless there is only one and a member's check above has just updated it.
+        if len(cache.cohorts) != 1 or not results:
             self._check_cohorts(tree, results)
         if cache.unchecked:  # the members of the cohorts that were dissolved above
             unchecked, cache.unchecked = cache.unchecked, {}
@@ -156,7 +158,8 @@ class CachedPreEnqueue(PreEnqueue):
             if status is not None:
                 tree.reject(info, plugin)
 
-            # While a tree plugin rejects a member, that plugin runs first and the member's claims do not matter.
+            # A pod with resource claims is not cached, unless a tree plugin rejects it. That plugin runs first next
+            # time, so the claims do not matter.
             has_claims = _has_resource_claims(pod)
             if not plugins.cacheable or (has_claims and plugin not in plugins.tree_plugins):
                 cache.uncached[pod.key] = info
@@ -246,5 +249,5 @@ def _plugin_of(status: Status | None) -> str:
 
 
 def _has_resource_claims(pod: Pod) -> bool:
-    """Such a pod is gated until its claims exist, so its result can change while its object does not."""
+    """True if the pod uses ResourceClaims. Its result can change without a pod update, when a claim is created."""
     return bool(pod.spec.resource_claims or pod.spec.resource_claim_templates)

@@ -11,7 +11,7 @@ from gangsched_queue.entities import Members, QueuedPodGroupInfo
 
 
 class CachedTree(QueuedPodGroupInfo):
-    """The cache is in one of three states:
+    """A queued tree with its PreEnqueue cache. The cache is in one of three states:
 
     - *Empty*: no member has been checked since the tree was created or came back from a cycle.
     - *Uniform*: all members are of the kind ``uniform``, and the tree's own result is theirs. Most gangs stay so.
@@ -32,7 +32,7 @@ class CachedTree(QueuedPodGroupInfo):
         return self.uniform is not None or self._member_cache is not None
 
     def member_cache(self) -> MemberCache:
-        """Switch to results per member, which takes O(members) once."""
+        """The cache of results per member. The first call builds it, in O(members), and ends the uniform state."""
         if self._member_cache is None:
             if self.uniform is None:
                 self._member_cache = MemberCache(unchecked={info.pod.key: info for info in self.members()})
@@ -76,7 +76,7 @@ class CachedTree(QueuedPodGroupInfo):
 
     def has_unrejected_member(self) -> bool:
         if self.uniform is not None and self.gating_plugin:
-            return False  # that plugin has rejected them all, so ``rejected`` need not be built
+            return False  # the gating plugin has rejected every member, so ``rejected`` need not be built
         return super().has_unrejected_member()
 
     def gating_plugins(self) -> dict[str, str]:

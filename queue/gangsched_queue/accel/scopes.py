@@ -5,7 +5,7 @@ A plugin declares its ``pre_enqueue_scope``:
 - The result of a *pod plugin*, such as SchedulingGates, holds until the pod object changes.
 - A *tree plugin*, such as GangScheduling, gives the same result for all members whose leaves are equally deep.
 
-Results are named by the rejecting plugin, and ``''`` stands for a pass.
+In this module a *result* is the name of the plugin that rejected the pod, or ``''`` if the pod passed.
 """
 
 from __future__ import annotations
@@ -49,7 +49,10 @@ class ScopedPlugins:
         return result in self.shared_results
 
     def _ran_every_pod_plugin(self, first: str, result: str) -> bool:
-        """A run stops at the first rejection, so the pod plugins from there on have not passed the pod."""
+        """Whether a run that began with ``first`` and ended in ``result`` passed the pod through every pod plugin.
+
+        A run stops at the first rejection, so the plugins from ``result`` on have not passed the pod.
+        """
         order = sorted(self._names, key=lambda name: name != first)
         return self.cacheable and (not result or self.pod_plugins.isdisjoint(order[order.index(result) :]))
 

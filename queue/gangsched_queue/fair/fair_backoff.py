@@ -14,7 +14,7 @@ from gangsched_queue.stores.entity_heap import SortKey
 
 
 class FairBackoffQueue(BackoffQueue):
-    """An early pop takes the first tenant by share, and within it the pod whose backoff ends first."""
+    """A backoffQ that pops early by share: from the first tenant, the pod whose backoff ends first."""
 
     def __init__(
         self, settings: QueueSettings, sort_key: Callable[[Entity], SortKey], shares: Shares, forest: Forest

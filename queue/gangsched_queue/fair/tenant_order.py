@@ -106,7 +106,7 @@ class FlatTenantOrder(SortedNames[str]):
 
 
 class BranchedTenantOrder:
-    """For a hierarchy of queues. A *branch* is a set of tenants whose keys have their ancestors' part in common.
+    """Sorts the tenants of a queue hierarchy. A *branch* is a set of tenants whose keys share their ancestors' part.
 
     Tenants sort within their branch by their own part of the key, and branches sort by their first tenant. So when an
     ancestor's share changes, one branch moves instead of all its tenants.

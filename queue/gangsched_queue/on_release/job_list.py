@@ -19,7 +19,10 @@ class JobList:
         self._entries: list[Entry] = []
         self._jobs: list[WaitingJob] = []
         self._added: dict[EntityKey, tuple[Traits, Entry]] = {}
-        """The jobs added since the last read. Their ``WaitingJob`` is built only then, when their pods are all in."""
+        """The jobs added since the last read.
+
+        The next read builds their ``WaitingJob``, once per gang and not per pod.
+        """
 
     def add(self, traits: Traits, entry: Entry) -> None:
         if not traits.awaits_release:

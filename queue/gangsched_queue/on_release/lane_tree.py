@@ -1,8 +1,9 @@
-"""Arranges the lanes in a tree, so that the search for the next job need not visit every shape or every tenant.
+"""An index of the waiting jobs, with which the search for the next job skips those that cannot start.
 
-From the top, the levels are: shapes rounded down to powers of two, tenants, shapes rounded down a little, and lanes. A
-node of this tree is a ``Family``, which sorts its children by their first jobs. A search visits lanes in queue order.
-It skips a whole family if even the rounded-down shape cannot start.
+Jobs with the same *shape* (the resources that they need) and tenant form a *lane*, and the lanes are the leaves of a
+tree. From the top, its levels are: shapes rounded down to powers of two, tenants, shapes rounded down a little, and
+lanes. A node of this tree is a ``Family``, which sorts its children by their first jobs. A search visits lanes in queue
+order. It skips a whole family if even the rounded-down shape cannot start.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from gangsched_framework.fair_order import Key
 from gangsched_queue.on_release.lanes import Entry, Lane, Traits
 
 Position = tuple[Key, Entry]
-"""The tenant's key, then the job's."""
+"""A job's position in queue order: its tenant's sort key, then its own entry."""
 
 _COARSE_BITS = 1
 _FINE_BITS = 4
@@ -37,7 +38,7 @@ class Family:
     children: list[_Child] = field(factory=list)
     by_name: dict[Hashable, Family] = field(factory=dict)
     listed: _Child | None = None
-    """Its item in the parent's ``children``."""
+    """This family's item in its parent's ``children``."""
     known_shortest: int | None = None
 
     def shortest(self) -> int:
@@ -53,7 +54,7 @@ _Child = tuple[Key, Entry, Family]
 
 
 class LaneTree:
-    """The lanes that hold a job. A tenant's key is cached until ``move_tenants`` names it."""
+    """The tree of all lanes that are not empty. A tenant's key is cached until ``move_tenants`` is called for it."""
 
     def __init__(self, tenant_key: Callable[[str], Key]) -> None:
         self._tenant_key = tenant_key
@@ -102,7 +103,9 @@ class LaneTree:
                     key, entry, _ = siblings[at + 1]
                     heappush(heap, ((key or position[0], entry), at + 1, siblings))
                 family = siblings[at][2]
-                while len(family.children) == 1:  # a single child's shape is rounded less, so it prunes better
+                # Descend to an only child. Its shape is closer to the jobs' real one, so `wanted` can rule it out more
+                # often.
+                while len(family.children) == 1:
                     family = family.children[0][2]
                 if not wanted(position, family):
                     break
@@ -132,7 +135,7 @@ class LaneTree:
         return family
 
     def _relist(self, family: Family | None) -> None:
-        """Sort a changed family and its ancestors in again, and drop those that are empty."""
+        """Move a changed family and its ancestors to their new positions among their siblings. Drop the empty ones."""
         while family is not None:
             siblings = self._top if family.parent is None else family.parent.children
             if family.listed is not None:
@@ -152,7 +155,7 @@ class LaneTree:
     def _drop(self, family: Family) -> None:
         name = family.name
         del (self._top_by_name if family.parent is None else family.parent.by_name)[name]
-        if isinstance(name, str):  # a tenant
+        if isinstance(name, str):  # only the families on the level of tenants have a string as their name
             del self._of_tenant[name][family]
             if not self._of_tenant[name]:
                 del self._of_tenant[name], self.tenant_keys[name]
@@ -166,7 +169,7 @@ class LaneTree:
 
 
 class PlainLanes(LaneTree):
-    """The oracle for ``LaneTree.search``. It sorts all lanes by fresh keys and checks each one."""
+    """``LaneTree`` without the fast search, for the oracle. It sorts all lanes by fresh keys and checks each one."""
 
     def search(self, wanted: Callable[[Position, Family], bool]) -> Iterator[tuple[Position, Lane]]:
         for position, lane in self._sorted_lanes():

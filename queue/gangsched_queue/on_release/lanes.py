@@ -1,4 +1,7 @@
-"""Groups equal waiting jobs into lanes. One check of space or quota then holds for a whole lane."""
+"""Groups waiting jobs that have the same tenant and need the same resources. Such a group is a *lane*.
+
+One check of free space or quota then holds for all jobs of a lane.
+"""
 
 from __future__ import annotations
 
@@ -29,8 +32,11 @@ class Traits(NamedTuple):
     minimum_request: Vector
     """The quota that the job needs to start; empty without fair sharing."""
     must_try: bool
-    """True if the attempt must run even when it is sure to fail. It would write the job's first condition, clear a
-    nomination, or gate a gang that has lost a pod."""
+    """True if the job must be tried even when it is sure to fail.
+
+    The attempt is needed to write the job's first condition, to clear a nomination, or to gate a gang that has lost a
+    pod.
+    """
     may_block: bool
     """True if a Backfill plugin may reserve resources for the job: it has not started, and is not set aside."""
     awaits_release: bool

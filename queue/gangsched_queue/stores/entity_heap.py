@@ -12,7 +12,7 @@ from gangsched_queue.entities import Entity
 SortKey = tuple[int, ...]
 HeapEntry = tuple[SortKey, EntityKey, Entity]
 FEW = 32
-"""Up to this many new or removed entries never cause a full sort."""
+"""Up to this many new or removed entries are always handled one by one, without sorting all entries."""
 
 
 class EntityHeap:
@@ -79,7 +79,7 @@ class EntityHeap:
             self.enter(entity)
 
     def _tidy(self) -> None:
-        """Sort the new entries in, and drop removed entries from the front."""
+        """Move the new entries into the heap or the sorted list, and drop removed entries from the front of both."""
         unsorted, heap = self._unsorted, self._heap
         if unsorted:
             if len(unsorted) + len(heap) > len(self._sorted) + FEW:

@@ -30,7 +30,7 @@ class MissedEvent:
 
 
 class InFlight:
-    """Pops and events draw positions from one counter. A pod has missed each event with a position after its own."""
+    """Pops and events are numbered by one counter. A pod has missed the events with a higher number than its pop."""
 
     def __init__(self) -> None:
         self.marks: dict[str, tuple[int, Pod]] = {}
@@ -71,7 +71,7 @@ class InFlight:
                 pod = info.pod
                 marks[pod.uid] = (position, pod)
                 info.attempts += 1
-                # The member passed PreEnqueue, but with the cache its record may be out of date.
+                # The member passed PreEnqueue. The PreEnqueue cache may have left an old gating plugin here.
                 info.gating_plugin = ""
         return leaves
 
@@ -105,7 +105,8 @@ class InFlight:
     def _drop_old_events(self) -> None:
         """Drop the events that are older than every pod in flight.
 
-        This copies ``marks``, so it waits until as many attempts have ended as are left. That makes it amortised O(1).
+        It copies ``marks``, so it runs only once the attempts ended since its last run are as many as the pods still in
+        flight. That makes it amortised O(1).
         """
         self._ended += 1
         if self._ended < len(self.marks):

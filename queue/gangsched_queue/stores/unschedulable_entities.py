@@ -31,7 +31,7 @@ class UnschedulableEntities:
         self.ignore_hints: dict[str, dict[EntityKey, Entity]] = {}
         """The entities that ignore hints, by gating plugin; ``''`` stands for ungated ones."""
         self._gate_of: dict[EntityKey, str] = {}
-        """The reverse of ``ignore_hints``."""
+        """For each entity in ``ignore_hints``, the gating plugin under which it is listed."""
 
     def __iter__(self) -> Iterator[Entity]:
         return iter(self._by_age)
@@ -136,7 +136,7 @@ def _take(index: dict[str, dict[EntityKey, Entity]], plugin: str, key: EntityKey
 
 
 def _parked_since(entity: Entity) -> SortKey:
-    """A flush restarts the timeout."""
+    """When the entity's timeout began: its timestamp, or its last flush if that is later."""
     return (entity.timestamp if entity.timestamp > entity.flush_timestamp else entity.flush_timestamp,)
 
 

@@ -45,11 +45,11 @@ class Audience:
         self.everywhere = tuple(name for name, within_tree in plugins.items() if not within_tree)
         """The plugins for which it can help any entity."""
         self.gates = ("", *plugins)
-        """Gating plugins that registered this event; ``''`` stands for ungated entities."""
+        """The keys of ``ignore_hints`` that this event wakes: each plugin, and ``''`` for the ungated entities."""
 
 
 class Registrations:
-    """Caches the answer for each kind of event."""
+    """Finds the plugins that registered an event, and caches the result for each kind of event."""
 
     def __init__(self, frameworks: Frameworks) -> None:
         self._frameworks = frameworks
@@ -60,7 +60,7 @@ class Registrations:
         self.arrival_is_global = bool(self.of_arrival.everywhere)
         """Whether the arrival of a member may help pods of other trees."""
         self.arrival_gates = frozenset(() if self.arrival_is_global else self.of_arrival.plugins)
-        """The plugins that registered ``MEMBER_ADD``, provided that all of them did so for the pod's own tree only."""
+        """The plugins that registered ``MEMBER_ADD``; empty if the event may also help pods of other trees."""
 
     def of_profile(self, scheduler_name: str, event: ClusterEvent) -> Interested | None:
         """Plugins of one profile that registered the event; None when there is no such profile."""

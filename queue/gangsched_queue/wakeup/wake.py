@@ -81,7 +81,7 @@ class Waker:
 
     def _notify_backlog(self, backlog: Backlog, event: ClusterEvent, subject: EventObject) -> None:
         if event.resource in (Resource.POD_GROUP, Resource.COMPOSITE_POD_GROUP):
-            return  # a failed attempt writes its group's status, which must not cause the next attempt
+            return  # ignore group events: a failed attempt writes its group's status, which would cause a retry
         if (root := self._tree_of(subject)) and (tree := backlog.get(root)):
             backlog.refresh(tree)  # its assigned pods count towards its minimum
         if event.wildcard or (event.resource in _RELEASES and event.action in _RELEASES[event.resource]):
