@@ -66,7 +66,7 @@ class DecisionHash:
             self.chain(f"{time} phase {decision.group} {decision.phase}")
 
     def forget(self, key: EntityKey) -> None:
-        """The object is gone; a new one of its name starts without conditions."""
+        """Drop the conditions of a deleted object, so that a new object of the same name starts without them."""
         self._conditions.pop(key, None)
 
     def _condition(self, time: int, key: EntityKey, new: Condition) -> None:
@@ -82,7 +82,7 @@ class DecisionHash:
 
 @define(eq=False)
 class _Open:
-    """An outcome that may still be repeated."""
+    """An entity's latest outcome. It is not written yet, because the next cycle may repeat it."""
 
     outcome: dict[str, Any]
     head: dict[str, Any]

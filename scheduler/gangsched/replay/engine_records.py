@@ -51,7 +51,10 @@ def records_of(result: ReplayResult, extra_columns: Sequence[str] = ()) -> Recor
 
 
 def _stuck(result: ReplayResult) -> Iterator[Stuck]:
-    """The jobs that hold nodes below their minimum. Call this only if no running job will end and free room."""
+    """The jobs that hold nodes but are below their minimum.
+
+    Call this only if no running job will end and free room.
+    """
     ledger = result.ledger
     for key, gang in ledger.gangs.items():
         if gang.running and NEEDS in gang.group.annotations and not ledger.has_minimum(gang):

@@ -66,7 +66,7 @@ class Evictions:
 
     def __attrs_post_init__(self) -> None:
         lifecycle = self.engine.lifecycle
-        # A trace seldom names its pods' controllers, so the fate holds for every victim.
+        # A trace seldom names its pods' controllers, so `fate` applies to every victim.
         lifecycle.victims.returning = "none" if self.fate == "lost" else "all"
         lifecycle.clock.resumes = self.fate == "resume"
         lifecycle.clock.restart_cost = self.restart_cost

@@ -44,7 +44,7 @@ class Failures:
             heappush(self._ahead, (outage.up, _UP, outage.node, is_drawn))
 
     def progressed(self) -> None:
-        """A job has arrived or ended."""
+        """Note that a job has arrived or ended, which restarts the count towards ``MOST_IN_VAIN``."""
         self._in_vain = 0
 
     @property

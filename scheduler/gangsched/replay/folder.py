@@ -23,7 +23,7 @@ from gangsched_framework.errors import on_one_line
 DECISIONS = "decisions.jsonl"
 
 _MARKERS = ("summary.json", "run.json")
-"""A folder with these two holds a finished run."""
+"""A folder that has both of these files holds a finished run."""
 _FILES = (DECISIONS, "config.json", "pods.csv", "groups.csv", "queues.csv", *_MARKERS)
 _STAGING = ".gangsched-"
 

@@ -57,7 +57,7 @@ class Loss:
     decided: int = 0
     """The time of the latest eviction or failure that is charged to this loss."""
     in_grace: int = 0
-    """The GPU time that the work used between that decision and its stop. ``amount`` leaves it out."""
+    """The GPU time that the work used between the time ``decided`` and its stop. ``amount`` does not include it."""
 
 
 class _Stretch(NamedTuple):
@@ -86,7 +86,7 @@ class _Account:
 
 
 class GpuMeter:
-    """Counts running work as useful, and moves it to lost when the clock throws the progress away."""
+    """Measures GPU time. Running work counts as useful, and becomes lost if its progress is later discarded."""
 
     def __init__(self, engine: Engine, ledger: Ledger) -> None:
         self._engine, self._ledger = engine, ledger
@@ -152,7 +152,7 @@ class GpuMeter:
             del self._accounts[work]  # its progress is saved, and it owes no restart cost
 
     def _count(self, account: _Account, now: int) -> int:
-        """Book the time since the last change. Returns its useful part."""
+        """Count the GPU time since the account's last change. Returns the useful part of that time."""
         elapsed, account.since = max(0, now - account.since), now
         if not account.progresses:
             self._held += elapsed * account.milli_gpus

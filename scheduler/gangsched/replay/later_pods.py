@@ -12,7 +12,7 @@ from gangsched_framework.objects import Pod
 
 
 class LaterPods:
-    """Each pod of a Job that ends lets the next one arrive, so the Job keeps its parallelism under any scheduler."""
+    """Releases a Job's next pod when one of its pods ends, so that it keeps its parallelism under any scheduler."""
 
     def __init__(self) -> None:
         self._waiting: dict[str, deque[TraceEvent]] = {}

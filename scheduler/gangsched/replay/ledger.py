@@ -41,7 +41,7 @@ class PodRecord:
     unneeded: bool = False
     arrived: int = field(init=False)
     timed: int | None = field(init=False, default=None)
-    """Since when the clock counts its progress."""
+    """The time since which the host's clock has counted the pod's progress."""
 
     def __attrs_post_init__(self) -> None:
         self.arrived = self.created
@@ -260,7 +260,7 @@ class Ledger:
         return record
 
     def pod_updated(self, pod: Pod, duration: int | None) -> None:
-        """The object of a pod is replaced; it may now name a node or have ended."""
+        """Replace a pod's object. The new one may name a node, or have ended."""
         record = self.pods[pod.key]
         if record.running:
             self._occupy(record, -1)
@@ -285,7 +285,7 @@ class Ledger:
         return record
 
     def pod_finished(self, key: str) -> GangRecord | None:
-        """A pod succeeds. Returns its gang when that was the last one of its pods."""
+        """Record that a pod has succeeded. Returns its gang if all the gang's pods have now succeeded."""
         record = self.pods[key]
         self._stop(record)
         record.finished = self.now
@@ -306,7 +306,7 @@ class Ledger:
             gang.unneeded += 1
 
     def pod_restarted(self, new: Pod) -> None:
-        """An evicted pod is gone and ``new`` of the same name waits in its place."""
+        """Record that an evicted pod is gone, and that ``new`` waits in its place under the same name."""
         old = self.pods[new.key]
         self.pod_deleted(new.key)
         self.pod_added(new, old.duration, old.restarts + 1).arrived = old.arrived

@@ -19,7 +19,7 @@ class _Waits(NamedTuple):
 
 
 def match_sentence(jobs: Sequence[JobRecord]) -> str:
-    """Compares the jobs that started both in the cluster and in the replay. '' if no real wait is known."""
+    """A sentence that compares replayed and recorded waits, for the jobs that have both. '' if none is recorded."""
     by_queue: dict[str, list[_Waits]] = {}
     unplaced = 0
     for job in jobs:

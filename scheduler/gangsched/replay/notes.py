@@ -84,7 +84,7 @@ class Notes:
     def _admission(self) -> Iterator[str]:
         """The admission rules that a replay ignores, but that could block one of its pods.
 
-        Recorded pods passed them.
+        Pods from a real cluster are not checked, because they have passed admission already.
         """
         facts = Facts(self._decoder.context.facts)
         pods = [obj for obj in self._work if isinstance(obj, Pod) and not has_server_uid(obj)]

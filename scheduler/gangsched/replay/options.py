@@ -84,7 +84,10 @@ class ReplayOptions:
     topology: str | None = None
     """A node label. Each job of a table stays in one of its domains, unless the job's row names another label."""
     slowdown: str | Mapping[str, float] | None = None
-    """Run time factors by node label, such as ``{"rack": 1.5}``. One applies if a job's nodes differ in that label."""
+    """Run time factors by node label, such as ``{"rack": 1.5}``.
+
+    A factor applies to a job whose nodes have different values of that label.
+    """
     failures: File | Iterable[Any] | None = None
     """The outages of nodes: a path, a DataFrame or rows, with the columns ``node``, ``down`` and ``up``."""
     mtbf: Time | None = None

@@ -18,7 +18,7 @@ from gangsched_framework.objects import QUEUE_NAME, EntityKey, Pod, PodGroup
 from gangsched_framework.volcano.tiers import VOLCANO
 
 _INHERITED = (QUEUE_NAME, "volcano.sh/preemptable")
-"""The modelled annotations that Volcano copies from a pod to the PodGroup that it creates."""
+"""Volcano copies these annotations from a pod to the PodGroup that it creates. Only modelled ones are listed."""
 
 
 def for_engine(source: EventSource, engine: Engine, policy: str | None) -> Iterator[TraceEvent]:
@@ -44,7 +44,7 @@ def _routed(events: Iterator[TraceEvent], engine: Engine, policy: str | None) ->
 
 
 def _grouped_for_volcano(events: Iterator[TraceEvent]) -> Iterator[TraceEvent]:
-    """Volcano's podgroup controller puts the pods of one controller in one PodGroup, unless they name a group."""
+    """Put the ungrouped Volcano pods of each controller in one PodGroup, as Volcano's podgroup controller does."""
     names: dict[str, str] = {}
     for event in events:
         pod = event.obj

@@ -21,7 +21,7 @@ from gangsched_plugins.fairshare.amounts import EPSILON, UNLIMITED
 from gangsched_plugins.fairshare.capacity_tree import UNLIMITED_SCALAR
 
 MOST_SAMPLES = 2000
-"""The most samples to keep. Beyond it every second one is dropped, so they stay evenly spread over time."""
+"""The most samples to keep. Beyond that, every other sample is dropped, so the rest stay evenly spread over time."""
 _BATCH_CELLS = 8192
 """The size of a batch, as instants × queues. Its arrays then fit in the CPU's cache."""
 _BATCH_QUEUES = 64
@@ -89,7 +89,8 @@ class ShareLog:
     def instant(self, now: int, setting: Setting | None = None) -> None:
         """Begin the instant ``now``.
 
-        After a new ``setting``, every queue counts as empty until ``change`` is called for it.
+        Pass ``setting`` if the resources, totals or weights have changed. Every queue then counts as empty until
+        ``change`` is called for it.
         """
         if setting is not None or len(self._times) * min(len(self._latest) + 1, _BATCH_QUEUES) > _BATCH_CELLS:
             self._compute(now)
@@ -101,9 +102,10 @@ class ShareLog:
             self.sample(now)
 
     def change(self, queue: str, amounts: Sequence[float]) -> None:
-        """Log a queue's new amounts: the allocated vector, followed by the requested one.
+        """Log a queue's new amounts.
 
-        If the setting has no weights, the deserved vector and the share follow.
+        ``amounts`` holds the allocated vector, then the requested vector. If ``Setting.weights`` is None, it also holds
+        the deserved vector and then the share.
         """
         self._latest[queue] = amounts
         self._changes.append((len(self._times) - 1, queue, amounts))
@@ -117,7 +119,7 @@ class ShareLog:
         return max(self.now + 1, self._samples[-1].time + max(1, self._distance))
 
     def sample(self, time: int) -> None:
-        """Sample the state of the latest instant at ``time``."""
+        """Add a sample with the timestamp ``time`` and the state of the latest instant."""
         self._samples.append(_Sample(time, len(self._times) - 1))
         if len(self._samples) > MOST_SAMPLES:
             self._samples = self._samples[::2]
@@ -216,6 +218,6 @@ class ShareLog:
 
 
 def _sum_in_order(start: list[Any], terms: Array) -> list[Any]:
-    """Add instant after instant, so that the last bits do not depend on where batches begin."""
+    """Sum ``terms`` in time order, so that the rounding does not depend on where batches begin."""
     terms[..., 0] += start
     return list(np.add.accumulate(terms, axis=-1)[..., -1].tolist())

@@ -38,10 +38,10 @@ def shape_jobs(source: EventSource, options: ReplayOptions) -> None:
 
 
 def retry_of(options: ReplayOptions) -> str | None:
-    """Without gangs, a job is retried whenever resources are released, unless the user has chosen otherwise.
+    """The retry mode. With ``gangs="none"`` it is ``on-release``, unless the user chose a mode or Volcano.
 
-    That is when kube-scheduler retries pods without a group. Their job is a ``basic`` PodGroup here, which would wait
-    for its backoff timer, so freed GPUs would go to whichever job's timer fires next.
+    kube-scheduler retries pods without a group when resources are released. Here their job is a ``basic`` PodGroup,
+    which would wait for its backoff timer, so freed GPUs would go to whichever job's timer fires next.
     """
     if options.gangs == "none" and options.retry is None and options.policy != VOLCANO:
         return "on-release"
@@ -69,7 +69,7 @@ def set_clock(engine: Engine, options: ReplayOptions) -> None:
 
 
 def failures_of(options: ReplayOptions, source: EventSource, present: Sequence[Node | Queue]) -> Failures | None:
-    """Raises InputError."""
+    """The listed and random outages that the options ask for, or None. Raises InputError."""
     if options.failures is None and options.mtbf is None:
         return None
     # A native trace may bring more nodes later.

@@ -32,7 +32,10 @@ def _root_of(row: dict[str, Any]) -> str:
 
 
 def whole_jobs(jobs: Iterable[JobRecord]) -> list[JobRecord]:
-    """The records, with the leaves of each tree merged into one. Only its times describe the whole tree."""
+    """The records, with the leaves of each tree merged into one record.
+
+    A merged record has the times of the whole tree. Its other fields come from one leaf.
+    """
     whole: list[JobRecord] = []
     trees: dict[str, list[JobRecord]] = {}
     for job in jobs:

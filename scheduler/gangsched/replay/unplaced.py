@@ -10,9 +10,10 @@ from gangsched_framework.volcano.tiers import VOLCANO
 
 
 class Reasons:
-    """Finds the reason.
+    """Finds why a job was never placed.
 
-    It is what gates the job in the final queue, else its last rejection, else why it had no cycle.
+    The reason is the gate that holds the job at the end of the replay. Without one, it is the job's last rejection, or
+    else why the job had no cycle.
     """
 
     def __init__(self, result: ReplayResult) -> None:

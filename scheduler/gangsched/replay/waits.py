@@ -55,7 +55,9 @@ class Wait:
 
 
 class WaitWatch:
-    """Pass it to ``replay_trace`` as ``on_instant``. ``waits`` has an entry for each name that the trace contains.
+    """Records why the jobs in ``names`` wait. Pass it to ``replay_trace`` as ``on_instant``.
+
+    ``waits`` has an entry for each of those names that the trace contains.
 
     A name is a table's job name or ``[KIND/][NAMESPACE/]NAME``. If several jobs have it, the first counts. The cause is
     diagnosed again after each change to the cluster, but at most once in ``every`` nanoseconds.

@@ -1,4 +1,4 @@
-"""Decides, before the first job, whether a replay may run at job level. Whatever is not listed takes the engine."""
+"""Decides whether a replay may take the fast job-level path. Anything that is not listed here needs the engine."""
 
 from __future__ import annotations
 
@@ -39,7 +39,10 @@ FIELDS = {
     "images conditions declared_features",
     "queue": "name uid labels annotations creation_timestamp weight priority parent reclaimable",
 }
-"""The fields that may differ from their defaults. A column of a table reaches a replay only through a job or size."""
+"""For each type of input, the fields that may differ from their defaults on the job-level path.
+
+A table's columns need no list, because they reach a replay only as fields of a job or of its size.
+"""
 
 _FLAGS = {"check": "--check", "tracing": "--trace", "logging": "--verbose"}
 _FLAGS |= {name: f"--{name}" for name in ("gangs", "topology", "slowdown", "failures", "mtbf", "repair")}
@@ -51,14 +54,14 @@ _NO_IMAGE = with_tag("")
 
 
 def why_engine(options: ReplayOptions, engine: Engine, trace: TableTrace, present: Sequence[Node | Queue]) -> str:
-    """The first thing that needs the engine, in words; '' if there is none."""
+    """The first reason why this replay needs the engine, as text. '' if the job-level path can run it."""
     unknown = (_FLAGS.get(name, f"the option {name}") for name in options.keywords() if name not in OPTIONS)
     checks = _of_config(engine), unknown, _of_cluster(present), _of_jobs(trace)
     return next((reason for check in checks for reason in check), "")
 
 
 def _of_config(engine: Engine) -> Iterator[str]:
-    """It must equal that of a preset, apart from a static sort key."""
+    """Yield reasons to use the engine. The configuration must equal a preset's, except for a static sort key."""
     config, registry = engine.config, engine.registry
     framework = next(iter(Inspector(engine.core).profiles.values()))
     sort = framework.profile.points["queueSort"][0].name if framework.fair_order is None else ""
@@ -74,7 +77,8 @@ def _of_config(engine: Engine) -> Iterator[str]:
         yield "a configuration that differs from the presets"
     if sort and not reads_only_plain_fields(registry.class_of(sort), framework.plugins[sort]):
         yield f"the sort key of {sort}, which may read more than a job's plain fields"
-    if sort and engine.core.world.accounts is not None:  # a listener there could change what the key reads
+    # A listener on the accounts could change what the sort key reads.
+    if sort and engine.core.world.accounts is not None:
         yield f"the plugin {sort}, which reads handle.accounts"
 
 

@@ -24,9 +24,12 @@ class BackfillScheduler(JobScheduler):
         self._easy, self._backlog = easy, Backlog(backfills=easy)
         self._fits_empty = {shape: cluster.fits(shape) for shape in dict.fromkeys([job.shape for job in ranked])}
         self._blocking: list[int] = []
-        """A heap of the ranks of the jobs that may block. Like ``_untried``, it drops outdated ones at its top."""
+        """A heap of the ranks of the jobs that may block later jobs. Outdated ranks are dropped on reaching the top."""
         self._arrived: dict[Job, None] = {}
-        """Untried jobs that are not in the backlog. Only the search for a job to backfill needs them there."""
+        """Untried jobs that are not in the backlog yet.
+
+        They are added to it only when ``_next_passing`` searches it.
+        """
         self._running = 0
         self._any_set_aside = False
         self._reservation = Reservation(cluster)
@@ -66,7 +69,7 @@ class BackfillScheduler(JobScheduler):
         first = self._first()
         if first is None or job.rank <= first.rank or job in self._rejected:
             return None
-        return first  # or else ``run`` would have tried it
+        return first  # a job behind ``first`` that was not rejected has been held back
 
     def _first(self) -> Job | None:
         blocking = self._blocking
@@ -87,7 +90,10 @@ class BackfillScheduler(JobScheduler):
         return new
 
     def _next_passing(self) -> Job | None:
-        """The next job to backfill. If the last search failed and the reservation holds, only new jobs can pass."""
+        """The next job to backfill.
+
+        If the last search found none and the reservation is unchanged, only a newly arrived job can qualify.
+        """
         if self._reserved and self._reservation.time < self.now:
             self._backlog_is_stuck = self._reserved = False
         search, self._backlog_is_stuck = not self._backlog_is_stuck, True

@@ -1,4 +1,7 @@
-"""The waiting jobs of one queue, in the tree of their families. A search skips each family that lacks space."""
+"""Finds the first waiting job that may fit, without checking every job.
+
+Jobs with similar requests form a ``Family``, and families form a tree. A search skips each family that lacks space.
+"""
 
 from __future__ import annotations
 
@@ -16,15 +19,19 @@ Entry = tuple[int, int, Any]
 """(lowest rank, shortest time limit, job or branch)."""
 
 Limit = Callable[[Family, int, int], int]
-"""The longest time limit with which a job of the family may be tried now; -1 if none may.
+"""Returns the longest time limit with which a job of the family may be tried now, or -1 if none may be tried.
 
-The result needs to be exact only between the two time limits that the search passes.
+The search passes two time limits as arguments. The result needs to be exact only between them.
 """
 
 
 @define(eq=False, weakref_slot=False)
 class _Branch:
-    """The waiting members of a family. ``entries`` and ``limits`` are sorted. ``entry`` is its item in its parent."""
+    """A family's node in the tree.
+
+    ``entries`` and ``limits`` describe its waiting members, and are sorted. ``entry`` represents it in its parent's
+    ``entries``.
+    """
 
     family: Family
     parent: _Branch | None
@@ -35,10 +42,10 @@ class _Branch:
 
 
 class Backlog:
-    """The waiting jobs by family.
+    """The waiting jobs, grouped by family.
 
-    Without ``backfills``, only the first job of a size is ever removed. Those jobs then form a heap, and all limits are
-    0.
+    Without ``backfills``, only the first job of each size is ever removed. The jobs of a size are then kept in a heap,
+    and every time limit is stored as 0.
     """
 
     def __init__(self, backfills: bool) -> None:

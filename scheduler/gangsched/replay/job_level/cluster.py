@@ -42,7 +42,7 @@ _state = lru_cache(_CACHED)(State)
 
 @lru_cache(_CACHED)
 def after(old: State, kind: PodKind, count: int) -> State:
-    """The state with ``count`` more such pods."""
+    """The node's state after ``count`` pods of ``kind`` are added."""
     return _state(
         old.cpu - count * kind.cpu,
         old.memory - count * kind.memory,
@@ -56,7 +56,7 @@ def after(old: State, kind: PodKind, count: int) -> State:
 
 @lru_cache(_CACHED)
 def slots(state: State, kind: PodKind) -> int:
-    """How many such pods fit."""
+    """How many pods of ``kind`` fit on a node in this state."""
     count = kind.most
     for has, asks in (
         (state.gpus, kind.gpus),
@@ -99,7 +99,7 @@ class Cluster:
         self._freed: list[int] = []
         """A log of the nodes that lost a pod. Only they can have gained space."""
         self._had_space: dict[PodKind, tuple[int, list[int]]] = {}
-        """For each kind that fitted on few nodes: the length of ``_freed`` at that time, and those nodes."""
+        """For each pod kind that last fitted on few nodes: the length of ``_freed`` at that time, and those nodes."""
 
     def take(self, node: int, kind: PodKind, count: int) -> State:
         """Put pods on a node, or take them off if ``count`` is negative. Returns the node's new state."""
@@ -116,7 +116,7 @@ class Cluster:
         return new
 
     def free_in_total(self) -> tuple[int, int]:
-        """The CPU and the GPUs."""
+        """The free milli-CPUs and the free GPUs of all nodes together."""
         return sum(each.cpu for each in self.nodes), sum(each.gpus for each in self.nodes)
 
     def fits(self, family: Family) -> bool:
@@ -126,7 +126,7 @@ class Cluster:
         return True
 
     def slots(self, kind: PodKind) -> int:
-        """How many such pods fit on all nodes together."""
+        """How many pods of ``kind`` fit on all nodes together."""
         if len(self.states) > FEW_STATES:
             rows = self._fitting(kind)
             if isinstance(rows, list):
@@ -155,14 +155,14 @@ class Cluster:
         return lowest(winners & allowed)
 
     def with_space(self, kind: PodKind, allowed: Nodes) -> Iterable[State]:
-        """The states of the allowed nodes on which such a pod fits."""
+        """The states of the allowed nodes on which a pod of ``kind`` fits."""
         if len(self.states) > FEW_STATES:
             rows = self._fitting(kind) if allowed == kind.nodes else self._rows(kind, allowed)
             return dict.fromkeys(map(self.nodes.__getitem__, rows if isinstance(rows, list) else rows.tolist()))
         return [state for state, nodes in self.states.items() if nodes & allowed and slots(state, kind)]
 
     def shortages(self, kind: PodKind, among: Nodes) -> tuple[int, ...]:
-        """How many of these nodes lack the CPU, the memory, the GPUs and the slot for such a pod."""
+        """Four counts: the nodes in ``among`` that lack the CPU, the memory, the GPUs or a pod slot for ``kind``."""
         if len(self.states) > FEW_STATES:
             return tuple((self._lacking(kind) & _mask(among, len(self.nodes))).sum(axis=1).tolist())
         cpu = memory = gpus = pods = 0
@@ -177,7 +177,7 @@ class Cluster:
     # --- over all nodes at once ---------------------------------------------------------------------------------------
 
     def _fitting(self, kind: PodKind) -> list[int] | NDArray[np.intp]:
-        """The nodes that accept such a pod and have space for it; as a list if they are few."""
+        """The nodes that accept a pod of ``kind`` and have space for it. A list if they are few, else an array."""
         since, nodes = self._had_space.get(kind, (-1, []))
         if since < 0 or len(nodes) + len(self._freed) - since > _FEW_NODES:
             if len(rows := self._rows(kind, kind.nodes)) > _FEW_NODES // 2:

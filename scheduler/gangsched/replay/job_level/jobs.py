@@ -32,7 +32,7 @@ class Refusal(NamedTuple):
 
 @define(eq=False, weakref_slot=False, kw_only=True)
 class Job(JobRecord):
-    """``rank`` is its position in the queue order of all jobs. ``nodes`` follows ``shape.kinds``."""
+    """One job. ``rank`` is its position in queue order. ``nodes`` has the node of each pod in ``shape.kinds``."""
 
     shape: Shape
     time_limit: int
@@ -41,7 +41,7 @@ class Job(JobRecord):
     nodes: Sequence[int] = ()
     refusal: Refusal | None = None
     may_block: bool = False
-    """Whether a Backfill plugin protects it when it is the first waiting job."""
+    """Whether a Backfill plugin keeps later jobs from delaying this one when it is the first waiting job."""
 
 
 @define
@@ -83,7 +83,7 @@ class PlainFields:
 
 
 def take_jobs(trace: TableTrace, shapes: Shapes, until: float) -> list[Job]:
-    """The jobs that arrive by ``until``. They leave ``trace.jobs()`` one by one, which frees their rows."""
+    """The jobs that arrive by ``until``. Each is removed from ``trace.jobs()``, which frees the memory of its row."""
     rows, jobs = trace.jobs(), []
     known: dict[Size, tuple[Shape, int, int, int]] = {}
     rows.reverse()

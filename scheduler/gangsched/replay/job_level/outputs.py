@@ -96,7 +96,7 @@ class JobPods:
     def bindings(self) -> dict[str, str]:
         bindings = {}
         for job in self._jobs:
-            # Up to ten pods, the order of their names is that of their numbers.
+            # Pods are listed in name order. With at most ten pods, that equals the order of their numbers.
             pods = enumerate(job.nodes) if job.pods <= 10 else sorted(zip(job.shape.numbers, job.nodes, strict=False))
             for number, node in pods:
                 bindings[f"{job.key}-{number}"] = self._nodes[node]

@@ -1,6 +1,7 @@
-"""Tells whether a ``sort_key`` depends only on a job's plain fields, so that it may be asked once, ahead of time.
+"""Checks whether a plugin's ``sort_key`` reads only a job's fixed fields, so that it can be computed in advance.
 
-Calling the key would not prove that, and could change a plugin that keeps state. So this reads the names in its code.
+Calling ``sort_key`` would not prove that, and could change a plugin that keeps state. So this module inspects the names
+in its bytecode.
 """
 
 from __future__ import annotations
@@ -27,7 +28,10 @@ _MOST_DEPTH = 8
 
 
 def reads_only_plain_fields(cls: type[Any], plugin: object) -> bool:
-    """``plugin`` was built from ``cls``. The key may use constants, ``math`` and plain helpers. In doubt, False."""
+    """True if the ``sort_key`` of ``plugin``, which was built from ``cls``, is sure to read only ``PlainFields``.
+
+    The key may also use constants, ``math``, and helpers that obey the same rule.
+    """
     if hasattr(cls, INSTANCE):
         (plugin,) = getattr(cls, INSTANCE)
         cls = type(plugin)
@@ -46,7 +50,7 @@ def _is_plain(value: object, plugin: object, depth: int) -> bool:
         parts = [*cells, value.__defaults__, value.__kwdefaults__, *_used(value.__code__, value.__globals__, plugin)]
     elif isinstance(value, staticmethod):
         parts = [value.__func__]
-    elif type(value) is dict and value:  # an empty one is no constant: something else fills it
+    elif type(value) is dict and value:  # an empty dict is no constant, as other code must fill it
         parts = [*value, *value.values()]
     elif type(value) is tuple or type(value) is frozenset:
         parts = [*value]

@@ -23,7 +23,7 @@ from gangsched_framework.objects import Queue
 from gangsched_framework.resources import PODS
 
 FEW_QUEUES = 32
-"""With up to this many queues, checking each is faster than one backlog for all of them."""
+"""With at most this many queues, searching each queue's backlog is faster than keeping a shared backlog too."""
 
 
 class Queues:
@@ -120,7 +120,7 @@ class FairScheduler(JobScheduler):
         if self._of_all is not None:
             if (first := self._of_all.first(FOREVER, self._limit_by_space)) is None:
                 self._open = dict.fromkeys(self._arrived)
-            elif not any(self._key_of(first.queue)):  # no share is below 0, and no untried job is older
+            elif not any(self._key_of(first.queue)):  # its queue has share 0, and no untried job is older
                 return first
         keys, queues = self._keys, list(self._open)
         best: Job | None = None

@@ -15,10 +15,12 @@ End = tuple[int, int, Job]
 
 
 class Reservation:
-    """After ``update``, ``time`` is when the first waiting job will fit; FOREVER if that is not in sight.
+    """The time and the nodes that EASY reserves for the first waiting job.
 
-    It keeps a copy of the cluster as it will be at a future time, the *horizon*. An update moves the horizon, and costs
-    only the jobs that end between the old time and the new one.
+    After ``update``, ``time`` is when that job will fit, or FOREVER if no expected job end makes it fit.
+
+    The reservation keeps a copy of the cluster as it will be at a future time, the *horizon*. An update moves the
+    horizon, and processes only the jobs that end between the old horizon and the new one.
     """
 
     def __init__(self, cluster: Cluster) -> None:
@@ -27,14 +29,14 @@ class Reservation:
         self._ends: list[End] = []
         self._horizon = -1
         self._pending: dict[Job, int] = {}
-        """The jobs that the next update must put on ``_then`` (1) or take off it (-1)."""
+        """The jobs that the next update must add to the cluster at the horizon (1), or remove from it (-1)."""
         self._first: Shape | None = None
         self._usable = 0
         self._kinds: list[PodKind] = []
         self._spare: list[int] = []
         """For each need of the first job: how many slots at the horizon exceed that need."""
         self._cpu, self._gpus = cluster.free_in_total()
-        """What is free at the horizon. A check of these totals spares most checks of the nodes."""
+        """The CPU and GPUs that are free at the horizon. Checking these totals first avoids most node checks."""
         self.cpu_beside = self.gpus_beside = 0
         """``may_fit_beside`` is False for a job that needs more CPU or GPUs than these."""
 
@@ -71,8 +73,8 @@ class Reservation:
                 self.time = max(ends[at][0], now)
             at += 1
         self._horizon = ends[at - 1][0] if at else -1
-        # ``_fit_beside`` may give away ``spare`` slots on each of ``spare`` nodes, so ``kept`` can be less than the
-        # need.
+        # ``kept`` is a lower bound on the slots that stay free for the first job. It can be less than the job needs,
+        # because ``_fit_beside`` may give away ``spare`` slots on each of ``spare`` nodes.
         (kind, count), spare = first.needs[0], self._spare[0]
         kept = max(count + spare - spare * min(spare, len(self._then.nodes)), 0)
         self.cpu_beside, self.gpus_beside = self._cpu - kept * kind.cpu, self._gpus - kept * kind.gpus
@@ -92,7 +94,7 @@ class Reservation:
                 self._spare[at] += slots(new, own) - slots(old, own)
 
     def spares(self, node: int, kind: PodKind) -> bool:
-        """Whether such a pod may still run on the node at ``time``."""
+        """Whether a pod of ``kind`` may still run on the node at ``time`` without delaying the first waiting job."""
         then = self._then.nodes[node]
         for at, own in enumerate(self._kinds if self._usable >> node & 1 else ()):
             if slots(then, own) - slots(after(then, kind, 1), own) > self._spare[at]:
@@ -100,11 +102,11 @@ class Reservation:
         return True
 
     def unreserved(self, kind: PodKind) -> Nodes:
-        """The nodes on which such a pod fits now and may still run at ``time``."""
+        """The nodes on which a pod of ``kind`` fits now, and may still run at ``time``."""
         return sum(nodes for _, _, nodes in self._groups(kind, -1) if self.spares(lowest(nodes), kind))
 
     def may_fit_beside(self, other: Family) -> bool:
-        """False if such a job is sure to run out of unreserved nodes."""
+        """False if a job of the family ``other`` certainly does not fit beside the reservation."""
         for kind, count in other.needs:
             for at, own in enumerate(self._kinds):
                 if not self._fit_beside(own, self._spare[at], kind, count):

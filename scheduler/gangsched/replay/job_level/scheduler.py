@@ -28,13 +28,13 @@ class JobScheduler:
         self._free_cpu, self._free_gpus = cluster.free_in_total()
         self._one_pool = len({job.shape.nodes for job in ranked}) == 1
         self._untried: list[int] = []
-        """A heap of ranks."""
+        """A heap of the ranks of the jobs that have had no attempt yet."""
         self._backlog = Backlog(backfills=False)
         self._with_space: set[Family] = set()
-        """The families known to have space, since the last job started."""
+        """The families that were found to have space. Starting a job invalidates this."""
         self._without_space: set[Family] = set()
-        """The families known to lack space, since one of their nodes last lost a pod."""
-        # Since the last release:
+        """The families that were found to lack space. A family is removed when one of its nodes loses a pod."""
+        # `release` resets these two.
         self._rejected: dict[Job, None] = {}
         self._backlog_is_stuck = False
 

@@ -1,4 +1,7 @@
-"""What jobs ask of the nodes. The engine's own code derives it from the pods of one job of each size."""
+"""Describes the resources and nodes that jobs need, for the job-level replay.
+
+The engine's own code derives these needs from the pods of one job of each size.
+"""
 
 from __future__ import annotations
 
@@ -30,9 +33,9 @@ _NODE_RULES = (names.NODE_UNSCHEDULABLE, names.TAINT_TOLERATION, names.NODE_AFFI
 
 @define(eq=False, weakref_slot=False)
 class PodKind:
-    """A request, the ``nodes`` that accept it, and the ``most`` such pods that one job may have on a node.
+    """One kind of pod: its requests, the ``nodes`` that accept it, and the ``most`` that one job may put on a node.
 
-    ``scored_cpu`` is what scores count: a pod that asks for no CPU counts as a small one.
+    ``scored_cpu`` is the CPU request that scoring uses. A pod that requests no CPU counts as a small one there.
     """
 
     cpu: int
@@ -46,9 +49,10 @@ class PodKind:
 
 @define(eq=False, weakref_slot=False)
 class Family:
-    """Jobs that cannot start unless there is space for each of ``needs``, a number of pods of a kind.
+    """A set of similar jobs, with the least that any of them needs to start.
 
-    ``cpu`` and ``gpus`` must then be free in the whole cluster, which is quicker to check. They may use only ``nodes``.
+    Each of ``needs`` is a kind of pod and a count, which must fit on ``nodes``. ``cpu`` and ``gpus`` must be free in
+    the cluster as a whole, which is quicker to check.
     """
 
     needs: Sequence[tuple[PodKind, int]]
@@ -73,7 +77,7 @@ class Shape(Family):
 
 
 _Point = tuple[int, int, int, int, int, float, float, float, Shape]
-"""The values by which shapes are split into families, then the shape: five classes, and three relative amounts."""
+"""The values by which ``_halves`` splits shapes: five exact values, then three relative amounts. Last is the shape."""
 
 
 class Shapes:
@@ -140,7 +144,8 @@ def _family(points: list[_Point]) -> Family:
     if len(members) > _FAMILY:
         members = [_family(part) for half in _halves(points) for part in _halves(half)]
     pools = {member.nodes for member in members}
-    # Across several pools, the smallest need nearly always has space, so it is not worth checking.
+    # For members in different node pools, check only the totals. Their smallest need would nearly always fit on some
+    # node.
     shared = zip(*(member.needs for member in members), strict=False) if len(pools) == 1 else ()
     cpu, gpus = min(each.cpu for each in members), min(each.gpus for each in members)
     family = Family([_least(each) for each in shared], cpu, gpus, reduce(or_, pools))
@@ -157,7 +162,7 @@ def _least(needs: Sequence[tuple[PodKind, int]]) -> tuple[PodKind, int]:
 
 
 def _halves(points: list[_Point]) -> list[list[_Point]]:
-    """Split by the first class in which they differ, else by the amount in which they differ most."""
+    """Split the points in two by the first exact value that differs, or else by the amount that differs most."""
     columns = list(zip(*points, strict=True))
     for values in (*columns[:-4], max(columns[-4:-1], key=lambda values: max(values) - min(values))):
         if len(distinct := sorted(set(values))) > 1:
