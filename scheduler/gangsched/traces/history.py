@@ -29,7 +29,7 @@ EVICTED, DELETED = "evicted", "deleted"
 """The values of the annotation ``INTERRUPTED``."""
 
 SERVICE_OWNERS = ("DaemonSet", "Node", "ReplicaSet", "ReplicationController", "StatefulSet")
-"""Their pods run until somebody deletes them, and not until their work is done."""
+"""The kinds of owner whose pods run until somebody deletes them, because their work never ends."""
 
 OWNERS_MIN_MEMBER = f"{PREFIX}owners-min-member"
 """An annotation on a decoded pod: the minimum that its Job asks of Volcano, if the history has the Job."""
@@ -62,7 +62,7 @@ class _Life:
     """The event that deleted the pod, if the pod never ran to completion."""
     is_replacement: bool = False
     is_later_pod: bool = False
-    """Its Job created it because an earlier pod had ended."""
+    """True if the pod's Job created it because an earlier pod had ended."""
 
     @property
     def arrived(self) -> int:
@@ -140,7 +140,8 @@ def as_submitted(events: Iterable[TraceEvent], tell: Tell) -> list[TraceEvent]:
 def _read(events: Iterable[TraceEvent]) -> tuple[list[TraceEvent | _Life], list[_Life]]:
     """Merge each pod's events into one ``_Life``.
 
-    Returns the history with each ``_Life`` at its pod's arrival, and a list of only those pods.
+    Returns two lists. The first is the history, with each ``_Life`` in place of its pod's first event. The second has
+    only the ``_Life`` objects.
     """
     story: list[TraceEvent | _Life] = []
     latest: dict[Identity, _Life] = {}
@@ -239,7 +240,10 @@ def _infer_evictions(lives: Sequence[_Life]) -> None:
 
 
 def _grace(life: _Life) -> int:
-    """How long the victim may have been terminating, at most the default 30 s. Its replacement may come then."""
+    """How long the victim may have been terminating, at most the default 30 s.
+
+    Its replacement may have been created during that time.
+    """
     return min(30 * SECOND, (life.duration or 0) // 2)
 
 

@@ -43,7 +43,7 @@ _ITEMS = re.compile(r'^items:|"items"\s*:\s*\[', re.MULTILINE)
 _API_VERSION = re.compile(r'^[- ]*apiVersion:|"apiVersion"\s*:', re.MULTILINE)
 _KIND_LIST = re.compile(r'^kind: List$|"kind"\s*:\s*"List"', re.MULTILINE)
 _SHORTEST_RUN = SECOND // 2
-"""Times in a list are whole seconds, so a pod may seem to end as it starts."""
+"""The duration of a pod that seems to end as it starts, because times in a list are whole seconds."""
 _CANNOT_SHOW = (
     "a list shows only what still exists: Jobs and pods that were deleted are missing, preemption's victims among "
     "them, so the load is too low, and a replaced pod's recorded wait includes its victim's run; gangsched record "

@@ -33,7 +33,8 @@ class NativeObjects:
         self._decoder, self._complaints = decoder, complaints
         self._newest: dict[Identity, ClusterObject] = {}
         self._optional: set[Identity] = set()
-        # Manifest -> the objects that it was expanded to. Such a manifest is not an object, but a trace may delete it.
+        # For each manifest that is not an object itself, the objects that it expanded to. A trace may delete such a
+        # manifest.
         self._expanded: dict[Identity, dict[Identity, None]] = {}
         self._pods_of: dict[Identity, list[Identity]] = {}
 
@@ -142,7 +143,7 @@ class NativeObjects:
             return self._decoder.decode(raw, where=context.where, now=time, current=current)
 
         if manifest.get("kind") == "PodGroup" and (named := _named(manifest)) in self._optional:
-            # The new PodGroup may be of another API group.
+            # Forget the old PodGroup, because the new one may be of another API group.
             self._decoder.forget(named.kind, named.name, named.namespace)
         reduced = None if was_skipped(manifest) else as_read(manifest)
         if reduced == manifest:

@@ -144,7 +144,7 @@ def _read_only(kind: type[Present], path: str, decoder: Decoder, option: str) ->
     if path == STDIN:
         raise found("standard input", "a file or folder", option)
     loaded = read_files([path], decoder=decoder)
-    tolerated = (HyperNode, ResourceQuota)  # 0.1.0 skipped them, so such files must keep working
+    tolerated = (HyperNode, ResourceQuota)  # 0.1.0 skipped these kinds, so files with them must keep working
     for name in dict.fromkeys(type(obj).__name__ for obj in loaded.objects if isinstance(obj, tolerated)):
         decoder.tell(f"{path}: {option} skips {name} objects; put them among the manifests or in a native trace")
     others = [obj for obj in loaded.objects if not isinstance(obj, (kind, HyperNode, ResourceQuota))]

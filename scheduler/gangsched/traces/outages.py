@@ -24,7 +24,7 @@ _MILLISECOND = 1_000_000
 
 
 class Outage(NamedTuple):
-    """Nanoseconds. ``up`` is None if the node never returns."""
+    """One outage of a node, with times in nanoseconds. ``up`` is None if the node never returns."""
 
     node: str
     down: int
@@ -93,7 +93,10 @@ def _time(text: str, column: str, notation: Notation) -> int:
 
 
 def drawn_outages(node: str, since: int, mtbf: int, repair: int, seed: int) -> Iterator[Outage]:
-    """Endless outages with exponential times between them. They depend on no other node, and on no policy."""
+    """Yield a node's random outages for ever, with exponentially distributed times between them.
+
+    The sequence does not depend on the other nodes or on the policy.
+    """
     draw = random.Random(f"{seed}/{node}").random  # only random() gives the same sequence in every Python version
     while True:
         # Round to whole milliseconds, because the last digits of log() may differ between machines.

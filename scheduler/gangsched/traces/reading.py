@@ -20,13 +20,13 @@ if TYPE_CHECKING:
     from _typeshed import WriteableBuffer
 
 LONGEST_LINE = 16 * 2**20
-"""Bytes of one line; a longer one is refused before it fills the memory."""
+"""The most bytes in one line. A longer line is refused before it fills the memory."""
 
 MOST_BLANK = 2**20
-"""Characters in blank lines that follow each other."""
+"""The most characters in a run of blank lines."""
 
 LARGEST_TABLE = 2**30
-"""Bytes of a job table. Its jobs are held in memory to sort them; a native trace streams and may have any size."""
+"""The most bytes in a job table, whose jobs are sorted in memory. A native trace is streamed and has no limit."""
 
 PARQUET = b"PAR1\x15"
 """How a Parquet file with rows begins."""
@@ -175,7 +175,7 @@ def _open(path: str) -> BinaryIO:
 
 
 def _as_text(raw: _Digested, name: str) -> TextIO:
-    """Unpacked and decoded, with any kind of line end. Bytes that are not UTF-8 become surrogates."""
+    """The stream as text, decompressed and with any kind of line end. Bytes that are not UTF-8 become surrogates."""
     plain = io.BufferedReader(raw, _BLOCK)
     stream = gzip.GzipFile(fileobj=plain) if raw.zipped else plain
     start = stream.peek(_MARK)

@@ -25,7 +25,7 @@ def without_unlisted(events: Sequence[TraceEvent], tell: Tell) -> Iterator[Trace
     """The events without those references. At the end, ``tell`` gets a warning for each kind of missing object."""
     listed = {event.identity for event in events}
     missing: dict[str, set[Identity]] = {_NO_GANGS: set(), _NO_VOLUMES: set(), _NO_DEVICES: set()}
-    # Specs compare by identity, so pods that shared one must share the new one too.
+    # Specs compare by identity. The caches give pods that shared a spec the same new spec.
     without_volumes, without_devices = cache(_without_volumes), cache(_without_devices)
     for event in events:
         pod = event.obj

@@ -67,7 +67,7 @@ def is_missing(text: str) -> bool:
 
 
 def without_float_ending(text: str) -> str:
-    """pandas saves a column of ids with a gap in it as floats: 7 becomes ``7.0``."""
+    """Remove a trailing ``.0`` from an id. pandas saves 7 as ``7.0`` if the column has an empty cell."""
     return text[:-2] if text.endswith(".0") and text[:-2].isdigit() else text
 
 

@@ -30,13 +30,13 @@ ALIASES = {
     "minimum": "minimum min min_pods min_count min_member min_available min_replicas",
     "name": "name job_id job_name job id",
     "queue": "vc queue queue_name virtual_cluster tenant team account project partition",
-    "partition": "",  # the column partition may be the queue as well
+    "partition": "",  # no alias, because a column named partition is read as the queue too
     "priority": "priority prio",
     "time_limit": "time_limit limit walltime requested_time estimate estimated_duration max_runtime",
     "gpu_model": "gpu_model gpu_type gpu_spec",
     "gpu_milli": "gpu_milli",
 }
-"""Field -> the column names that mean it. Of several such columns, the one named first here is read."""
+"""For each field, the column names that mean it. If a table has several, the one listed first here is read."""
 
 RESOURCES = ("gpus", "cpu", "memory")
 

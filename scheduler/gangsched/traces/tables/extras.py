@@ -27,7 +27,7 @@ _RESOURCE_LIST = re.compile(r"(req|alloc)?[gt]res(req|alloc|per[a-z]+)?")
 """Slurm's lists of resources, under the names that its commands and its database give them."""
 _NODE_COUNT = re.compile(r"(n|num|numberof)?(req|requested|alloc|allocated)?(nodes|nodecount)(req|requested|alloc)?")
 _CLASSES = "priority priority_class qos nice preemptible cluster"
-"""Such a column matters if jobs differ in it."""
+"""Column names that draw a warning if the jobs have different values in them."""
 _NOTHING = ("0", "0.0", "-1", "00:00:00", "(null)", "[]", "false", "no")
 
 

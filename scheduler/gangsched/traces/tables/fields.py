@@ -32,7 +32,7 @@ class FieldParser:
         self.notation = notation
         self.last_pass = False
         self.dated: dict[bool, int] = {}
-        """True -> the first line whose submit time is a date. False -> the first line where it is not."""
+        """The first line whose submit time is a date (key True), and the first line where it is not (key False)."""
 
     def text(self, cells: dict[str, str], field: str) -> str:
         text = cells.get(field, "")

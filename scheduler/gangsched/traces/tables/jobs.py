@@ -52,6 +52,6 @@ class Job:
     priority: int | None
     number: int = 0
     recorded_wait: int | None = None
-    """From its arrival to the start that the table records."""
+    """The time from the job's arrival to the start that the table records."""
     extra: tuple[str, ...] = ()
     """Its cells in the trace's ``extra_columns``."""

@@ -47,7 +47,10 @@ _OUT_OF_SERVICE = re.compile(r"\b(down|drain|drng|fail|maint|inval|fut|offline|n
 
 @define
 class ListedNode:
-    """``amounts`` holds those of ``gpus``, ``cpu`` (milli) and ``memory`` (bytes) that the table gives."""
+    """A node of a node table.
+
+    ``amounts`` has ``gpus``, ``cpu`` (milli) and ``memory`` (bytes), if the table gives them.
+    """
 
     name: str = ""
     model: str = ""
@@ -55,10 +58,10 @@ class ListedNode:
     """How many nodes the row stands for, if it describes a pool."""
     amounts: dict[str, int] = field(factory=dict)
     partitions: dict[str, int | None] = field(factory=dict, eq=False)
-    """Each with its time limit, if the table gives one."""
+    """The node's partitions, each with its time limit if the table gives one."""
     is_down: bool = field(default=False, eq=False)
     labels: dict[str, str] = field(factory=dict, eq=False)
-    """Its cells in the table's other columns, where they are valid as labels."""
+    """The node's cells in the table's other columns, if they are valid as labels."""
 
 
 def is_table(path: str) -> bool:
@@ -242,7 +245,7 @@ def _rank(column: str) -> float:
 def _meaning(column: str) -> tuple[str, int | None]:
     own = _NODE_ALIASES.get(normal(column))
     meaning, unit = (own, None) if own else meaning_of(column)
-    return meaning.removesuffix("_per_pod"), unit  # gpus_per_node
+    return meaning.removesuffix("_per_pod"), unit  # gpus_per_node means gpus here
 
 
 def _fields(header: Sequence[str]) -> set[str]:

@@ -167,7 +167,7 @@ def queue_label(column: str, queue: str) -> str:
 
 
 def _label_name(name: str) -> str:
-    """Characters that a label's name cannot have are written as their code."""
+    """The name as a valid label name. Each character that is not allowed becomes ``x`` and its hexadecimal code."""
     name = unicodedata.normalize("NFKC", name)
     return re.sub(r"[^-a-z0-9_.]|^[-_.]|[-_.]$", lambda match: f"x{ord(match[0]):x}", name.lower())
 

@@ -77,7 +77,8 @@ class JobReader:
         self._has_history = not self._columns.keys().isdisjoint(("eligible", "start", "wait"))
         read = [column.name for field, column in self._columns.items() if field != "partition"]
         self.extras = Extras(table.header, {*read, *layout.dropped})
-        self._held: list[tuple[Job, int]] = []  # jobs that became eligible after their submission, and how long after
+        # Jobs that became eligible later, each with the delay after its submission.
+        self._held: list[tuple[Job, int]] = []
         self._running = 0  # jobs that still ran at the export
         self._open_ended: list[tuple[Job, int]] = []  # running jobs that have no duration, each with its start
         self._latest = 0  # the last start or end so far

@@ -25,7 +25,7 @@ class JobWithRoles(Job):
 
 
 def roles_of(job: Job) -> Mapping[str, Job]:
-    """A job of one row has one role, without a name."""
+    """The job's rows by role. A job of one row has one role, named ''."""
     return job.roles if isinstance(job, JobWithRoles) else {"": job}
 
 

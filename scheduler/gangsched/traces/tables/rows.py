@@ -35,7 +35,11 @@ Row = tuple[int, list[str]]
 
 @frozen
 class Table:
-    """``line`` is that of the header. ``rows`` yields (line, one cell per column), once; none of them is empty."""
+    """A header and its rows.
+
+    ``line`` is the header's line number. ``rows`` can be read once, and yields (line number, cells) for each non-empty
+    row.
+    """
 
     line: int
     header: Sequence[str]
@@ -178,10 +182,10 @@ def _has_row_names(head: list[Line], separator: str, width: int) -> bool:
 
 
 def _with_bars_in_text(records: Iterator[Row], header: Sequence[str], complaints: Complaints) -> Iterator[Row]:
-    """Slurm does not escape a bar in users' text, so surplus cells may be part of such text."""
+    """Rejoin free text that was split at a ``|``, which Slurm does not escape."""
     texts = [name for name in header if name in FREE_TEXT]
     first = list(islice(records, HEADER_WITHIN if texts else 0))
-    padded = all(len(cells) > len(header) for _, cells in first)  # then empty surplus cells may be padding
+    padded = all(len(cells) > len(header) for _, cells in first)  # if so, empty surplus cells may be padding
     for number, cells in chain(first, records):
         if not texts or len(cells) <= len(header):
             yield number, cells

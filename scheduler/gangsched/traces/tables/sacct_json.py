@@ -39,7 +39,7 @@ def is_export(document: Mapping[str, Any]) -> bool:
 
 
 def table(document: Mapping[str, Any], text: str, complaints: Complaints) -> Table:
-    """``text`` is what ``document`` was decoded from. Raises InputError."""
+    """The jobs of ``document``, which was decoded from ``text``, as a table. Raises InputError."""
 
     def jobs() -> Iterator[tuple[int, dict[str, Any]]]:
         lines = json_records.lines_of("submission", text)

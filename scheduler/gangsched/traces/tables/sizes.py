@@ -38,7 +38,7 @@ class SizeReader:
         self.with_gaps: set[str] = set()
 
     def of(self, cells: dict[str, str]) -> Size:
-        """Raises InputError."""
+        """The size that a row's cells request. Raises InputError."""
         key = self._key(cells)
         return self._sizes.get(key) or self._sizes.setdefault(key, self._size(cells))
 

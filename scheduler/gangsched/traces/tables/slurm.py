@@ -22,7 +22,7 @@ COLUMNS = (
     "time_limit=TimelimitRaw:min Timelimit,"
     f"gpu_model={ALIASES['gpu_model']} AllocTRES ReqTRES AllocGRES ReqGRES"
 )
-"""Priority is left out: in Slurm it changes while a job waits and evicts nobody."""
+"""Priority is not read, because in Slurm it changes while a job waits and causes no eviction."""
 
 DROPPED = (
     *("End", "Elapsed", "Timelimit", "NCPUS", "ReqCPUS", "ReqMem"),

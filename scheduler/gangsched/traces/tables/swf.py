@@ -128,7 +128,7 @@ def _joined(parts: list[list[str]]) -> list[str]:
 
 
 def adapt(row: Mapping[str, str], cells: dict[str, str]) -> str | None:
-    """Returns why the row cannot run, if so."""
+    """Rewrite an SWF row's cells in place. Returns why the row cannot run, or None."""
     if row.get("status") in _PARTIAL:
         return "partial executions"
     if not row.get("runtime") or (row.get("status") == "5" and row["runtime"] == "0"):

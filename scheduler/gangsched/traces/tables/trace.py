@@ -131,7 +131,7 @@ class TableTrace:
 
     @cached_property
     def topology(self) -> Topology:
-        """Use it after ``run_on``."""
+        """The topology constraints of the jobs. Use it only after ``run_on``."""
         return Topology(self.jobs(), self.extra_columns, self.default_topology, self._nodes, self._complaints.tell)
 
     def jobs(self) -> list[Job]:
@@ -258,7 +258,8 @@ class TableTrace:
     def _only_group(self, name: str, job: Job, gangs: Mapping[str, Gang], annotations: Mapping[str, str]) -> PodGroup:
         """One PodGroup for all the job's pods.
 
-        Its minimum may not express what each role needs to run. The ``NEEDS`` annotation then gives that to the clock.
+        With several roles or without gangs, the group's minimum does not say when the job can make progress. The
+        ``NEEDS`` annotation then tells the host's clock how many pods of each role must run.
         """
         minimums = {role: gang.minimum for role, gang in gangs.items()}
         has_roles, label = len(gangs) > 1, self.topology.label_of(job)
@@ -268,7 +269,7 @@ class TableTrace:
         fields["minimum"] = sum(minimums.values())
         needed = tuple((gang, gang.minimum) for gang in gangs.values())
         if self.gangs == "none":
-            # Kubernetes' basic policy, and the least that a Volcano Job can ask for.
+            # Use Kubernetes' basic policy. Volcano has none, so it gets the lowest minimum, 1.
             fields |= {"minimum": 1 if self.scheduler == VOLCANO else None, "disruption_mode": "single"}
             needed = ((needed[0][0], 1),)
         if self.scheduler != VOLCANO:

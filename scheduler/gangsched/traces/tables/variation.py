@@ -70,7 +70,7 @@ class Variation:
         return jobs
 
     def _shuffle(self, jobs: list[Job], draw: Callable[[], float]) -> None:
-        """Periods count from the first job. The last one is incomplete, so it stays last."""
+        """Shuffle whole weeks or days, counted from the first job. The last period is incomplete, so it stays last."""
         first, period = jobs[0].submit, _PERIODS[self.resample]
         count = (jobs[-1].submit - first) // period
         if count < 2:
