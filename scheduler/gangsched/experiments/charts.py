@@ -163,7 +163,7 @@ def _end_of(pod: Row, run: Run) -> float:
 
 
 def timeline_jobs(run: Run) -> list[Row]:
-    """The jobs that arrived just before and after the job that waited longest. They show which jobs overtook it."""
+    """The jobs that arrived just before and after the job that waited longest, to show which jobs overtook it."""
     jobs = sorted(run.jobs, key=lambda job: job["created"])
     longest = max(range(len(jobs)), key=lambda at: jobs[at]["wait"] or 0, default=0)
     first = max(0, min(longest - MOST_JOBS // 3, len(jobs) - MOST_JOBS))

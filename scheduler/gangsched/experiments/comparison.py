@@ -200,7 +200,7 @@ class Comparison:
 def _replay_one_history(runs: Sequence[Run]) -> bool:
     """True if all runs replay the same part of one cluster's history.
 
-    Their arrivals may still differ: the scheduler decides which pods form a job, and when a Job's later pods arrive.
+    Their arrivals may still differ. The scheduler decides which pods form a job, and when a Job creates its next pod.
     """
     parts = {(run.summary["trace"].get("name"), run.options.get("until")) for run in runs}
     return len(parts) == 1 and all(run.summary["trace"].get("recorded") for run in runs)
@@ -288,7 +288,7 @@ def _replay_one(name: str, options: ReplayOptions, causes: bool) -> tuple[Run, l
 
 
 def replay_with_shares(options: ReplayOptions) -> tuple[Replay, list[str]]:
-    """Replay, and measure the queues' shares under any policy. Returns what ``replay`` prints on stderr, too."""
+    """Replay, and measure the queues' shares under any policy. Returns the replay and its lines for stderr."""
     notes: list[str] = []
     replay = replay_trace(options=with_own_plugins(options), queues=options.queues or [], on_note=notes.append)
     trace = replay.summary["trace"]

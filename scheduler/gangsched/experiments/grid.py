@@ -34,7 +34,7 @@ class Point:
 
 
 def grid(traces: Any, policies: Mapping[str, ReplayOptions], nodes: Any, loads: Any, seeds: Any) -> list[Point]:
-    """Raises InputError."""
+    """One ``Point`` for each combination of the arguments. Raises InputError."""
     for options in policies.values():
         if clash := [name for name in _SET_BY_SWEEP if name in options.keywords()]:
             fix = "use the arguments traces, nodes, loads, seeds and cache"
@@ -83,7 +83,10 @@ def _by_name(given: Any, kind: str) -> dict[str | None, Any]:
 
 
 def _each_size(text: str) -> list[str]:
-    """The clusters of ``FIRST..LAST[:STEP]xSHAPE``. Waits do not always fall with the size, so each one is replayed."""
+    """Expand ``FIRST..LAST[:STEP]xSHAPE`` to one cluster for each size. Other text is a single cluster.
+
+    Every size is replayed. A binary search could mislead, because a larger cluster sometimes has longer waits.
+    """
     match = _SIZES.fullmatch(text)
     if match is None:
         return [text]

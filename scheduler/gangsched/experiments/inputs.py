@@ -96,7 +96,10 @@ class Packed:
     origins: dict[str, str]
     code: str
     instances: dict[int, object]
-    """Plugin instances by their position. Their state is not in ``key``, so such a run must not be cached."""
+    """The plugin instances, by their position in ``plugins``.
+
+    ``key`` does not cover their state, so a run that has any must not be cached.
+    """
 
     @property
     def key(self) -> str:

@@ -128,7 +128,7 @@ def as_recorded(jobs: Sequence[Row]) -> list[Row]:
 
 
 def measure_recorded(jobs: Sequence[Row], unit: str) -> Row:
-    """The metrics that follow from the times of ``as_recorded``."""
+    """The metrics that can be computed from recorded times. ``jobs`` comes from ``as_recorded``."""
     waits, completions = (
         Spread.of(round(job[time] * 1e9) for job in jobs if job[time] is not None).document()
         for time in ("wait", "completion")
@@ -140,7 +140,7 @@ def measure_recorded(jobs: Sequence[Row], unit: str) -> Row:
 
 
 def measure_recorded_waits(waits: Mapping[str, Any]) -> Row:
-    """The part of ``measure_recorded`` that follows from a summary's ``recorded.waiting_seconds`` alone."""
+    """The metrics of ``measure_recorded`` that can be computed from a summary's ``recorded.waiting_seconds`` alone."""
     metrics = {f"wait_{name}": value for name, value in waits.items() if f"wait_{name}" in METRICS}
     return {"waiting_seconds": dict(waits), "jobs": waits["count"], **metrics}
 

@@ -1,4 +1,4 @@
-"""Pickles objects for a worker if they are not in a file, such as DataFrames and the classes of a notebook."""
+"""Pickles the inputs of a worker that are not files, such as DataFrames and the classes of a notebook."""
 
 from __future__ import annotations
 
@@ -33,7 +33,10 @@ def _dump(kind: type[_Sender], value: object) -> bytes:
 
 
 class _Sender(cloudpickle.Pickler):  # type: ignore[misc]
-    """Pickles the user's own modules by value. cloudpickle would send only names that a worker cannot import."""
+    """Pickles the user's own modules by value.
+
+    By default cloudpickle sends their names, which a worker cannot import.
+    """
 
     def __init__(self, stream: io.BytesIO, cleanup: ExitStack) -> None:
         super().__init__(stream)

@@ -31,7 +31,7 @@ def listed(given: Any) -> list[Any]:
 
 
 def named_policies(policies: Policies | None, common: ReplayOptions) -> dict[str, ReplayOptions]:
-    """Each policy's options on top of the ``common`` ones. Plugins add up. Raises InputError.
+    """Each policy's options, applied over the ``common`` ones. Both lists of plugins are kept. Raises InputError.
 
     The notes of these runs go through ``common``, so that a callback need not be sent to another process.
     """

@@ -48,7 +48,10 @@ class Run:
         return float(self.summary["end_seconds"])
 
     def waits(self) -> list[tuple[Row, float]]:
-        """Each job and when its wait ended. One that never started waited until its pods were deleted, or the end."""
+        """Each job, with the time at which its wait ended.
+
+        A job that never started waited until its pods were deleted, or else until the end of the replay.
+        """
         left: dict[str, float] = {}
         for pod in self.pods:
             left[pod["job"]] = max(left.get(pod["job"], 0), self.end if pod["deleted"] is None else pod["deleted"])

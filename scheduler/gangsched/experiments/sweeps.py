@@ -58,7 +58,7 @@ _HEADLINES = {
 }
 _NOT_METRICS = (*AXES, "seed", "error", "decisions_hash")
 _ONE_AT_A_TIME = threading.Lock()
-"""The threads of a Dask worker share sys.modules, and would gain nothing under the GIL."""
+"""Lets a Dask worker run one replay at a time. Its threads share sys.modules, and gain nothing under the GIL."""
 
 
 class Sweep:
@@ -76,7 +76,10 @@ class Sweep:
 
     @cached_property
     def table(self) -> list[Row]:
-        """One row per setting and metric: the mean over the seeds, and its 95 % confidence interval."""
+        """The mean over the seeds and its 95 % confidence interval.
+
+        There is one row for each trace, policy, cluster, load and metric.
+        """
         samples: dict[tuple[Any, ...], list[float]] = {}
         for run in self.runs:
             for name, value in run.items():

@@ -62,7 +62,10 @@ def in_processes(function: Callable[..., Result], tasks: Sequence[tuple[Any, ...
 
 
 class _Task(tuple[Any, ...]):
-    """The arguments of a task. Where processes do not fork, plain pickle would lose the classes of a notebook."""
+    """The arguments of a task, sent with cloudpickle if it is installed.
+
+    On systems that do not fork, plain pickle cannot send the classes of a notebook.
+    """
 
     def __reduce__(self) -> tuple[Any, ...]:
         try:
@@ -147,7 +150,7 @@ def _submit(client: Any, function: Callable[..., object], tasks: Sequence[tuple[
 
 
 def _gather(client: Any, indexes: dict[Any, int], address: str, tell: Callable[[str], None]) -> Outcomes[Any]:
-    """This polls, because Dask's own waiting never ends when the last worker is gone."""
+    """Yield the outcome of each task as it ends. It polls, because Dask's own wait hangs once all workers are gone."""
 
     async def result(future: Any) -> Any:
         return await future
@@ -182,7 +185,7 @@ def _gather(client: Any, indexes: dict[Any, int], address: str, tell: Callable[[
 
 @contextmanager
 def _without_dask_logs() -> Iterator[None]:
-    """Dask logs a traceback for each broken connection."""
+    """Silence Dask, which logs a traceback for each broken connection."""
     levels = {logger: logger.level for logger in map(logging.getLogger, ("distributed", "distributed.client"))}
     for logger in levels:
         logger.setLevel(logging.CRITICAL + 1)
