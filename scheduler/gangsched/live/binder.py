@@ -31,7 +31,7 @@ from gangsched_framework.objects import EntityKey
 
 _ROUNDS = 6
 _PAUSE_AFTER_REFUSAL = 2
-"""Seconds. The queue would retry a gang at once, and so flood a refusing server."""
+"""Seconds to wait after a refused binding. The queue would retry a gang at once, and flood the server."""
 
 
 class _Outcome(Enum):
@@ -62,7 +62,7 @@ class _Binding:
     withdrawn: str | None = None
     """Why this binding must not be sent again, or None."""
     other_node: str = ""
-    """A node on which a refused binding is also tried, as a dry run. If that is refused too, moving would not help."""
+    """Another node on which a refused binding is tried as a dry run. If it refuses too, moving would not help."""
     accepted_elsewhere: bool = False
 
     @property
@@ -94,7 +94,10 @@ class _Batch:
 
 @define(eq=False)
 class Binder:
-    """Sends and retries bindings. ``answer`` is called once for each, with None or the reason of its failure."""
+    """Sends and retries bindings.
+
+    ``answer`` is called once for each binding, with None or the reason of its failure.
+    """
 
     _cache: Cache
     _writer: Writer

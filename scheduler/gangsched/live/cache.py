@@ -40,7 +40,7 @@ FOREIGN_GANG_KEYS = (
     "yunikorn.apache.org/task-group-name",
     "armadaproject.io/gangId",
     "pod-group-name",  # KAI
-    "scheduling.volcano.sh/group-name",  # we read only scheduling.k8s.io/group-name
+    "scheduling.volcano.sh/group-name",  # Volcano; we read only its scheduling.k8s.io/group-name
 )
 _KINDS = {"pod": "Pod", "podgroup": "PodGroup", "compositepodgroup": "CompositePodGroup"}
 
@@ -52,7 +52,7 @@ def key_of(entity: EntityKey) -> Key:
 def _held_if_gang_is_unreadable(pod: Pod, scheduler_name: str) -> Pod:
     """Put a pending pod in ``UNREADABLE_GROUP`` if it names a gang of an unsupported project.
 
-    It must not bind alone.
+    Otherwise the pod would be bound without the rest of its gang.
     """
     if pod.group_name or pod.node_name or pod.scheduler_name != scheduler_name:
         return pod
@@ -79,7 +79,7 @@ class Cache:
         self.gangs = Gangs(name)
         self._nominations: dict[str, str] = {}
         self._avoided: dict[str, frozenset[str]] = {}
-        """The nodes that waiting pods must avoid, by the uid of a loose pod or a root group."""
+        """The nodes that waiting pods must avoid, by the uid of a plain pod or a root group."""
         self._victims: dict[str, Condition] = {}
         self._budgets: dict[str, dict[Key, set[str]]] = {}
         """By namespace: for each disruption budget, the names of the victims that its status may not count yet."""
@@ -90,7 +90,7 @@ class Cache:
         ref = change.ref
         if change.manifest is not None:
             obj = self._decoded(change)
-            # A finished loose pod affects nothing.
+            # A finished pod without a group affects nothing, so it is not kept.
             if not (isinstance(obj, Pod) and obj.terminal and obj.group_key is None):
                 if obj is not None:
                     self._deliver(obj)
@@ -123,7 +123,8 @@ class Cache:
         self._deletions = 0
         self._decoder.heed_gates(self.engine.gates)  # this drops its cache of pod specs
         try:
-            with warnings.catch_warnings(action="error", category=GangschedWarning):  # a plugin would lose its state
+            # Fork warns if a plugin would lose state.
+            with warnings.catch_warnings(action="error", category=GangschedWarning):
                 self.engine = self.engine.fork()
         except (GangschedError, GangschedWarning) as error:
             self._tell(as_warning(f"the engine's caches cannot be freed: {error}"))
@@ -206,7 +207,10 @@ class Cache:
         return ref.key in self.refs and self.refs[ref.key].uid == ref.uid
 
     def has_shown(self, ref: Ref) -> bool:
-        """Whether the watch has reached that version. The versions of one built-in resource are increasing integers."""
+        """Whether the watch has reached the version of ``ref``.
+
+        A built-in resource's versions are increasing integers.
+        """
         return not self.is_current(ref) or int(self.refs[ref.key].version) >= int(ref.version)
 
     def assume_evicted(self, ref: Ref, condition: Condition | None) -> None:
@@ -276,7 +280,7 @@ class Cache:
             if follows_its_pods(obj) and (highest := self._priorities.get(obj.key)) is not None:
                 obj = evolve(obj, priority=priority_with_pods(obj, highest))
             named = self.objects.get(Key("PriorityClass", obj.priority_class_name))
-            if follows_its_pods(obj) and named is not None:  # no admission plugin copies it to these groups
+            if follows_its_pods(obj) and named is not None:  # no admission plugin sets these groups' preemption policy
                 obj = evolve(obj, preemption_policy=named.preemption_policy)
             known = self.engine.core.known(obj)
             if isinstance(known, PodGroup) and _FIXED(known) != _FIXED(obj):

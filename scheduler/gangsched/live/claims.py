@@ -52,7 +52,10 @@ class ClaimBinder:
     _waiting: dict[Key, _Batch] = field(init=False, factory=dict)
 
     def bind(self, binds: dict[Ref, Bind], ended: Callable[[str | None], None]) -> None:
-        """``ended`` is called once, with None or the reason of the failure."""
+        """Write the claims of ``binds``, and wait for them.
+
+        ``ended`` is called once, with None or the reason of failure.
+        """
         cache = self._cache
         if self._writer.dry_run or not any(cache.objects[pod.key].spec.has_claims for pod in binds):
             ended(None)

@@ -25,7 +25,7 @@ Manifest = dict[str, Any]
 WATCH_SECONDS, WATCH_GRACE = 20, 8
 """The server is asked to end each watch after ``WATCH_SECONDS``.
 
-If it is silent for ``WATCH_GRACE`` more, it is dead.
+A watch that stays silent for another ``WATCH_GRACE`` seconds is treated as broken.
 """
 _PAGE = 500
 _ATTEMPTS_WHEN_BUSY, _ATTEMPTS_ON_ERROR = 10, 3
@@ -162,7 +162,7 @@ class Client:
             self._note_contact(reached=False)
             cause = problem.__cause__ or problem.__context__ or problem
             raise ApiError(f"{self.name}: no answer from {self._transport.server}: {cause}") from None
-        except (KeyError, TypeError, ValueError) as problem:  # their message may quote a header, so it is left out
+        except (KeyError, TypeError, ValueError) as problem:  # the exception's text may quote a header, so omit it
             raise ApiError(
                 f"{self.name}: the kubeconfig or the answer is malformed ({type(problem).__name__})"
             ) from None

@@ -74,7 +74,7 @@ class Evictor:
     _clear_nomination: Callable[[Ref], None]
     _open: list[Preemption] = field(init=False, factory=list)
     _emptied: dict[str, tuple[EntityKey, set[object]]] = field(init=False, factory=dict)
-    """For each preemptor that has not started, by uid: its key, and the ``_place`` of each of its victims."""
+    """For each preemptor that is not running yet, by uid: its key, and the ``_place`` of each of its victims."""
 
     def start(self, plan: Preemption) -> None:
         guard = self._guard
@@ -180,9 +180,9 @@ class Evictor:
             self._metrics.preemption_victims.observe(len(plan.evicted))
 
     def _count_towards_limit(self, plan: Preemption) -> None:
-        """Take back the count of a preemption that deleted nothing, and report a preemptor that has reached the limit.
+        """Uncount a preemption that deleted nothing, and report a preemptor that has reached the limit.
 
-        ``start`` counts each preemption in advance, so that the limit also holds while it is open.
+        ``start`` counts each preemption in advance, so that the limit also holds while the preemption is under way.
         """
         preemptions = self._guard.preemptions
         if plan.stage is Stage.NOTHING_DELETED and plan.by_uid in preemptions:

@@ -168,8 +168,8 @@ class LiveHost:
             if root not in self._tried_first:
                 self._tried_first.add(root)
                 self._complete(root)
-        # `_tried` allows each entity one attempt a second. An idle queue pops from backoffQ, so a gang could spin
-        # otherwise.
+        # `_tried` allows each entity one attempt a second. Without that limit a gang could be retried in a tight loop,
+        # since an idle queue pops from backoffQ.
         while (head := core.peek()) is not None and head not in self._tried and self._cycle(head):
             if self._clock.now() > now + _SLICE:
                 return True
@@ -235,7 +235,7 @@ class LiveHost:
                     victims.append(Victim(refs[Key("Pod", pod)], conditions[pod], decision))
                 case _:
                     rest.append(decision)
-        if self._setup.allow_preemption:  # a user's plugin may name victims although the built-in ones are off
+        if self._setup.allow_preemption:  # a user's plugin may name victims even if preemption is not allowed
             first = next(iter(evictions.values()))
             nominations = {refs[Key("Pod", pod)]: each.nominated for pod, each in report.pods.items() if each.nominated}
             if nominations:

@@ -20,7 +20,10 @@ _FILES = ("certificate-authority", "client-certificate", "client-key", "tokenFil
 
 
 def connect(kubeconfig: str | None, context: str | None = None) -> Client:
-    """Without a file, ``context`` is looked up as kubectl does: in ``$KUBECONFIG``, else in ``~/.kube/config``."""
+    """Build a client.
+
+    Without ``kubeconfig``, look for ``context`` in ``$KUBECONFIG``, or else in ``~/.kube/config``.
+    """
     if "" in (kubeconfig, context) or not (kubeconfig or context):  # an unset shell variable must not pick a cluster
         raise GangschedError("no cluster given: --kubeconfig needs a file, and --context a name")
     paths = [kubeconfig] if kubeconfig else _search_path()

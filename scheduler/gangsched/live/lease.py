@@ -16,7 +16,9 @@ from gangsched.notes import as_warning
 
 
 class Lease:
-    """A leader stops after two thirds of ``seconds`` without a renewal. A rival waits the full ``seconds``.
+    """The Lease that elects the leader.
+
+    A leader stops after two thirds of ``seconds`` without a renewal. A rival waits the full ``seconds``.
 
     Both measure on their own monotonic clocks, so the machines need not agree on the time.
     """

@@ -28,7 +28,7 @@ Entry = Mapping[str, Any]
 """The fields of a cluster, a user or an exec plugin."""
 
 _REREAD_SECONDS = 60
-"""The kubelet rotates a ServiceAccount's token file, and other agents rotate certificate files."""
+"""How often credential files are reread. The kubelet rotates token files, and other agents rotate certificates."""
 _REREAD_AUTHORITY_SECONDS = 2
 _PATIENCE = 10
 """Seconds before the user is told that a plugin is still running.
@@ -54,7 +54,7 @@ class Credentials:
 
 
 class Login:
-    """Safe for threads: one of them runs the plugin, and the others wait for its answer."""
+    """Provides credentials to several threads. One thread runs the exec plugin, and the others wait for its answer."""
 
     def __init__(self, cluster: Entry, user: Entry) -> None:
         if "auth-provider" in user:
@@ -95,7 +95,8 @@ class Login:
         return self._authority
 
     def tls(self, certificate: bytes) -> ssl.SSLContext:
-        # From Python 3.13 on, create_default_context refuses older cluster authorities that kubectl accepts.
+        # Build the context by hand. From Python 3.13 on, create_default_context refuses older cluster CAs that kubectl
+        # accepts.
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         try:
             if self._cluster.get("insecure-skip-tls-verify") is True:

@@ -74,7 +74,7 @@ def sharing_warnings(objects: Collection[object], selector: Sequence[Requirement
 
 
 def loss(old: Node, new: Node | None) -> str | None:
-    """Why placements made on the node ``old`` are no longer valid now that it is ``new``, or None."""
+    """Why placements on a node are no longer valid after it changed from ``old`` to ``new``. None if they still are."""
     if new is None:
         return f"node {old.name} was deleted"
     if new.unschedulable and not old.unschedulable:
@@ -97,7 +97,7 @@ def kept_off(spec: PodSpec, nodes: Collection[str]) -> PodSpec:
     affinity = spec.node_affinity or NodeAffinity()
     if affinity.required is None:
         terms = [NodeSelectorTerm(match_fields=elsewhere)]
-    else:  # drop empty terms: they match no node, but would once they had a requirement
+    else:  # drop empty terms: they match no node, but would match some after the addition below
         usable = (term for term in affinity.required if term.match_expressions or term.match_fields)
         terms = [evolve(term, match_fields=(*term.match_fields, *elsewhere)) for term in usable]
     return evolve(spec, node_affinity=evolve(affinity, required=tuple(terms)))

@@ -26,7 +26,7 @@ class UnknownVersion(ApiError):
 
 
 class Reflector:
-    """``path`` is empty until the resource has been listed, and again if the server drops it."""
+    """Follows one resource. ``path`` is empty until the resource is listed, and again if the server drops it."""
 
     def __init__(self, client: Client, resource: Resource, namespace: str = "") -> None:
         self._client, self.resource, self._namespace = client, resource, namespace
@@ -115,7 +115,8 @@ class Reflector:
                     self._known[ref.key] = ref
                 yield [Change(ref, None if event == "DELETED" else redacted(manifest))]
         except ApiError as error:
-            # Relist next: usually 410 Gone, or a version that a restored server has not reached.
+            # Clear the version to force a relist. The usual causes are 410 Gone, and a version that a restored server
+            # has not reached.
             if error.code not in (0, 429):
                 self._version = ""
             raise

@@ -35,9 +35,12 @@ _GATHER_SECONDS = 0.01
 _LONGEST_PAUSE = 60
 """Seconds after which a leader with a stale view gives up the Lease, since another copy may see the cluster."""
 _DECIDING = ("Namespace", "PriorityClass", "Queue", "PodGroup", "CompositePodGroup")
-"""A stale watch of these or of a required resource pauses scheduling. Others affect only scores or pods with claims."""
+"""A stale watch of one of these kinds, or of a required resource, pauses scheduling.
+
+The other kinds affect only scores, or pods with claims.
+"""
 _PRIORITIES = ("PriorityClass", "PodGroup", "CompositePodGroup")
-"""Without these, the members of an important gang can look like loose pods of priority 0."""
+"""Without these kinds, the members of an important gang can look like plain pods of priority 0."""
 
 
 def serve(client: Client, setup: Setup, lease: Lease | None, limit: RateLimit, stop: threading.Event) -> None:

@@ -39,7 +39,7 @@ class Reason(Enum):
 
 @define(eq=False)
 class Setbacks:
-    """Applies and expires setbacks. ``entity`` is always a loose pod or a root group. A deleted one gets no setback."""
+    """Applies and expires setbacks. ``entity`` is always a plain pod or a root group. A deleted one gets no setback."""
 
     _cache: Cache
     _guard: EvictionGuard
@@ -51,12 +51,15 @@ class Setbacks:
     _refused_bindings: dict[EntityKey, set[str]] = field(init=False, factory=dict)
     """The nodes that refused each entity's bindings. The entity returns to them if it finds no others."""
     _without_choice: set[EntityKey] = field(init=False, factory=set)
-    """The gangs that have just returned to such nodes."""
+    """The gangs that found no other node, and have just returned to the nodes that refused them."""
     _trusted_dry_run: set[str] = field(init=False, factory=set)
-    """The uids of the preemptors that returned to such nodes because a dry-run binding was accepted."""
+    """The uids of the preemptors that returned to a refusing node because it accepted a dry-run binding."""
 
     def avoid_nodes(self, entity: EntityKey, nodes: Collection[str], reason: Reason, cause: str) -> None:
-        """Place the entity's waiting pods elsewhere. Others may use the nodes: a policy can refuse just one tenant."""
+        """Keep the entity's waiting pods off ``nodes``.
+
+        Other entities may still use those nodes, because an admission policy can refuse just one tenant.
+        """
         if (ref := self._cache.refs.get(key_of(entity))) is None:
             return
         new = set(nodes) - self._cache.avoided_nodes(ref.uid)
@@ -89,9 +92,8 @@ class Setbacks:
     def nodes_to_ask_again(self, preemptor: EntityKey, uid: str) -> list[str]:
         """The nodes that had room for the preemptor but refused its binding.
 
-        If they accept it now, it needs no victims.
-
-        A webhook can treat dry runs differently. So a preemptor that has already relied on a dry run gets no nodes.
+        If one of them accepts the binding now, the preemptor needs no victims. A webhook can treat dry runs differently
+        from real requests, so the list is empty for a preemptor that has already relied on a dry run.
         """
         return [] if uid in self._trusted_dry_run else sorted(self._refused_bindings.get(preemptor, ()))
 

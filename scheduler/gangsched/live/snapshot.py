@@ -124,9 +124,9 @@ def _is_about_scheduling(event: Manifest) -> bool:
 
 
 def _route(spec: object, profile: str) -> int:
-    """Change the default ``schedulerName`` of ``gangsched schedule`` to ``profile`` in all pod specs.
+    """Replace the default ``schedulerName`` of ``gangsched schedule`` with ``profile`` in all pod specs.
 
-    Returns their count.
+    Returns the number of specs that changed.
     """
     if isinstance(spec, list):
         return sum(_route(each, profile) for each in spec)

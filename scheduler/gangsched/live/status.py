@@ -20,11 +20,11 @@ from gangsched.notes import as_warning
 from gangsched_framework.objects import Condition
 
 _REPEAT_EVENT = 1800 * SECOND
-"""A server keeps an event for an hour by default."""
+"""How long until an unchanged event is written again. A server keeps an event for an hour by default."""
 _BACKLOG = 10_000
 """With that many events or conditions waiting, further ones are dropped."""
 _REPEAT_NOMINATION = 5
-"""Seconds after which a nomination that failed is sent again. No cycle repeats it, and the next leader needs it."""
+"""Seconds until a failed nomination write is sent again. No cycle would repeat it, and the next leader needs it."""
 _ACTIONS = {"Scheduled": "Binding", "Preempted": "Preempting"}
 
 

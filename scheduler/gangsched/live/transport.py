@@ -21,7 +21,7 @@ from gangsched.notes import Tell
 Response = urllib3.BaseHTTPResponse
 
 _CONNECTIONS = 128
-"""Enough for every watch and every writing thread to keep its own."""
+"""The size of the pool. It lets every watch and every writing thread keep its own connection."""
 _SOCKS = ("socks5", "socks5h")
 
 
@@ -109,7 +109,7 @@ class Transport:
     def _manager(self, tls: ssl.SSLContext) -> urllib3.PoolManager:
         proxy = self._proxy
         options: dict[str, Any] = {"maxsize": _CONNECTIONS, "ssl_context": tls, "server_hostname": self._server_name}
-        if not tls.check_hostname:  # the kubeconfig asks for it, and kubectl does not warn either
+        if not tls.check_hostname:  # the kubeconfig turns verification off, and kubectl does not warn either
             urllib3.disable_warnings(urllib3.exceptions.InsecureRequestWarning)
         if proxy is None:
             return urllib3.PoolManager(**options)

@@ -13,7 +13,7 @@ from gangsched_framework.objects import DEFAULT_QUEUE, QUEUE_NAME, Pod, Queue
 
 
 class Unheeded:
-    """Warns once for each queue and set of rules, since most jobs of a cluster would give the same warning."""
+    """Warns of ignored rules, but only once for each queue and set of rules, since most jobs would repeat it."""
 
     def __init__(self, setup: Setup, cache: Cache) -> None:
         self._setup, self._cache = setup, cache

@@ -33,7 +33,10 @@ class Lane(Enum):
 
 
 _THREADS = {Lane.BINDING: 16, Lane.CLAIM: 4, Lane.EVICTION: 4, Lane.STATUS: 4, Lane.EVENT: 4}
-"""Each thread needs a connection, whose handshake costs both sides as much as several writes."""
+"""The number of threads for each kind of write.
+
+Each thread needs a connection, whose handshake costs both sides as much as several writes.
+"""
 
 
 class Stopped(Exception):

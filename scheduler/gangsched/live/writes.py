@@ -58,13 +58,14 @@ def _delete(pod: Ref, request: Request, **options: object) -> None:
     try:
         request("DELETE", pod.path, {"preconditions": {"uid": pod.uid}, **options})
     except ApiError as error:
-        # The pod may be gone or replaced, but a webhook or a gateway can refuse with these codes too.
+        # 404 and 409 usually mean that the pod is gone or replaced. A webhook or a gateway can also send them, so read
+        # the pod to be sure.
         if error.code not in (404, 409) or _read(pod, request) is not None:
             raise
 
 
 def set_status(ref: Ref, status: Manifest, request: Request, *, also_bound: bool = False) -> None:
-    """Patch the status at a known resourceVersion, so that a late PodScheduled=False cannot follow the binding."""
+    """Patch the status at a known resourceVersion, so that a late PodScheduled=False cannot reach a bound pod."""
 
     def patch(current: Manifest) -> Manifest | None:
         return {"status": status} if also_bound or not current.get("spec", {}).get("nodeName") else None
@@ -80,7 +81,7 @@ def create_event(event: Manifest, request: Request) -> None:
     try:
         request("POST", collection_path(event["apiVersion"], "events", event["metadata"]["namespace"]), event)
     except ApiError as error:
-        if error.code != 409:  # an earlier attempt created it
+        if error.code != 409:  # 409 means that an earlier attempt created the event
             raise
 
 
