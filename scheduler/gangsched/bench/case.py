@@ -42,5 +42,5 @@ class Case:
         return self.sized(self.sizes.scaled(share))
 
     def trial(self, *, oracle: bool = False) -> Trial:
-        """A run that is ready to be timed. With ``oracle``, every plugin uses its per-node form."""
+        """A run that is ready to be timed. With ``oracle``, all accelerators are off."""
         return SchedulingTrial(self.build(self.sizes), patient=self.patient, oracle=oracle, plugins=self.plugins)

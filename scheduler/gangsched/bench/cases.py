@@ -88,7 +88,7 @@ SCHEDULING: tuple[Case, ...] = (
 )
 
 UPSTREAM_FAMILIES = {"CPGGangScheduling": "CPGGang", "CPGTopologyAwareScheduling": "CPGTopologyAware"}
-"""scheduler_perf's name of a family -> ours, where they differ."""
+"""Maps scheduler_perf's name of a family of cases to ours, where they differ."""
 
 QUEUE_SIZES = (1000, 10_000, 100_000)
 QUEUE: tuple[QueueCase, ...] = tuple(

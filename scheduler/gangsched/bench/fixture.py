@@ -22,9 +22,9 @@ from gangsched_framework.errors import GangschedError, GangschedWarning
 from gangsched_framework.objects import ClusterObject, Pod
 
 LEAST_OVERRUN = 2
-"""A stopped round counts as at least this many times its time, so it is 100 % slower than any finished round.
+"""The time of a stopped round is multiplied by at least this, so it is slower than any finished round.
 
-An estimate from its progress alone could be too low, because the remaining pods may be the costly ones.
+An estimate from the round's progress alone could be too low, because the remaining pods may be the costly ones.
 """
 
 
@@ -71,7 +71,7 @@ def benchmark_trials(benchmark: Any, new_trial: Callable[[], Trial], rounds: int
 
 
 def _count_stopped_rounds_in_full(benchmark: Any, outcomes: Sequence[Outcome], limit: float) -> None:
-    """pytest-benchmark timed a stopped round as the limit, however slow it was. Put an estimate in its place."""
+    """Replace the time of each stopped round with an estimate. pytest-benchmark measured only up to the limit."""
     if benchmark.stats is not None:  # None under --benchmark-disable
         times = benchmark.stats.stats.data
         for index, outcome in enumerate(outcomes[: len(times)]):  # --benchmark-cprofile adds an untimed round

@@ -30,10 +30,13 @@ PATIENCE = 600 * SECOND
 
 @frozen
 class Phase:
-    """Delete and add objects, ``start`` a ticker, move the virtual clock by ``sleep`` nanoseconds, then schedule.
+    """One phase of a trial.
 
-    ``until``: ``attempted`` tries each ready pod; ``settled`` also waits out backoffs, until nothing changes any more.
-    ``required``: the keys of the pods that must have a node afterwards.
+    It deletes and adds objects, starts the ticker ``start``, moves the virtual clock by ``sleep`` nanoseconds, and then
+    schedules.
+
+    ``until="attempted"`` tries each ready pod. ``until="settled"`` also waits out backoffs, until nothing changes any
+    more. ``required`` holds the keys of the pods that must have a node afterwards.
     """
 
     add: Sequence[ClusterObject] = ()

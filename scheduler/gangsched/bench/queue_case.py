@@ -71,7 +71,7 @@ class QueueTrial:
         self._work = case.operation.prepare(core, case.n)
 
     def run(self, limit: float | None = None) -> Outcome:
-        """Figures per operation; the limit is not needed."""
+        """Time the operation. The figures are per operation, and ``limit`` is ignored."""
         watch = Stopwatch()
         with watch.running():
             operations = self._work()

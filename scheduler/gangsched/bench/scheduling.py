@@ -39,7 +39,10 @@ class SchedulingTrial:
         self._handled = 0
 
     def run(self, limit: float | None = None) -> Outcome:
-        """Time the run per pod. Adds and deletes are divided by all pods, and cycles by the pods that they handled."""
+        """Time the run per pod.
+
+        The time of adds and deletes is divided by all added pods. The time of cycles is divided by the handled pods.
+        """
         adding, cycling = Stopwatch(), Stopwatch()
         end = time.perf_counter() + (float("inf") if limit is None else limit)
         complete, added = True, 0
@@ -62,7 +65,7 @@ class SchedulingTrial:
         )
 
     def _finished(self, added: int) -> int:
-        """The pods that a stopped run is done with. Counting every attempt would make retries look like progress."""
+        """How many pods a stopped run has finished with. Counting attempts would make retries look like progress."""
         if not self._patient:
             return min(self._handled, added)
         pods = (self.core.pod(pod.key) for step in self._workload.steps for pod in step.add)

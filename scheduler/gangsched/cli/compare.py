@@ -41,7 +41,7 @@ _HOW_TO_VARY = {
 class _Experiment(Grouped):
     """A command that rejects repeated single-value options.
 
-    The user expects a run for each, but click keeps the last.
+    The user expects a run for each value, but click would keep only the last.
     """
 
     refuses_repeats = True

@@ -158,7 +158,7 @@ def _stop_on_signal(*, on_hangup: bool = False) -> Iterator[threading.Event]:
 
     def handle(number: int, _frame: object) -> None:
         signal.signal(number, signal.SIG_DFL)
-        threading.Thread(target=stop.set).start()  # the interrupted thread may hold the event's lock
+        threading.Thread(target=stop.set).start()  # in a new thread, as this one may hold the event's lock
 
     numbers = [signal.SIGINT, signal.SIGTERM]
     # Windows has no SIGHUP, and nohup ignores it so that the command outlives its terminal.

@@ -146,7 +146,7 @@ class Gangsched(click.Group):
 
 
 def _warn_of_repeats(command: click.Command, args: list[str], parent: click.Context) -> None:
-    """click silently keeps the last value of a repeated option, but the user may expect each of them to count."""
+    """Warn of a repeated single-value option. click keeps only its last value, and says nothing."""
     context = click.Context(command, parent, resilient_parsing=True)  # the command keeps this context's help options
     _, _, given = command.make_parser(context).parse_args(list(args))
     for option in dict.fromkeys(given):

@@ -57,7 +57,8 @@ def run(context: click.Context, /, once: bool, output: str, trace: bool, verbose
         show_cycles(engine, on_stderr=machine)
     had_pods = {pod.group_key for pod in Inspector(engine.core).pods.values()}
     rules, width = Caveats(engine).of_pending(), screen_width()
-    # An obstacle can exist only with a caveat or a dump. Other runs skip the diagnosis, which is slow to import.
+    # Look for obstacles only if there is a caveat or the input is a dump. Other runs have none, and the diagnosis is
+    # slow to import.
     if rules or Facts(engine.decoder.context.facts).is_dump:
         from gangsched.why.evidence.observed import without_unread_volumes
         from gangsched.why.evidence.obstacles import obstacles_of_pending

@@ -184,7 +184,7 @@ class Operation:
         return [self._plain_template(self.required(field), kind) for field, kind in _VOLUME_TEMPLATES.items()]
 
     def _plain_template(self, path: str, kind: str = "") -> tuple[str, Manifest]:
-        """Upstream evaluates no ``{{…}}`` in these."""
+        """The file and manifest of a template in which upstream evaluates no ``{{…}}``."""
         source = str(self._document.folder / path)
         return source, self._one_manifest(read_text(source), source, kind)
 
@@ -220,7 +220,10 @@ def _with_hostname(node: Node) -> Node:
 
 
 def _with_api_spelling(pod: Manifest) -> Manifest:
-    """Go reads field names in any case, and upstream's template of a spread constraint has ``NodeTaintsPolicy``."""
+    """Correct the case of a spread constraint's field names.
+
+    Go reads field names in any case, and one of upstream's templates has ``NodeTaintsPolicy``.
+    """
     spec = pod.get("spec")
     constraints = spec.get("topologySpreadConstraints") if isinstance(spec, dict) else None
     if not isinstance(constraints, list) or not all(isinstance(each, dict) for each in constraints):

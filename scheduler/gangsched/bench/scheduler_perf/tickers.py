@@ -26,7 +26,7 @@ def churn(operation: Operation, decoder: Decoder) -> Ticker:
         raise operation.error("churn in mode recreate needs a number from 1")
     templates = operation.churn_templates(several=number != 1)
 
-    @cache  # the rounds share the objects, and a deletion needs those of its creation
+    @cache  # cached, because all rounds share the objects and a later tick must delete the same ones
     def created(_tick: int) -> list[ClusterObject]:
         return [obj for source, manifest in templates for obj in decoder.decode(manifest, where=source)]
 

@@ -23,7 +23,7 @@ _DIGITS = re.compile(r"[0-9]+")
 
 
 def run_summary(engine: Engine, had_pods: Container[EntityKey | None], width: int) -> str:
-    """``had_pods`` are the groups that had pods before the run."""
+    """The summary as text. ``had_pods`` holds the keys of the groups that had pods before the run."""
     cluster = Cluster(engine)
     jobs, answers = cluster.jobs, waiting_jobs(cluster, had_pods)
     ordered = sorted(jobs.by_name.values(), key=lambda job: (job not in answers, job.name))

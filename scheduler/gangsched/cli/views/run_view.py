@@ -103,7 +103,8 @@ def view_run(engine: Engine, reports: Iterable[CycleReport]) -> RunView:
     for report in reports:
         for each in report.per_job():
             seen.add(each)
-    # A Volcano session reports a job only when the job changes, so the reported reason may be outdated.
+    # A Volcano session reports a job only when the job changes, so its reason may be outdated. Take the current
+    # reasons.
     if (now := Inspector(engine.core).skipped_session()) is not None:
         seen.pods.update(now.pods)
         seen.groups.update(now.groups)
@@ -262,12 +263,12 @@ class _Viewer:
 
 
 def _passed_over(state: EntityState) -> bool:
-    """Whether an entity that is ready is not popped because of its queue's share."""
+    """Whether the entity is ready, but is not popped because of its queue's share."""
     return not state.gated_by and bool(state.reason)
 
 
 def _held_text(state: EntityState) -> str:
-    """Why an entity is not tried; '' = it may be."""
+    """Why the entity is not tried. '' if nothing holds it back."""
     if not state.gated_by:
         return state.reason
     return f"gated by {state.gated_by}" + (f": {state.reason}" if state.reason else "")
