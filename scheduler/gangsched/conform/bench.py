@@ -54,7 +54,8 @@ class Bench:
         pod = self.pod_of(manifest)
         if "startTime" in manifest.get("status", {}):
             return pod
-        # Among equally important victims, the recorded scheduler spared the earliest added first.
+        # Use the pod's number as its start time. Among equally important victims, the recorded scheduler spared the pod
+        # that was added first.
         return evolve(pod, status=evolve(pod.status, start_time=number))
 
     @property

@@ -75,7 +75,7 @@ class Setup:
         return cls(enable_supplied(config, registry), registry)
 
     def scheduler(self, *, tracing: bool = True, oracle: bool = False) -> Scheduler:
-        """A core without objects at engine time 0. ``oracle``: one that never uses columns."""
+        """An empty core at engine time 0. With ``oracle``, all accelerators are off."""
         settings = Settings(
             initial_backoff=self.config.initial_backoff,
             max_backoff=self.config.max_backoff,

@@ -11,7 +11,7 @@ from attrs import frozen
 from gangsched.conform.errors import ConformError
 
 NOT_BINDING = frozenset({"trace"})
-"""Recorded for explanation only."""
+"""Fields that are recorded only as an explanation. They are not compared by default."""
 
 
 @frozen

@@ -55,7 +55,7 @@ def compare_scenario(scenario: Scenario, options: Options) -> list[Difference]:
 
 
 def _comparable(record: Record) -> Record:
-    """Conditions of composite groups are an extension of ours, so they are left out."""
+    """The record without the conditions of composite groups, which upstream does not write."""
     conditions = record.get("groupConditions")
     if not conditions:
         return record

@@ -20,7 +20,7 @@ from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.status import FitError, Status
 
 NOT_BUILT_FIELDS = ("signature",)
-"""Upstream's pod signature is too coarse to be of use."""
+"""Recorded fields that are not compared. We do not implement upstream's pod signature, which is too coarse."""
 
 
 def compare_case(scenario: Scenario, options: Options) -> list[Difference]:
@@ -58,7 +58,7 @@ def play_case(bench: Bench, case: Mapping[str, Any]) -> Record:
 
 
 def _filter(bench: Bench) -> Record:
-    """PreFilter and Filter of every node, and what follows from them."""
+    """The results of PreFilter and of Filter on every node, and the fields that are derived from them."""
     state = CycleState()
     outcome = bench.framework.run_pre_filter(state, bench.pod, bench.nodes)
     record: Record = {"preFilter": _pre_filter(state, outcome)}
@@ -141,7 +141,7 @@ def _status(status: Status) -> Record:
 def _leave_out_chance(expected: Record, got: Record) -> None:
     """Leave out what the recording calls meaningless or random."""
     if len(expected.get("best", ())) > 1 and "chosen" not in expected:
-        got.pop("chosen", None)  # random among nodes that PreFilter narrowed to
+        got.pop("chosen", None)  # upstream picks at random among the nodes that PreFilter left
     for record in (expected, got):
         if "postFilter" in record:
             record["postFilter"].pop("plugin", None)

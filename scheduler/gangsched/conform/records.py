@@ -67,7 +67,7 @@ def status_record(status: Status) -> Record:
 
 
 def cycle_record(report: CycleReport, bind_failures: Mapping[str, Status], events: Iterable[str] | None) -> Record:
-    """One entry of ``cycles``. ``events`` None = the scenario records neither trace nor events."""
+    """One entry of ``cycles``. ``events`` is None if the scenario records neither trace nor events."""
     is_group = report.entity.kind != "pod"
     record: Record = {
         "popped": str(report.entity),

@@ -23,7 +23,7 @@ class Scenario:
 
     @property
     def differs(self) -> str:
-        """Why the recording is deliberately not what the engine does; empty when it should be matched."""
+        """Why the engine differs from the recording on purpose. '' if it should match."""
         if not self.document.get("differs_from_seed"):
             return ""
         return str(self.document.get("differs_reason") or "no reason recorded")

@@ -40,7 +40,8 @@ def play(scenario: Scenario, *, state_only: bool = False, oracle: bool = False) 
 def _explaining_quirks(scenario: Scenario, found: list[Difference]) -> list[str]:
     """The quirks that explain the record's differences. A quirk's label is not enough; each is checked."""
     listed = [quirk for quirk in DEPARTURES if quirk in (scenario.document.get("quirks") or ())]
-    # The label S20 marks only the effect on scores and pod counts, not a Bound victim that became Running.
+    # A recording has the label S20 only if scores or pod counts were affected. It lacks the label if a Bound victim
+    # merely became Running, so also try S20 when a pod is Bound.
     pods = scenario.document["scenario"].get("pods") or ()
     if "S20" in listed or any(pod.get("node") and pod.get("phase", "Pending") == "Pending" for pod in pods):
         left, _ = compare(scenario, imitate_s20=True)

@@ -25,7 +25,7 @@ from gangsched_framework.volcano.infos import BOUND, RUNNING
 from gangsched_plugins.default_registry import default_registry
 
 _RECORDED_AT = 240 * 86_400 * SECOND
-"""The recordings were made months after their objects' creation times, which matters to sla."""
+"""The engine time at which scenarios play. Their objects were months old when recorded, which matters to sla."""
 
 
 @cache
@@ -34,7 +34,7 @@ def _defaults() -> tuple[Registry, SchedulerConfig]:
 
 
 class VolcanoPlayer:
-    """Raises ConfigFileError for a refused configuration."""
+    """Plays one scenario's sessions. Raises ConfigFileError for a refused configuration."""
 
     def __init__(self, scenario: Raw, *, oracle: bool = False, imitate_s20: bool = False) -> None:
         registry, kube = _defaults()

@@ -1,4 +1,4 @@
-"""The recorded ``quirks`` that the engine does not copy, and the means to check that one explains a difference."""
+"""Lists the defects of Volcano that the engine does not copy, and checks whether one explains a difference."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ DEPARTURES = {
 def hide_restored_victims(session: Session) -> None:
     """Imitate S20: a pod whose eviction was discarded is Running, and predicates and scores do not see it.
 
-    Needs the plain search.
+    This works only with the accelerators off.
     """
     hidden: dict[TaskInfo, None] = {}
 
@@ -46,7 +46,7 @@ def hide_restored_victims(session: Session) -> None:
 
 
 def stale_heap_may_explain(sessions: Sequence[Record], found: Sequence[Difference]) -> bool:
-    """Whether quirk S13 can be the cause: the sessions opened equal, and then preempt or reclaim differed."""
+    """Whether quirk S13 can be the cause: both sessions began in the same state, and preempt or reclaim differed."""
     fields = {each.field.partition(".")[0].partition("[")[0] for each in found}
     if fields & {"open", "orders", "probes"} or not fields & {"evicts", "pipelined"}:
         return False
