@@ -302,7 +302,8 @@ class Engine:
                     if self._wait():
                         continue
                     break
-                # The same entities are in front again, as happens with no backoff. The untried ones would starve.
+                # Stop if no new entity was tried since the last time here. Without backoff, the same entities stay in
+                # front for ever.
                 if retried_at == len(tried):
                     break
                 retried_at = len(tried)
@@ -505,7 +506,7 @@ class Engine:
 
     @property
     def surprises(self) -> list[str]:
-        """The surprising rules that have decided a result so far, such as a Volcano constraint that did nothing."""
+        """Warnings about surprising rules that affected the result, such as a Volcano constraint that did nothing."""
         watch = next(iter(self.core.frameworks.values())).key_watch  # one QueueSort serves all profiles
         return [
             *(watch.warnings() if watch else ()),

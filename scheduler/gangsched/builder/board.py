@@ -1,4 +1,7 @@
-"""The board is what the page draws: pods, groups, nodes and the scheduling queue. A step holds the changes to it."""
+"""Holds what the builder's page draws: pods, groups, nodes and the scheduling queue.
+
+That state is the *board*. Each step that the page shows is a set of changes to the board.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +15,10 @@ Item = dict[str, Any]
 
 
 class Board:
-    """``items`` by key. A pod's or a group's ``parent`` is the key of its group. Items are replaced, never changed."""
+    """The page's ``items``, by key.
+
+    The ``parent`` of a pod or group is the key of its group. Items are replaced, never changed in place.
+    """
 
     def __init__(self) -> None:
         self.items: dict[str, Item] = {}

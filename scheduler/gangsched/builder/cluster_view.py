@@ -1,4 +1,4 @@
-"""Copies the engine's objects and its scheduling queue to the board."""
+"""Copies the engine's objects and its scheduling queue to the ``Board``, which the builder's page draws."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def show_objects(board: Board, objects: Iterable[ClusterObject]) -> None:
 
 
 class ControllerChanges(Observer):
-    """Shows the pods that controllers create and delete. No row of the scenario says when they do."""
+    """Shows the pods that controllers create and delete, which the scenario's rows do not list."""
 
     def __init__(self, board: Board) -> None:
         self._board = board
@@ -56,7 +56,7 @@ class ControllerChanges(Observer):
 
 
 def show_between_cycles(board: Board, core: Scheduler) -> None:
-    """Replace the marks of the last cycle with what the cluster holds now."""
+    """Replace what the page showed during the last cycle with the cluster's current state."""
     for pod in Inspector(core).pods.values():
         nominated = pod.status.nominated_node_name
         state = "bound" if pod.node_name else "nominated" if nominated else "pending"

@@ -1,4 +1,4 @@
-"""Imports and exports YAML. ``gangsched run`` knows no stages, so annotations carry them."""
+"""Imports and exports a scenario as YAML. Its stages are kept in annotations, which ``gangsched run`` ignores."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ def import_sources(sources: Iterable[Source]) -> dict[str, Any]:
 
 
 def export(entries: Sequence[Entry]) -> dict[str, str]:
-    """YAML on which ``gangsched run`` ends as the scenario does. It pins as few pods to nodes as possible."""
+    """YAML on which ``gangsched run`` gives the scenario's result. It pins as few pods to nodes as possible."""
     wanted, stages = Simulation(entries).play().nodes_of_pods(), last_stage(entries)
     note = "gangsched run -f scenario.yaml puts every pod where the builder does."
     for played in sorted({0, stages - 1, stages}):
@@ -69,7 +69,7 @@ def _file(note: str, manifests: Iterable[Manifest]) -> dict[str, str]:
 
 
 def _exported(entry: Entry, played: int, nodes: Mapping[str, str]) -> Manifest:
-    """The manifest after ``played`` stages, which left the pods on ``nodes``."""
+    """The entry's manifest after ``played`` stages. ``nodes`` has each pod's node at that point."""
     manifest = entry.manifest
     for field, text in entry.timing.items():
         manifest = put(manifest, (*ANNOTATIONS, _PREFIX + field), text)

@@ -24,7 +24,8 @@ def _under(policy: str, entries: Sequence[Entry]) -> dict[str, Any]:
     engine = Simulation(entries, policy=policy)
     engine.observer = starts = _Starts(engine)
     for obj in engine.objects:
-        # A Volcano session would follow its own configuration instead of the policy.
+        # Send Volcano's pods to the default scheduler. A Volcano session would use its own configuration instead of
+        # `policy`.
         if isinstance(obj, Pod) and obj.scheduler_name == VOLCANO:
             obj = evolve(obj, scheduler_name="default-scheduler")
         engine.apply(obj)

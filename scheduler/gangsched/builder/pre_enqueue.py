@@ -51,7 +51,7 @@ def _members(forest: Forest, group: Group) -> tuple[int, str]:
 
 
 def _refuse_broken_trees(board: Board, forest: Forest, groups: Sequence[EntityKey]) -> None:
-    """A chain of parents may be a cycle, be too long, or name a group that does not exist."""
+    """Show each group whose chain of parents is a cycle, is too long, or names a missing group."""
     for key in dict.fromkeys(groups):
         try:
             forest.quorum(key)

@@ -56,7 +56,7 @@ def read(manifests: Iterable[Manifest], decoder: Decoder, now: int = 0) -> tuple
 
 
 def index_of(error: InputError) -> int:
-    """``read`` puts each manifest on one line, so the line of an error identifies it."""
+    """The index of the manifest that caused ``error``. ``read`` puts each manifest on its own line."""
     line = error.where.rpartition(":")[2]
     return int(line) - 1 if line.isdigit() else 0
 

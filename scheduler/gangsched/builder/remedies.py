@@ -24,7 +24,8 @@ def why(entries: Sequence[Entry], name: str) -> dict[str, Any]:
 def _offer(entries: Sequence[Entry], answer: Answer, remedy: Remedy) -> dict[str, Any]:
     try:
         rows = _edited(entries, remedy.change.document())
-        # The remedy was proved at the end of the scenario, but an edited field holds from its start.
+        # `why` tested the remedy at the end of the scenario, but an edited field applies from the start. So test it
+        # again.
         if _bound(Simulation(expand(rows)).play(), answer.job) <= answer.bound:
             raise GangschedError("it works on the running cluster, but not as an edit of the scenario")
     except GangschedError as obstacle:
@@ -42,13 +43,13 @@ def _bound(engine: Simulation, key: str) -> int:
 
 
 def _edited(entries: Sequence[Entry], change: Mapping[str, Any]) -> list[Row]:
-    """Patches edit the scenario in place. Objects arrive and end in a new stage."""
+    """The rows with ``change`` applied. Patches edit existing rows; additions and deletions happen in a new stage."""
     stage, edited = str(last_stage(entries) + 1), list(entries)
     for patch in change["patch"]:
         at = _index(edited, patch)
         edited[at] = Entry(apply_merge_patch(edited[at].manifest, patch["patch"]), edited[at].row)
     for reference in change["delete"]:
-        if reference["kind"] == "Pod":  # a group without pods holds nothing
+        if reference["kind"] == "Pod":  # deleting a group's pods is enough to free its resources
             at = _index(edited, reference)
             edited[at] = Entry(edited[at].manifest, {**edited[at].row, "until": stage})
     for added in change["add"]:

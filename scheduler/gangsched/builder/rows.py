@@ -98,7 +98,7 @@ def field_at(row: Row, path: Path) -> str:
 
 
 def manifest_of(row: Row) -> Manifest:
-    """``parent`` and ``queue`` must hold names here, not the ids of rows."""
+    """The manifest of a row. Its ``parent`` and ``queue`` must hold names here, not the ids of rows."""
     kind = row["kind"]
     manifest: Manifest = apply_merge_patch(_defaults(row), _extra(row))
     for field, path in FIELDS[kind].items():

@@ -106,7 +106,10 @@ class Simulation(Engine):
             facts.keep(entry.manifest)
 
     def _end(self, entries: Sequence[Entry]) -> Sequence[ClusterObject]:
-        """Delete the entries' objects, and return them. Decoding a workload again would give its pods new names."""
+        """Delete the entries' objects, and return them.
+
+        A workload is deleted by its manifest, because decoding it again would give its pods new names.
+        """
         ended = list(self._decode([entry for entry in entries if not _is_workload(entry)]))
         for obj in ended:
             self.delete(obj)

@@ -46,7 +46,11 @@ class Walk:
         return self._trace.popleft() if found else None
 
     def _group(self, key: str) -> None:
-        """The engine reverts each placement after trying it, and assumes the best one again, without tracing either."""
+        """Show each placement of a group, and then the chosen one.
+
+        The engine reverts each placement after trying it, and assumes the best one again. Its trace has neither step,
+        so they are added here.
+        """
         before = self._save(key)
         tried: dict[str, dict[str, Item]] = {}
         constraint = self._board.items[key]["topology"]

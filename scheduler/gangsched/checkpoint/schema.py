@@ -124,7 +124,11 @@ STATE = _keys(
         "not_heeded implied_classes warned group_apis created numbered facts"
     ),
 )
-"""A dict lists the keys that are read. ``[x]`` is a list or mapping of x, a tuple has fixed places, None is data."""
+"""The keys of the stored state.
+
+A dict lists the keys that are read. ``[x]`` is a list or mapping of x. A tuple describes each position. None is data
+whose keys are not checked.
+"""
 
 
 def check_keys(state: Any, schema: Any = STATE, path: str = "state") -> None:

@@ -26,7 +26,7 @@ def copied_attributes(attributes: Mapping[str, Any], memo: dict[int, Any]) -> di
     """Deep copies. An attribute that cannot be copied is left out, with a warning."""
     copies = {}
     for name, value in attributes.items():
-        trial = memo.copy()  # a failure leaves half-built objects in the memo
+        trial = memo.copy()  # a failed deepcopy leaves half-built objects in its memo dict
         try:
             copies[name] = deepcopy(value, trial)
         except Exception as problem:
