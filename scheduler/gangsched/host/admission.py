@@ -35,7 +35,7 @@ class Obstacle:
     waits_for: str = ""
     """The key of the pod, group or Kueue Workload that must change to end this obstacle.
 
-    If '', any change may end it.
+    '' means that any change in the cluster may end the obstacle.
     """
 
 
@@ -49,16 +49,20 @@ class Kueue(Protocol):
 
 
 class Admission:
-    """Holds the pods that cannot be created yet in ``held``, oldest first, and creates each as soon as it may be.
+    """Holds the pods that cannot be created yet, and creates each as soon as its obstacle ends.
 
-    A held pod is checked again only after a change that can end its obstacle, so a long backlog costs nothing.
+    ``held`` has those pods, oldest first. A held pod is checked again only after a change that can end its obstacle, so
+    a long backlog costs nothing.
     """
 
     def __init__(self, host: Host, context: Context) -> None:
         self._host, self._core, self._context = host, host.core, context
         self.held: dict[str, Pod] = {}
         self.first_pods: dict[str, None] = {}
-        """The pods that were checked before the first cycle, in the order of the input."""
+        """The keys of the pods that were held before the first cycle, in input order.
+
+        ``start_over`` checks them again.
+        """
         self.judges_quotas = True
         """Whether ResourceQuotas hold pods. False in a replay, whose trace says when each pod exists."""
         self.kueue: Kueue | None = None
@@ -67,7 +71,7 @@ class Admission:
         self._age: dict[str, int] = {}
         self._ages = count()
         self._to_judge: dict[str, None] = {}
-        self._waiting_for: dict[str, dict[str, None]] = {}  # by Obstacle.waits_for
+        self._waiting_for: dict[str, dict[str, None]] = {}  # `Obstacle.waits_for` -> the keys of the held pods
         self._ready_below: dict[str, int] = {}
         """A cache for each OrderedReady StatefulSet: all its pods below this ordinal are ready."""
 
@@ -286,8 +290,8 @@ class Rules:
         return Obstacle("ordered", text, waits_for=before.key)
 
     def _unready_before(self, stem: str, ordinal: int) -> Pod | None:
-        """A pod of the StatefulSet with a lower ordinal and no node."""
-        # The nearest one comes first, so that a binding wakes only the next pod and not all later ones.
+        """The nearest pod of the StatefulSet ``stem`` that has a lower ordinal and no node, or None."""
+        # Waiting for the nearest pod means that a binding wakes only the next pod, and not all later ones.
         for earlier in range(ordinal - 1, self._ready_below.get(stem, 0) - 1, -1):
             key = f"{stem}-{earlier}"
             pod = self._held.get(key) or self._core.pod(key)

@@ -44,7 +44,7 @@ Source = str | os.PathLike[str] | Mapping[str, Any] | ClusterObject
 """A file or directory name, a manifest as a dict, or a framework object."""
 _MANY = (list, tuple, GeneratorType, map, filter, KeysView, ValuesView)
 _READ_ALONE = ("Pod", "Node", "PodGroup", "CompositePodGroup", "Queue", "HyperNode")
-"""A single dict of these kinds skips the reference checks, since what it names may have come in an earlier call."""
+"""If a call passes one dict of such a kind, its references are not checked: an earlier call may have added them."""
 
 
 @define
@@ -58,7 +58,11 @@ class Batch:
 
 
 class ApiServer:
-    """``settle`` writes the conditions of skipped retries. ``idle`` says whether the core skips any."""
+    """Applies, deletes and finishes objects for an engine.
+
+    ``idle`` is True if the core may skip retries that are sure to fail. ``settle`` writes the pod and group conditions
+    that those retries would have written.
+    """
 
     def __init__(self, host: Host, decoder: Decoder, settle: Callable[[], object], *, idle: bool) -> None:
         self._host, self._core, self._decoder, self._settle, self._idle = host, host.core, decoder, settle, idle
@@ -189,7 +193,8 @@ class ApiServer:
         groups = {obj.key for obj in objects if isinstance(obj, Group)}
         for obj in objects:
             if isinstance(obj, Pod) and (obj.group_key in groups or any(key in keys for key in owner_keys(obj))):
-                self.lifecycle.victims.forget(obj.key)  # its job is deleted too, so it is not replaced
+                # The victim's job is deleted too, so no replacement must be created.
+                self.lifecycle.victims.forget(obj.key)
             self.lifecycle.delete(obj)
         for key in keys:
             self._forget_workload(key)
@@ -204,7 +209,7 @@ class ApiServer:
             self.lifecycle.kueue.forget(key)
 
     def _to_delete(self, sources: Iterable[Source | Iterable[Source]]) -> tuple[list[ClusterObject], list[str]]:
-        """The objects, and the keys of the workloads."""
+        """Resolve ``sources`` to the objects to delete, and to the keys of the workloads to forget."""
         objects: list[ClusterObject] = []
         keys: list[str] = []
         for source in _flat(sources):
@@ -228,7 +233,7 @@ class ApiServer:
         if not isinstance(target, str | Pod | Group):
             raise GangschedError(f"finish takes a pod, a group or a name, not a {type(target).__name__}")
         name = target if isinstance(target, str) else target.entity_key if isinstance(target, Pod) else target.key
-        # A key of ``bindings`` always means that pod.
+        # If ``name`` is a pod's ``namespace/name``, as in ``Engine.bindings``, it means that pod and never a job.
         found = self.admission.pod(name) or self._find(name, "no pod or job has this name, or it has already ended")
         if not isinstance(found, Pod | Group | Expansion):
             raise GangschedError(f"{name} is a {type(found).__name__}; only a pod or a job can finish")
@@ -263,7 +268,7 @@ class ApiServer:
         if job and job.manifest and job.kind in ("Job", "JobSet") and has_later_completions(job.manifest):
             try:
                 self.apply([job.manifest])
-            except InputError as error:  # its PriorityClass is gone, say
+            except InputError as error:  # for example, the Job's PriorityClass has been deleted
                 self._decoder.tell(f"{key}: its next pod cannot be created: {error}")
 
     def _find(self, name: str, problem: str) -> Found:
@@ -324,7 +329,8 @@ class ApiServer:
             raise GangschedError(f"{call}: found a {type(sources[0]).__name__}, but expected {allowed}")
         if form == "dict" and len(sources) == 1 and sources[0].get("kind") in _READ_ALONE:
             return self._decoder.decode(plain_document(sources[0]), now=now)
-        # Objects that were applied as framework objects have bypassed the reader, so tell it of their kinds.
+        # The decoder has not seen the objects that were applied as framework objects, so tell it which volume and
+        # device kinds exist.
         if store := self._core.world.store:
             kinds = (kind for kind in get_args(VolumeObject | DeviceObject) if store.lister(kind).all())
             self._decoder.context.claim_kinds.update((kind.__name__, None) for kind in kinds)
@@ -382,7 +388,7 @@ def _also_dumped(entries: list[tuple[ClusterObject, bool]], read: Expansions) ->
 def _without_superseded(
     entries: list[tuple[ClusterObject, bool]], read: Expansions
 ) -> list[tuple[ClusterObject, bool]]:
-    """If a batch holds a workload twice, the last one counts."""
+    """``entries`` without the objects of workloads that occur again later in the same batch."""
     surplus = Counter(identity_of(obj) for each in read.superseded for obj in each.objects)
     if not surplus:
         return entries

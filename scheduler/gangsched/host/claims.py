@@ -104,7 +104,8 @@ class ClaimControllers:
     def _release_claims(self, pod: Pod) -> None:
         """Release or delete the claims of a pod that has finished or is deleted.
 
-        Claims that a cluster created for it are kept: a replay that restarts the pod could not create them again.
+        Claims that a real cluster created for the pod are kept, because a replay that restarts the pod could not create
+        them again.
         """
         for claim in self._indexed(ResourceClaim, ("pod", pod.uid)):
             others = tuple(uid for uid in claim.reserved_for if uid != pod.uid)

@@ -67,7 +67,7 @@ class Departure(NamedTuple):
 
 
 class Clock:
-    """Is notified when pods are added, start and stop.
+    """Tracks the progress of work. ``Lifecycle`` tells it when pods are added, start and stop.
 
     ``settle`` then computes the new end times, before time moves.
     """
@@ -82,13 +82,13 @@ class Clock:
         self.checkpoint = 0
         """If it is not 0, resumed work keeps its progress only up to the last multiple of this many nanoseconds."""
         self.slowdowns: dict[str, tuple[int, int]] = {}
-        """By node label: the factor on a job's run time if its nodes differ in that label, as a fraction."""
+        """Node label -> the factor on the run time of a job whose nodes differ in that label, as a fraction."""
         self.on_settled: list[Callable[[Work, int], None]] = []
         """Callbacks that get each changed or ended ``Work``, and the nanoseconds of progress that it just lost."""
         self._works: dict[str, Work] = {}  # by the key of the root group or of the pod
         self._work_of: dict[str, Work] = {}  # by the key of each member
         self._changed: dict[Work, None] = {}
-        # Time, key in _works, and ''. For the end of a grace period: time, the victim's key and its uid.
+        # A heap of (end time, key in `_works`, ''). The end of a grace period is (time, victim's key, victim's uid).
         self._due: list[tuple[int, str, str]] = []
 
     def switch_on(self, pods: Iterable[Pod] = (), start_of: Callable[[Pod], int] | None = None) -> None:
@@ -130,8 +130,8 @@ class Clock:
         root = None if key is None else self._forest.group(key)
         if root is None or (duration := duration_of(root)) == FOREVER:
             return None
-        # A pod with another duration than its job has its own timer. The same duration does not count, as the pods of a
-        # job table repeat it for backfill.
+        # A pod whose duration differs from its job's gets a timer of its own. A pod with the same duration runs with
+        # the job: a job table copies the duration to each pod, for backfill.
         if duration_of(pod) not in (FOREVER, duration):
             return None
         return self._works.get(root.key) or Work(root.key, duration)
@@ -162,7 +162,10 @@ class Clock:
             job.succeeded.append(pod)
 
     def recount_job_of(self, pod: Pod) -> Work | None:
-        """Mark the pod's job for a new count of its minimum, and return it. A pod with its own timer counts too."""
+        """Mark the pod's job, so that ``settle`` checks again whether it has its minimum.
+
+        Returns the job's ``Work``, or None if it has none. The pod may have a timer of its own.
+        """
         root = None if pod.group_key is None else self._forest.root(pod.group_key)
         job = None if root is None else self._works.get(root)
         if job is not None:
@@ -195,7 +198,10 @@ class Clock:
         return None if work is None else work.root
 
     def as_resumed(self, pod: Pod) -> Pod:
-        """The pod for the scheduler. If its work resumes, its duration and time limit are reduced to the time left."""
+        """The pod as the scheduler should see it.
+
+        If its work resumes, its duration and time limit are reduced to the time left.
+        """
         work = self._work_of.get(pod.key)
         if work is None or not self.resumes or not (work.done or work.setup):
             return pod

@@ -25,7 +25,7 @@ class DaemonSets:
 
     def __init__(self, core: Scheduler, admission: Admission, jobs: JobIndex) -> None:
         self._core, self._admission, self._jobs = core, admission, jobs
-        self._templates: dict[str, Pod] = {}  # by the DaemonSet's name in the index
+        self._templates: dict[str, Pod] = {}  # `kind/namespace/name` of a DaemonSet -> its pod template
         self._changed: dict[str, Pod] = {}
         self._changed_nodes: dict[str, None] = {}
 

@@ -94,7 +94,10 @@ class Host:
         """True while a cycle's decisions are half applied, as in ``bind_call`` and ``evict``."""
         self.on_victim: Callable[[Evict], None] | None = None
         self.on_carried_out: Callable[[Sequence[Decision]], None] | None = None
-        """Hooks for an engine's controllers. ``on_victim`` runs before each ``evict``, and this one after a cycle."""
+        """Called after a cycle's decisions are carried out. ``on_victim`` is called before each ``evict``.
+
+        An engine's controllers set both hooks.
+        """
         self._pods = core.world.pods
         self._clock = core.clock
         self._update_status = core.update_status

@@ -67,7 +67,10 @@ class Observer:
 
 
 class Lifecycle:
-    """The controllers of one engine. ``settle`` writes the conditions of skipped retries."""
+    """The controllers of one engine.
+
+    ``settle`` writes the pod and group conditions of the retries that the core has skipped as sure to fail.
+    """
 
     def __init__(self, host: Host, decoder: Decoder, settle: Callable[[], object]) -> None:
         self._host, self._core, self._decoder, self._settle = host, host.core, decoder, settle
@@ -199,7 +202,7 @@ class Lifecycle:
         self.admission.note_change(obj)
         if self.kueue is not None:
             self.kueue.note_change(obj)
-        # A custom ``evict`` updating its victim is no progress.
+        # A custom ``evict`` may update its victim. That must not reset the count that detects eviction loops.
         if not (isinstance(obj, Pod) and obj.key in self.victims):
             self.loops.progressed()
 
@@ -278,7 +281,7 @@ class Lifecycle:
     def _replace_victims(self) -> None:
         for victim, by in self.victims.take_gone():
             if not self._host.controllers.enabled or self.admission.pod(victim.key) is not None:
-                continue  # an outside controller replaces it
+                continue  # no replacement is needed: the controllers are off, or a pod of that name exists again
             self.clock.recount_job_of(victim)
             outcome = self.victims.outcome_of(victim, self.clock.job_of(victim.key))
             self._carry_out(outcome)
@@ -300,7 +303,8 @@ class Lifecycle:
                 observer.replaced(old, new)
             self._create(self.clock.as_resumed(new))
         for pod in outcome.lost:
-            # Otherwise the pod stays a member, and its job continues at a lower rate.
+            # The clock forgets a lost pod unless its job runs on. In that case the pod stays a member, which lowers the
+            # job's rate.
             if outcome.ends_job or self.clock.job_of(pod.key) is None:
                 self.clock.forget(pod.key)
             for observer in self.observers:

@@ -55,7 +55,8 @@ class Loops:
         self.current: EvictionLoop | None = None
         self.seen: dict[tuple[str, ...], EvictionLoop] = {}
         """The first loop between each set of jobs."""
-        self._evictions: dict[str, tuple[int, str, str]] = {}  # by pod: the count, the last preemptor and the job
+        # Pod key -> (number of evictions, last preemptor, the pod's job).
+        self._evictions: dict[str, tuple[int, str, str]] = {}
         self._replacements: dict[str, None] = {}
 
     def progressed(self) -> None:

@@ -40,7 +40,8 @@ class Playback(Observer):
         self.skipped_loops = False
         """Whether time has jumped over a part of an eviction loop, or the simulation has ended in one."""
         self._tried: dict[EntityKey, None] = {}
-        self._retries_before = engine.core.idle_retries  # the skipped retries up to the last change
+        # The number of retries that the core had skipped at the time of the last change.
+        self._retries_before = engine.core.idle_retries
         self._loop_evictions = 0
         self._has_just_looped = False
         engine.lifecycle.observers.append(self)
@@ -71,7 +72,7 @@ class Playback(Observer):
         timer = None if self._lifecycle.kueue is None else self._lifecycle.kueue.next_due()
         if timer is not None and (coming or self._lifecycle.loops.current is None):
             coming.append(max(timer, self._core.now))
-        # `_has_untried` resumes suspended trees, which changes `next_due`, so it must come first.
+        # Call `_has_untried` before `next_due`: it may catch up on skipped retries, which changes `next_due`.
         if (coming or self._has_untried()) and (due := self._core.next_due()) is not None:
             coming.append(due)
         return min(coming, default=None)
@@ -83,16 +84,17 @@ class Playback(Observer):
         self._has_just_looped = False
 
     def _is_stuck_in_loop(self) -> bool:
-        """Whether to skip ahead.
+        """Whether time should jump over the rest of an eviction loop.
 
-        That happens only right after an eviction, so the victim makes no progress meanwhile.
+        Time jumps only right after an eviction, so that the victim makes no progress in the skipped time.
         """
         return self._has_just_looped and self._loop_evictions > LOOP_EVICTIONS_PLAYED
 
     def _has_untried(self) -> bool:
         """Whether a waiting job has not been tried since the last change.
 
-        Right after a change, ``has_retry_to_run`` may answer this without resuming the whole suspended backlog.
+        Right after a change, ``has_retry_to_run`` may already say yes. That is cheaper than ``has_untried``, which
+        catches up on the skipped retries of the whole backlog.
         """
         just_changed = not self._tried and self._core.idle_retries == self._retries_before
         return (just_changed and self._core.has_retry_to_run) or self._engine.has_untried(self._tried)

@@ -27,9 +27,9 @@ class Plan:
 
     deleted: list[ClusterObject] = Factory(list)
     kept: dict[Identity, Pod | None] = Factory(dict)
-    """The expanded objects that are not applied.
+    """The expanded objects that are not applied, by identity.
 
-    If the value is a pod, the existing pod takes its labels and annotations.
+    If the value is a pod, its labels and annotations are copied to the existing pod.
     """
     records: dict[str, Expansion] = Factory(dict)
     warnings: list[str] = Factory(list)
@@ -57,7 +57,8 @@ class Rollout:
         self._existing = {identity_of(obj): obj for obj in existing}
         self._done = self._not_to_create(done)
         self._deleted: list[ClusterObject] = []
-        # A default class or a LimitRange that was added since changes the new pods, but not the template.
+        # Compare the manifests to see whether only the counts changed. The pods may differ even then, if a default
+        # PriorityClass or a LimitRange was added in between.
         self._only_scaled = _without_counts(old.manifest) == _without_counts(new.manifest)
         self._stuck_on = self._pod_that_blocks()
         self._is_stuck = False
@@ -98,7 +99,8 @@ class Rollout:
             return None
         for wanted in self._new.pods:
             pod = self._existing.get(identity_of(wanted))
-            if not isinstance(pod, Pod):  # a real controller would not have created the pods after a deleted one
+            # The pod was deleted. A real controller would not have created the later pods, so they block nothing.
+            if not isinstance(pod, Pod):
                 return None
             if not pod.node_name and pod.condition("PodScheduled") is not None:
                 return pod

@@ -99,7 +99,8 @@ def updated_group(current: Group, new: Group) -> Group:
         "priorityClassName": (current.priority_class_name, new.priority_class_name),
         "preemptionPolicy": (current.preemption_policy, new.preemption_policy),
     }
-    # A priority may be missing because the default class was added since.
+    # Compare the priorities only if both are set. A default PriorityClass may have been added since the group was
+    # created, so that only `new` has a priority.
     if current.priority is not None and new.priority is not None and not follows_its_pods(current):
         fixed["priority"] = (current.priority, new.priority)
     _refuse_changes(current, fixed)

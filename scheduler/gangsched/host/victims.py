@@ -40,14 +40,17 @@ class Victims:
     def __init__(self, jobs: JobIndex, workloads: Workloads) -> None:
         self._jobs, self._workloads = jobs, workloads
         self.returning: Returning = "controlled"
-        """Which victims are replaced. In a cluster, those with a controller are. A trace often names no controllers."""
+        """Which victims are replaced: "all", "none", or those with a controller ("controlled").
+
+        A cluster behaves like "controlled". A trace often names no controllers, and so needs another value.
+        """
         self.count = 0
         self.failed: dict[str, str] = {}
         """The workloads that an eviction has ended, each with a sentence that says why."""
-        self._leaving: dict[str, tuple[Pod, EntityKey]] = {}  # each with its preemptor
+        self._leaving: dict[str, tuple[Pod, EntityKey]] = {}  # by pod key: the victim and its preemptor
         self._gone: dict[str, None] = {}
         self._suspended: dict[str, str] = {}  # the uid of each victim whose job is suspended
-        self._evictions: dict[str, int] = {}  # of each workload that has a limit
+        self._evictions: dict[str, int] = {}  # The number of evictions of each workload whose retries are limited.
 
     def __contains__(self, key: str) -> bool:
         return key in self._leaving
@@ -82,7 +85,10 @@ class Victims:
                 yield victim
 
     def outcome_of(self, victim: Pod, timed_root: EntityKey | None) -> Outcome:
-        """``timed_root`` is the root of the victim's job, if the clock runs that job as a whole."""
+        """What the eviction of ``victim`` causes.
+
+        ``timed_root`` is the root of the victim's job, if the clock runs that job as a whole.
+        """
         is_suspended = self._suspended.pop(victim.key, None) == victim.uid
         if self.returning == "none":
             return self._without_return(victim, timed_root)

@@ -1,6 +1,6 @@
-"""Kueue's admission, as Kueue 0.19 does it. Read ``controller`` first.
+"""Simulates how Kueue 0.19 admits jobs. Read ``controller`` first.
 
-``pod_sets`` groups pods into Workloads. Each ClusterQueue keeps its pending Workloads in a ``line``. A ``cycle``
-evaluates the head of each line: ``flavors`` finds its flavors in the ``quota`` tree, and ``preemption`` or
-``fair_sharing`` finds its victims.
+``pod_sets`` groups pods into Workloads. ``line`` orders the pending Workloads of a ClusterQueue. ``cycle`` evaluates
+the first Workload, or head, of each ClusterQueue. For each head, ``flavors`` chooses flavors that have room in the
+``quota`` tree, and ``preemption`` or ``fair_sharing`` finds victims.
 """

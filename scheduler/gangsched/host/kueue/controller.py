@@ -67,12 +67,13 @@ class Kueue:
         )
         self.elsewhere: dict[str, Usage] = {}
         """By ClusterQueue: the usage that a dump reports for Workloads that are missing from the dump."""
-        self._named_queues: dict[str, None] = {}  # queue names that jobs use, if queues share by weight
+        # The queue names that jobs use. Filled only if `_shares_by_weight`, to make a ClusterQueue for each name.
+        self._named_queues: dict[str, None] = {}
         self._gone: dict[str, None] = {}
         self._timers: list[tuple[int, str]] = []
         self._starting: dict[Workload, None] = {}  # admitted Workloads whose pods are not ready yet
         self._admissions = 0
-        self._evictions: Counter[Workload] = Counter()  # within one reconcile
+        self._evictions: Counter[Workload] = Counter()  # how often each was evicted in the current `reconcile`
         self._is_stale = True
         self._read_catalog()
         self.queues = Queues(self.catalog, {})
@@ -113,7 +114,10 @@ class Kueue:
         self.members.use(self.catalog, self.config)
 
     def _rebuild(self, judged: Iterable[str] = ()) -> None:
-        """Rebuild the queues and requeue the pending Workloads. Workloads whose keys are in ``judged`` start parked."""
+        """Rebuild the queues and requeue the pending Workloads.
+
+        Workloads whose keys are in ``judged`` have failed a cycle already, so they are parked until quota is released.
+        """
         self._is_stale = False
         if self._shares_by_weight:
             self._read_catalog()
@@ -157,7 +161,10 @@ class Kueue:
         return self.members.as_submitted(pod) if is_new else pod
 
     def note_gone(self, key: str) -> None:
-        """Note that the pod is gone. ``reconcile`` checks again, because a pod of that name may be recreated first."""
+        """Record that the pod is gone.
+
+        ``reconcile`` checks that again before it acts, because a pod of the same name may be created in between.
+        """
         if key in self.members.of_pod:
             self._gone[key] = None
 
@@ -178,7 +185,7 @@ class Kueue:
         return pod.key in self.members.of_pod
 
     def has_resumed(self, pod: Pod) -> bool:
-        """Whether the simulation has admitted the pod's job, which a dump shows as suspended."""
+        """Whether the simulation has admitted the pod's job, so that a ``suspend`` in the dump no longer applies."""
         workload = self.members.of_pod[pod.key][0] if self.manages(pod) else None
         return workload is not None and not workload.is_dumped
 
@@ -371,9 +378,9 @@ class Kueue:
             self._let_pods_in(workload)
 
     def _drop_surplus(self, workload: Workload) -> None:
-        """Drop the pods that a partial admission left out, once a pod has ended.
+        """Drop the pods that a partial admission left out, once any pod of the Workload has ended.
 
-        The Job cannot regain its full size.
+        The Job can then never run at its full size, so those pods would wait for ever.
         """
         if workload.min_count and not workload.runs_surplus and workload.count < workload.size:
             surplus = [key for each in workload.pod_sets for key, is_in in each.pods.items() if not is_in]

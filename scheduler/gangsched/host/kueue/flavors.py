@@ -36,7 +36,7 @@ class Mode(IntEnum):
 class _Verdict(NamedTuple):
     mode: Mode
     reach: int = 0
-    """The height in the cohort tree at which it borrows; 0 if it does not borrow."""
+    """The height of the cohort subtree from which the Workload borrows; 0 if it does not borrow."""
 
 
 _NO_FIT = _Verdict(Mode.NO_FIT)
@@ -191,7 +191,7 @@ class Assigner:
 
 
 def _merit(verdict: _Verdict, queue: Queue) -> tuple[int, int, int]:
-    """Higher is better (isPreferred)."""
+    """A sort key for flavors by their verdict. The highest is preferred (isPreferred)."""
     usefulness = min(verdict.mode, Mode.PREEMPT)
     if queue.spec.prefers_preemption:
         return usefulness, -verdict.reach, verdict.mode
@@ -226,7 +226,7 @@ def _all_hold(lines: tuple[Requirement, ...], labels: Mapping[str, str]) -> bool
 
 
 def with_flavors(spec: PodSpec, flavors: Iterable[Flavor]) -> PodSpec:
-    """The spec of an admitted pod."""
+    """``spec`` with the node labels and tolerations of the flavors added, as in an admitted pod."""
     for flavor in flavors:
         if flavor.node_labels:
             spec = evolve(spec, node_selector={**(spec.node_selector or {}), **flavor.node_labels})

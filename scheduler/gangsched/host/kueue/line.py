@@ -27,7 +27,8 @@ class _Alike:
 class Line:
     """A ClusterQueue's pending Workloads, ordered by priority and then by age.
 
-    A parked Workload is inadmissible until ``wake``. ``wake`` takes time in the number of shapes, not of Workloads.
+    A parked Workload is skipped until ``wake`` is called. Workloads with the same ``Workload.shape`` are parked
+    together, so the cost of ``wake`` grows only with the number of shapes.
     """
 
     def __init__(self) -> None:

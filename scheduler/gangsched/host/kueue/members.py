@@ -130,7 +130,10 @@ class Members:
     # --- which jobs Kueue manages -------------------------------------------------------------------------------------
 
     def _owners(self, pod: Pod) -> list[tuple[str, Marks]]:
-        """The pod's owners with their marks, topmost first. The pod itself comes last, with the key ''."""
+        """The pod's owners, topmost first, each with the ``Marks`` that Kueue reads from its manifest.
+
+        The pod itself comes last, with the key ''.
+        """
         owners = [(key, marks) for key in reversed(owner_keys(pod)) if (marks := self._marks_of(key)) is not None]
         return [*owners, ("", marks_of_pod(pod))]
 
@@ -142,7 +145,7 @@ class Members:
             if not (marks.local_queue or default_queue):
                 continue
             exemption = self._exemption(owner, marks, pod.namespace)
-            if not exemption or marks.is_suspended:  # a suspended exempt job waits for ever; see ``never_resumed``
+            if not exemption or marks.is_suspended:  # if suspended, an exempt job waits for ever; see ``never_resumed``
                 return owner, marks if marks.local_queue else evolve(marks, local_queue=default_queue)
             if marks.local_queue:
                 warning = f"{KUEUE_QUEUE} has no effect, and the pods use no quota: {exemption}"
@@ -184,14 +187,17 @@ class Members:
         return self._marks[key]
 
     def note_manifest(self, manifest: Raw) -> None:
-        """Read the marks of a job's manifest.
+        """Read Kueue's labels and annotations from a job's manifest.
 
         A replay needs this, because it adds the pods without applying the job.
         """
         self._marks[key_of_manifest(manifest)] = marks_of(manifest["kind"], manifest)
 
     def read_marks_again(self, keys: Iterable[str]) -> None:
-        """Drop the cached marks of jobs that were applied or deleted, and update their Workloads."""
+        """Read Kueue's labels and annotations again for jobs that were applied or deleted.
+
+        Their Workloads are updated to match.
+        """
         for key in keys:
             self._marks.pop(key, None)
             if (workload := self.workloads.get(key)) is not None and (marks := self._marks_of(key)) is not None:

@@ -148,7 +148,7 @@ def requests_of(spec: PodSpec) -> dict[str, int]:
 
 
 def is_ready(workload: Workload) -> bool:
-    """For ``waitForPodsReady``. A pod that has a node counts as ready."""
+    """Whether the Workload is ready, as ``waitForPodsReady`` sees it. A pod that has a node counts as ready."""
     if not workload.unready:
         return True
     kind = kind_of(workload.key)

@@ -111,7 +111,7 @@ def classic_victims(preemptor: Preemptor) -> list[Victim]:
 
 
 def _attempts(preemptor: Preemptor, others: list[_Candidate]) -> tuple[bool, ...]:
-    """Whether the preemptor may end up borrowing, for each attempt in turn."""
+    """The ``may_borrow`` value of each search for victims, in the order in which the searches are tried."""
     queue = preemptor.queue
     if not others:
         return (True,)

@@ -30,7 +30,11 @@ class Queues:
     # --- where a Workload belongs -------------------------------------------------------------------------------------
 
     def local_queue_of(self, workload: Workload) -> LocalQueue | None:
-        """The jobs of a table have no namespace of their own, so they may name any LocalQueue or ClusterQueue."""
+        """The Workload's LocalQueue, or None.
+
+        With ``by_name``, the name may also mean a LocalQueue of another namespace, or a ClusterQueue. The jobs of a
+        table need that, since they have no namespace of their own.
+        """
         name, local_queues = workload.local_queue, self._catalog.local_queues
         local = local_queues.get((workload.namespace, name))
         if local is None and self._by_name:
@@ -94,7 +98,7 @@ class Queues:
     def dequeue(self, workload: Workload) -> None:
         if (queue := self.line_of.pop(workload, None)) is not None:
             queue.line.remove(workload)
-            if queue.spec.is_strict:  # it may have blocked others
+            if queue.spec.is_strict:  # under StrictFIFO, it may have blocked the Workloads behind it
                 self.to_judge[queue.root] = None
 
     def park(self, workload: Workload) -> bool:

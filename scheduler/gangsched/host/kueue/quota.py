@@ -80,7 +80,10 @@ class QuotaNode:
         return all(amount <= self.free(key) for key, amount in usage.items())
 
     def reach(self, key: FlavorResource, amount: int) -> tuple[int, bool]:
-        """The height of the lowest subtree whose own quota holds the amount, and whether that is below the root."""
+        """Find the lowest node, from this one upwards, whose own quota has room for ``amount``.
+
+        Returns its height, and whether it is below the root. If no node has room, returns the root's height and False.
+        """
         for node in self.path():
             if node.used[key] + amount <= node.total[key]:
                 return node.height, node.parent is not None

@@ -19,7 +19,7 @@ class PodSet:
     role: str
     spec: PodSpec
     requests: Mapping[str, int]
-    """Those of one pod."""
+    """The requests of one pod."""
     pods: dict[str, bool] = field(factory=dict)
     """Pod key -> whether the pod is among the admitted ones."""
     declared: int = 0
@@ -38,7 +38,10 @@ class PodSet:
 
 @define(eq=False)
 class Workload:
-    """``key`` is ``Kind/namespace/name`` of the job, or of the pod if that is admitted alone. Times are nanoseconds."""
+    """The pods that Kueue admits and evicts together. Times are in nanoseconds.
+
+    ``key`` is ``Kind/namespace/name`` of the job, or of the pod if that is admitted alone.
+    """
 
     key: str
     namespace: str
@@ -57,7 +60,7 @@ class Workload:
     runs_surplus: bool = False
     """Whether the pods that a partial admission has left out run later, as others succeed."""
     group_size: int = 0
-    """For a group of plain pods: how many must exist before it joins a line. Otherwise 0."""
+    """For a group of plain pods: how many must exist before the Workload is queued. Otherwise 0."""
     pod_sets: list[PodSet] = field(factory=list)
 
     admitted_by: str = ""
@@ -87,7 +90,7 @@ class Workload:
 
     @property
     def rank(self) -> tuple[int, int, int]:
-        """Lower comes first in a line."""
+        """The sort key within its ClusterQueue. The lowest comes first."""
         return -self.priority, self.timestamp, self.serial
 
     @property
@@ -98,7 +101,7 @@ class Workload:
         return [key for pod_set in self.pod_sets for key in pod_set.pods]
 
     def shape(self) -> Hashable:
-        """Workloads of one shape in one ClusterQueue get the same verdict."""
+        """The Workload's properties that decide admission. Within a ClusterQueue, equal shapes get the same verdict."""
         return self.priority, self.min_count, *map(_shape_of, self.pod_sets)
 
 
