@@ -91,7 +91,8 @@ def read_selector_owner(context: Context, manifest: Raw, meta: Metadata) -> Sele
     spec: Raw = manifest.get("spec") or {}
     selector = part(spec, "selector", _plain_selector if plain else label_selector)
     if kind == "ReplicationController" and selector is None and spec.get("template"):
-        labels = (spec["template"].get("metadata") or {}).get("labels")  # the API server's default
+        # The API server defaults the selector to the template's labels.
+        labels = (spec["template"].get("metadata") or {}).get("labels")
         selector = LabelSelector(match_labels(labels))
     return SelectorOwner(kind, meta.namespace, meta.name, selector)
 

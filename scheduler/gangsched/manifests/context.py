@@ -180,9 +180,10 @@ class Context:
             self.warn_once(subject, message)
 
     def warn_not_heeded(self, missing: str, mark: str) -> None:
-        """Warn that the feature ``missing`` is not modelled, and list the ignored label, annotation or kind ``mark``.
+        """Warn that the feature ``missing`` is not modelled.
 
-        All marks of one feature share one warning.
+        ``mark`` is the label, annotation or kind that asks for the feature. One warning lists all of them for a
+        feature.
         """
         self.note_caveat(missing)
         marks = self._not_heeded.get(missing, ())

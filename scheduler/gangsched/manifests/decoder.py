@@ -167,13 +167,15 @@ class Decoder:
             except InputError as error:
                 context.label = label_of(manifest)
                 if kind.shape == "DaemonSet" and not context.from_server:
-                    # 0.2.0 skipped every DaemonSet, so an input that it read must not be refused for one.
+                    # Skip an invalid DaemonSet with a warning. Release 0.2.0 skipped every DaemonSet, and the inputs
+                    # that it accepted must still be read.
                     context.warn_once(f"invalid {context.label}", f"the object is skipped: {error}")
                     return []
                 if not context.from_server:
                     raise
                 return read_odd(context, kind, manifest, error, partial(self._object, kind, now=now, current=current))
-            # A gang of 1.35 needs both its Workload and a pod. A dump's pods are decoded first, so there the Workload
+            # In Kubernetes 1.35, a gang exists once both its Workload and one of its pods are read, so this object may
+            # have completed one. That does not apply to a dump: its pods are decoded first, and the Workload then
             # yields the gangs.
             if GROUP_WORKLOADS in context.facts and not context.from_server:
                 return [*self._new_replica_groups(now), *objects]

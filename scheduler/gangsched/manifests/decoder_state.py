@@ -12,7 +12,11 @@ _FIELDS = {
     for field in fields(Context)
     if field.name not in ("gates", "where", "label", "manifest")
 }
-"""The engine sets the gates; the others describe the object being read."""
+"""The fields of ``Context`` to save: key in the saved state -> attribute name.
+
+``gates`` is left out because the engine sets it. ``where``, ``label`` and ``manifest`` only describe the object being
+read.
+"""
 
 
 def export_context(context: Context) -> State:

@@ -148,7 +148,10 @@ class Facts:
             self._set("warnings", key, json.dumps({**known, reason: [time, uid, message]}))
 
     def warnings(self, key: str, uid: str = "") -> list[str]:
-        """Newest first. With ``uid``, those of an earlier object of that name are left out."""
+        """The object's Warning events, newest first.
+
+        With ``uid``, those of an earlier object of that name are left out.
+        """
         known = json.loads(self._get("warnings", key) or "{}")
         events = sorted(known.items(), key=lambda item: -item[1][0])
         return [f"{reason}: {message}" for reason, (_, of, message) in events if not (uid and of) or of == uid]
@@ -199,7 +202,7 @@ class Facts:
 
     @property
     def unread(self) -> Mapping[str, str]:
-        """The resources that a snapshot could not list, each with its kind."""
+        """The resources that a live snapshot could not list: resource name -> kind."""
         return self._tables.get("unread", {})
 
     def note_unread(self, kind: str, resource: str) -> None:
@@ -218,7 +221,7 @@ class Facts:
 
     @property
     def refused(self) -> Mapping[str, str]:
-        """The workloads whose pods a cluster has refused, while no rule of the model explains that."""
+        """The workloads whose pods a real cluster refused to create, for a reason that no modelled rule explains."""
         return self._tables.get("refused", {})
 
     def note_refused(self, key: str) -> None:

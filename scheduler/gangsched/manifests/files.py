@@ -187,7 +187,8 @@ class _Reading:
             if kind == "Pod" and (uid or from_server or meta.get("ownerReferences")):
                 self._context.has_cluster_pods = True
         if from_server and kind == "Pod" and event != "DELETED":
-            # An admitted pod needs no class, so it is decoded now and its manifest is freed.
+            # A pod that a server has admitted already has its priority and needs no PriorityClass. So decode it now,
+            # which frees its manifest.
             spec = manifest.get("spec")
             is_admitted = isinstance(spec, dict) and spec.get("priority") is not None
             if manifest.get("apiVersion") == "v1" and is_admitted and not _is_pending_under_kueue(manifest):

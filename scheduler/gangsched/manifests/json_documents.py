@@ -72,9 +72,9 @@ class JsonReader:
     def __init__(self, text: str, name: str, repeated: Repeated) -> None:
         self._text, self._name, self._repeated = text, name, repeated
         self._trusted = False
-        """Whether the last value came from a server.
+        """Whether the last value came from an API server. The next one is then not checked for duplicate keys.
 
-        A server repeats no key, and checking for that doubles the parse time.
+        A server repeats no key, and the check doubles the parse time.
         """
         self._told = False
 

@@ -206,8 +206,8 @@ def kind_of(context: Context, manifest: Raw) -> Kind | None:
         raise found(f"an API server's error ({printable(manifest.get('message'))})", "objects; repeat the request")
     group, _, _ = api.rpartition("/")
     versions = [version for (version, other), kind in _BY_API.items() if (kind.group, other) == (group, name)]
-    # A known kind in an unknown version is an error. The exceptions are skipped: Workloads, operators'
-    # jobs, device kinds, and dumped objects outside the core group.
+    # A known kind in an unknown API version is an error. These are skipped instead: Workloads, operators' jobs, device
+    # kinds, and dumped objects outside the core group.
     if (
         versions
         and name != "Workload"

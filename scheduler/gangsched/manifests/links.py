@@ -76,7 +76,7 @@ class _DumpedWorkload:
         )
 
     def shortfall_beside_its_pods(self, may_be_refused: bool) -> _Shortfall:
-        if _reports_more(self.manifest, self.pods):  # the dump has left some out
+        if _reports_more(self.manifest, self.pods):  # the missing pods exist, but the dump has left them out
             return _Shortfall.NONE
         creates_in_order = key_of_manifest(self.manifest).startswith("StatefulSet/")
         if may_be_refused or creates_in_order or is_suspended(self.manifest):
@@ -199,7 +199,7 @@ class Links:
             return _Shortfall.NONE
         if workload.pods:
             return workload.shortfall_beside_its_pods(may_be_refused)
-        if reports_pods(manifest):  # the dump has left them out
+        if reports_pods(manifest):  # the pods exist, but the dump has left them out
             return _Shortfall.NONE
         if workload.awaits_admission():
             return _Shortfall.EXPLAINED
@@ -270,7 +270,8 @@ def _note_refusal(
     ``below`` are the controllers that the workload has created.
     """
     key = key_of_manifest(manifest)
-    # Record no refusal while the group awaits admission or a pod awaits a node, since it may end then.
+    # Record no refusal while the group awaits admission or a pod awaits a node. The refusal may end when that wait
+    # does.
     awaits = any(group.phase == "Pending" for group in groups) or any(not (p.node_name or p.terminal) for p in own)
     if not (awaits or is_suspended(manifest)) and any(fails_to_create(facts, each) for each in (manifest, *below)):
         facts.note_refused(key)

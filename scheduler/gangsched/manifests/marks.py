@@ -1,4 +1,7 @@
-"""Labels, annotations and kinds of other schedulers that are not modelled: one warning for each project."""
+"""Warns about labels, annotations and kinds that ask for a scheduler or feature that is not modelled.
+
+The code calls such a key or kind a *mark*. All marks of one project share one warning.
+"""
 
 from __future__ import annotations
 
@@ -105,6 +108,6 @@ def warn_of_project(context: Context, api: str, kind: str) -> bool:
 def missing_for(key: str) -> str:
     """The warning for a label, annotation, gate or API version that is not modelled, or ''.
 
-    Kueue's keys are not covered, because their warning depends on the input. The reader records it with each object.
+    Kueue's keys give '', because their warning depends on the input. ``warn_of_marks`` handles them.
     """
     return next((text for text, prefixes in _PROJECTS.items() if key.startswith(prefixes)), "")

@@ -93,7 +93,8 @@ def _controller(owners: list[Raw]) -> tuple[str, str] | None:
     for owner in owners:
         if owner.get("controller"):
             kind, version = owner.get("kind") or "", owner.get("apiVersion")
-            # A kind of the same name in another API group is a different kind, and its selector is not read.
+            # Prefix the API version if the kind only shares its name with a built-in selector owner, so that the two
+            # are not confused.
             foreign = version != _SELECTOR_OWNERS.get(kind, version)
             return f"{version}/{kind}" if foreign else kind, owner.get("name") or ""
     return None

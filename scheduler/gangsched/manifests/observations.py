@@ -20,7 +20,10 @@ _SCALING_REASONS = ("TriggeredScaleUp", "NotTriggerScaleUp")
 _BAD_CONDITIONS = ("Unschedulable", "ReplicaFailure")
 _FAULT_IF_TRUE = re.compile(r"Fail|Error|Unschedulable|Stalled|Degraded")
 _SAYS_NOTHING = ("PodScheduled", "Ready", "ContainersReady")
-"""Conditions of a Pending pod to ignore: ``Pod`` holds PodScheduled, and the others only follow from the phase."""
+"""The conditions of a Pending pod that are not noted.
+
+``Pod`` itself holds PodScheduled, and the others are false for every Pending pod.
+"""
 NO_STATUS = "NoStatus"
 _PREEMPTED_BY = re.compile(r"Preempted by pod (\S+) on node")
 OBSERVED_KINDS = ("Event", "Workload", "CronJob", *_OF_KUEUE)

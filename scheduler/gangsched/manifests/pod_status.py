@@ -66,9 +66,9 @@ def read_condition(context: Context, raw: Raw) -> Condition:
 def _allocated(raw: Raw, pod_level: bool) -> dict[str, StatusAmounts]:
     """The resources that the status reports for each container. The key '' holds the pod-level amounts.
 
-    A pod with pod-level requests has the key '' if its status has ``resources``. Any other pod has it if its status has
-    both ``resources`` and ``allocatedResources``. Such a pod also has it, even if empty, during an infeasible
-    resize, because its spec is then ignored.
+    If the pod has pod-level requests, '' is present when the status has ``resources``. Otherwise '' is present when the
+    status has both ``resources`` and ``allocatedResources``, or during an infeasible resize. In such a resize the entry
+    may be empty, and the pod's spec is ignored.
     """
     allocated: dict[str, StatusAmounts] = {}
 

@@ -75,7 +75,8 @@ class PodReader:
             raise error.under("spec") from None
         if "LimitRange" in self.context.facts and not self.context.from_server:
             spec = self._with_defaults(meta.namespace, spec)
-        if not (node_name and self.context.from_server):  # the real scheduler has already dealt with these fields
+        # Warn of unsupported fields, unless a real cluster has already bound the pod.
+        if not (node_name and self.context.from_server):
             for name in template.unsupported:
                 self.context.warn_once(f"field {name}", consequence(name))
         if raw.get("workloadRef") is not None and not raw.get("schedulingGroup"):

@@ -67,7 +67,7 @@ _BY_API_VERSION = {each.api_version: each for each in GROUP_VERSIONS}
 
 
 def group_version(api_version: str) -> GroupVersion | None:
-    """None for another project's API, and for a version that is not known."""
+    """The ``GroupVersion`` of an ``apiVersion``. None for another project's API, or for an unknown version."""
     return _BY_API_VERSION.get(api_version)
 
 

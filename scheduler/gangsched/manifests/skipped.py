@@ -17,7 +17,7 @@ _DECIDING = frozenset(
         *("ResourceQuota", "Table", "Workload", *_DEVICES),
     }
 )
-"""Kinds that would change decisions in a real cluster."""
+"""The skipped kinds that get a warning, because they would change decisions in a real cluster."""
 _STILL_DECIDING = frozenset({"CompositePodGroup", "ElasticQuota", "HyperNode", "PodGroup", "Queue", "Table", *_DEVICES})
 """The kinds that still matter in a dump with pods, because the pods do not show their effect."""
 

@@ -63,7 +63,7 @@ class Templates:
         """The template of pod spec ``raw``, which lacks the fields that differ from pod to pod. Raises InputError."""
         context = self.context
         try:
-            # The origin is part of the key: it decides how strictly a spec is read.
+            # The key includes where the spec came from, since that decides how strictly it is read.
             key = marshal.dumps((raw, context.from_server, context.may_be_newer, context.strict), _MARSHAL_VERSION)
         except ValueError:  # not plain dicts and lists, or nested too deeply; `_read` reports any error
             return self._read(raw)

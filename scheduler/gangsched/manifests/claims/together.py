@@ -26,7 +26,10 @@ _DEVICES = "resourceclaims,resourceclaimtemplates,resourceslices,deviceclasses"
 
 
 def with_claims_first(context: Context, objects: list[ClusterObject]) -> list[ClusterObject]:
-    """The simulated controllers act at once, so volumes must come before their claims, and claims before pods."""
+    """Order ``objects`` so that volumes come before their claims, and claims before pods. Also check their references.
+
+    The order matters because the simulated controllers act on each object at once.
+    """
     stored = {(type(obj), obj.key): obj for obj in objects if isinstance(obj, Stored)}
     pods = [obj for obj in objects if isinstance(obj, Pod) and obj.spec.has_claims and not obj.terminal]
     _References(context, list(stored.values())).check(pods)
@@ -112,7 +115,9 @@ class _References:
             if claim.from_server and request.storage_class:
                 self._find(StorageClass, request.storage_class)
                 return
-        if self._hint(PersistentVolume):  # an existing volume could serve the claim without any class
+        # Check the class only if the input has no PersistentVolume. An existing volume could serve the claim without
+        # any class.
+        if self._hint(PersistentVolume):
             if request.storage_class:
                 self._find(StorageClass, request.storage_class)
             elif hint := self._hint(StorageClass):

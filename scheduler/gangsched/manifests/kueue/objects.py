@@ -218,7 +218,10 @@ def _quota(raw: Mapping[str, Any], *, has_parent: bool) -> tuple[str, Quota]:
 
 
 def check_lending_limits(queue: ClusterQueue) -> None:
-    """A ClusterQueue has only its nominal quota to lend. A Cohort also lends that of its children."""
+    """Raise InputError if a lendingLimit exceeds the nominalQuota.
+
+    This holds only for a ClusterQueue, since a Cohort also lends the quota of its children.
+    """
     for (flavor, resource), quota in queue.quotas.items():
         if (quota.lending_limit or 0) > quota.nominal:
             text = f"a lendingLimit above the nominalQuota of {resource} in flavor {flavor}"

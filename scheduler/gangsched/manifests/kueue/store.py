@@ -35,7 +35,10 @@ READERS: Mapping[str, Callable[[str, Raw], Any]] = {
 }
 _NAMESPACED = ("LocalQueue", "Workload")
 _COHORT_FIELDS = ("cohortName", "cohort", "parentName", "parent")
-"""These names are checked for syntax. A named Cohort need not exist, so no other check would catch a bad name."""
+"""The fields that name a Cohort. Their syntax is checked here.
+
+A named Cohort need not exist, so no other check would catch a bad name.
+"""
 _KINDS = (*READERS, "WorkloadPriorityClass", "Workload")
 
 
@@ -100,7 +103,8 @@ def _keep_object(context: Context, manifest: Raw) -> None:
             _check_spec(context, kind, meta.name, manifest.get("spec") or {})
         except InputError as error:
             raise error.under("spec") from None
-    # A user who may list only one namespace gets LocalQueues without the ClusterQueues that they name.
+    # A dumped LocalQueue alone does not start the simulation of Kueue. A user who may list only one namespace gets
+    # LocalQueues without the ClusterQueues that they name.
     if kind == "ClusterQueue" or (kind in READERS and not context.from_server):
         context.facts.setdefault(KUEUE_IN_USE, {})
     metadata = {name: value for name, value in manifest["metadata"].items() if name != "managedFields"}

@@ -22,17 +22,21 @@ _ALWAYS_TOLERATED = {
     "unreachable": "NoExecute",
     **dict.fromkeys(("disk-pressure", "memory-pressure", "pid-pressure", "unschedulable"), "NoSchedule"),
 }
-"""The taints ``node.kubernetes.io/…`` that the controller lets every pod tolerate (AddOrUpdateDaemonPodTolerations)."""
+"""The taints that every DaemonSet pod tolerates: key after ``node.kubernetes.io/`` -> effect.
+
+The controller adds these tolerations in AddOrUpdateDaemonPodTolerations.
+"""
 
 
 def read_daemon_set(context: Context, manifest: Raw, meta: Metadata) -> SelectorOwner:
     """Read a DaemonSet's pod template.
 
-    The template of a dumped DaemonSet keeps the server's uid. That shows that the cluster has created its pods.
+    The template of a dumped DaemonSet keeps the server's uid. From that uid, the host knows that the real controller
+    has already created the pods for the dumped nodes.
     """
     template = None
     if context.from_server or manifest["metadata"].get("uid"):
-        with suppress(InputError):  # the dump's pods are read and validated on their own
+        with suppress(InputError):  # an unreadable template is left out; the dumped pods are read anyway
             template = evolve(_template(context.scratch(strict=False), manifest, meta), uid=meta.uid)
     else:
         template = _template(context, manifest, meta)

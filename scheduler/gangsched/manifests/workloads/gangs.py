@@ -19,7 +19,7 @@ from gangsched_framework.pod_requests import amounts_of_pod
 VOLCANO = "volcano"
 MIN_MEMBER = "scheduling.volcano.sh/group-min-member"
 _GANG_SCHEDULERS = (VOLCANO, "scheduler-plugins", "coscheduling", "kai-scheduler", "koord-scheduler", "yunikorn")
-"""Parts of a ``schedulerName`` that show a gang scheduler."""
+"""A ``schedulerName`` that contains one of these words is taken to be a gang scheduler."""
 
 
 @frozen

@@ -163,7 +163,8 @@ def _job(
     pods = job_pods(workload, spec, name, path, labels=marks, annotations=marks, defaults=_RESTART_POLICY)
     pods = [evolve(pod, labels={**pod.labels, _PRIORITY: _priority_label(pod)}) for pod in pods]
     if topology_key and pods:
-        # Jobs exclude each other only at equal priority, so that preemption can take a domain.
+        # Only Jobs of equal priority exclude each other, so that a Job of higher priority can take a domain by
+        # preemption.
         rivals = (Requirement(_PRIORITY, "In", (_priority_label(pods[0]),)),)
         leader = {INDEX: "0"} if INDEX in pods[0].labels else None
         pods = exclusive(pods, topology_key, f"{_PREFIX}job-key", leader=leader, rivals=rivals, all_namespaces=True)

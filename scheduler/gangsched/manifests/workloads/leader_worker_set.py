@@ -56,7 +56,8 @@ def expand_leader_worker_set(workload: Workload) -> list[ClusterObject]:
         pods += workload.pods(worker_template, (*_PATH, "workerTemplate"), workers, owner)
         pods = _with_topology(workload, with_claim_templates(pods, claims), templates.get("subGroupPolicy") or {})
         evidence = f"the annotation {QUEUE_NAME}" if queue else ""
-        # With LeaderReady the workers are created later, so CreatePodGroupIfNotExists asks for the leader only.
+        # With LeaderReady the workers are created later, so the gang's minimum is only the leader
+        # (CreatePodGroupIfNotExists).
         gang = Gang(leader, 1 if leader_first else size, evidence, queue=queue, min_resources=total_requests(pods))
         objects += assume_gang(workload, pods, gang)
     return objects

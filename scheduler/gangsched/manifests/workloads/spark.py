@@ -20,7 +20,7 @@ _NUMBER = re.compile(r"[0-9]{1,9}(\.[0-9]*)?|\.[0-9]+")
 _LEAST_OVERHEAD = 384  # MiB
 _COPIED = ("affinity", "priorityClassName", "schedulerName")
 _READ_BY_SPARK = ("podTemplateFile", "node.selector", "scheduler.", ".resource.", "volumes.persistentVolumeClaim")
-"""Parts of the ``sparkConf`` keys that change placement and are not read here."""
+"""A ``sparkConf`` key that contains one of these affects placement. It is not modelled, and so gets a warning."""
 
 
 def expand_spark(workload: Workload) -> list[ClusterObject]:
@@ -148,7 +148,10 @@ def _pods(workload: Workload, role: str, count: int) -> list[Pod]:
 
 
 def _min_resources(spec: Raw, counts: dict[str, int]) -> dict[str, int]:
-    """As GetExecutorRequestResource. It reads Spark's sizes as Kubernetes quantities, so ``4g`` adds nothing."""
+    """The group's minResources, computed as the operator does (GetExecutorRequestResource).
+
+    The operator reads Spark's sizes as Kubernetes quantities. A size such as ``4g`` is not one, and so adds nothing.
+    """
     total: Counter[str] = Counter()
     for role, count in counts.items():
         own = spec.get(role) or {}

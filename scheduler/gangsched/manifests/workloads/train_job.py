@@ -58,7 +58,7 @@ def expand_train_job(workload: Workload) -> list[ClusterObject]:
             f"in the JobSet built from {kind} {name}: {path_text(error.path)}: {error.message}", "spec"
         ) from None
     pods = [obj for obj in objects if isinstance(obj, Pod)]
-    if len(pods) < len(objects):  # the JobSet has groups of its own
+    if len(pods) < len(objects):  # the JobSet has groups of its own, so no gang is added
         return objects
     policy = runtime.get("podGroupPolicy") or {}
     try:
