@@ -86,7 +86,11 @@ def _one_job(given: Cluster, text: str, namespace: str | None) -> Answer:
 
 
 class _Question:
-    """``given`` is the cluster as the user gave it, ``cluster`` the same after the scheduler has done all it can."""
+    """One call of ``why``.
+
+    ``given`` is the cluster as the user gave it. ``cluster`` is a fork of it in which the scheduler has done all it
+    can.
+    """
 
     def __init__(self, given: Cluster, asked: Sequence[Job] = ()) -> None:
         self.as_read, self.assumed = given, assumptions(given, asked)
@@ -250,7 +254,10 @@ class _Question:
         )
 
     def _forecast(self, goal: Goal, finding: Finding) -> Forecast | None:
-        """None if the scheduler does not try the job at all, since the end of other jobs cannot help it then."""
+        """When the job would start by itself.
+
+        None if the scheduler does not try the job at all, since the end of other jobs cannot help it then.
+        """
         if finding.cause is not None and not finding.needed:
             return None
         start = forecast(self.given, self.cluster, goal)
@@ -299,7 +306,7 @@ def waiting_jobs(
             goal = jobs.goal(job)
             key = _likeness(job)
             finding = alike.get(key) or diagnose(cluster, goal)
-            # Other findings may name the pod, so they are not reused.
+            # Reuse only a plain `capacity` finding for equal pods. Other findings may name the pod.
             if finding.cause == "capacity" and not finding.details:
                 alike[key] = finding
             answers[job] = _answer(cluster, goal, finding, name, job.pods)

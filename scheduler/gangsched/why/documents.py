@@ -41,7 +41,10 @@ def reference(obj: ClusterObject) -> dict[str, str]:
 
 
 def manifest_of(obj: ClusterObject) -> dict[str, Any]:
-    """A new object as a manifest. A new pod is only named: it is a copy of a member of its group."""
+    """The manifest of an object that a remedy adds.
+
+    A new pod gets only a reference, since it is a copy of a member of its group.
+    """
     if isinstance(obj, Queue):
         head = {"apiVersion": "scheduling.volcano.sh/v1beta1", "kind": "Queue"}
         return {**head, "metadata": {"name": obj.name}, "spec": {"weight": obj.weight}}
@@ -65,7 +68,7 @@ def manifest_of(obj: ClusterObject) -> dict[str, Any]:
 
 
 def _volume_manifest(volume: PersistentVolume) -> dict[str, Any]:
-    """A local volume. Nothing in the input tells where its disk is mounted."""
+    """The manifest of a local volume. The input does not say where its disk is mounted."""
     terms = [
         {"matchExpressions": [{**asdict(line), "values": list(line.values)} for line in term.match_expressions]}
         for term in volume.node_affinity or ()

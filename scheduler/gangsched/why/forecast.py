@@ -42,7 +42,7 @@ def never_ends(cluster: Cluster, pod: Pod) -> bool:
 
 
 def _keeps_cluster(manifest: Raw | None) -> bool:
-    """By default, the pods of a RayJob stay after it has ended."""
+    """Whether this is a RayJob whose pods stay after it has ended, which is the default."""
     fields = ("shutdownAfterJobFinishes", "deletionStrategy", "deletionPolicy")
     return dig(manifest, "kind") == "RayJob" and not any(dig(manifest, "spec", name) for name in fields)
 
@@ -105,7 +105,8 @@ class _Ends:
         if repeats:
             return deadline
         length = duration_of(pod)
-        # A time limit is an estimate: a pod that has passed it may run for any time.
+        # Without a duration, use the time limit. It is only an estimate, so the end of a pod that has outlived it is
+        # unknown.
         if length == FOREVER and start + estimate_of(pod) >= self._now:
             length = estimate_of(pod)
         if pod.spec.active_deadline is not None:
@@ -127,9 +128,9 @@ class _Ends:
         return self._workload(pod)[0]
 
     def _workload(self, pod: Pod) -> tuple[int, bool]:
-        """The deadline of the pod's workload, and whether that is a Job with more completions than pods.
+        """The deadline of the pod's workload, and whether that workload is a Job with more completions than pods.
 
-        The Job that a CronJob or a JobSet has made has a deadline of its own.
+        A Job that a CronJob or JobSet has created may have a deadline of its own. The earlier deadline counts.
         """
         keys = tuple(keys_of(pod)[1:])
         if keys not in self._workloads:

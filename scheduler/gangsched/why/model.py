@@ -44,7 +44,7 @@ Cause = Literal[
 ]
 _NOT_IN_LINE = ("pod-too-large", "constraint")
 MAX_LINES = 22
-"""With the command and the next prompt, one screen of 24 lines."""
+"""The height of an answer. With the command line and the next prompt, it fills a screen of 24 lines."""
 Command = tuple[str, ...]
 """A program and its arguments. A command that ends with ``FROM_PIPE`` reads the previous command's output."""
 FROM_PIPE = ("-f", "-")
@@ -320,16 +320,17 @@ class Answer:
         return "\n".join((*diagnosis, *remedies))
 
     def _outlook(self) -> str:
-        """The forecast line.
+        """The forecast line, or ''.
 
-        Without a start time, it is empty if a rule or the size of a pod blocks the job: its turn does not matter then.
+        It is '' if no start time is known and a rule or a pod's size blocks the job. The job's position in the queue
+        does not matter then.
         """
         if self.forecast is None or (self.forecast.starts_in_seconds is None and self.cause in _NOT_IN_LINE):
             return ""
         return self.forecast.text()
 
     def _remedy_lines(self, width: int) -> list[str]:
-        """A command is never wrapped or cut, so that it can be copied."""
+        """The lines that list the remedies. A command is never wrapped or cut, so that it can be copied."""
         lines = ["What would start it (each was tried on a copy of the cluster):"] if self.remedies else []
         lines = fitted(lines, width)
         for number, remedy in enumerate(self.remedies, 1):

@@ -52,7 +52,10 @@ def _no_profile(cluster: Cluster, goal: Goal) -> Finding | None:
 
 
 def _no_action(cluster: Cluster, goal: Goal) -> Finding | None:
-    """In a session, only backfill binds the pods that request nothing, and only allocate binds the others."""
+    """A finding if the Volcano action that would bind the job's pods is not configured.
+
+    Only backfill binds the pods that request nothing, and only allocate binds the others.
+    """
     volcano = cluster.view.volcano_config
     if volcano is None or not goal.pending or not all(map(cluster.jobs.in_sessions, goal.pending)):
         return None

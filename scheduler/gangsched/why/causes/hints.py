@@ -37,7 +37,7 @@ def rule_hints(cluster: Cluster, pod: Pod, reasons: Collection[str]) -> Iterator
 
 
 def _selects(owner: Pod, term: PodAffinityTerm, pod: Pod) -> bool:
-    """A namespaceSelector is taken to match every namespace."""
+    """Whether ``owner``'s affinity term selects ``pod``. A namespaceSelector is taken to match every namespace."""
     near = term.namespace_selector is not None or pod.namespace in (term.namespaces or (owner.namespace,))
     return near and term.label_selector is not None and term.label_selector.matches(pod.labels)
 

@@ -29,7 +29,7 @@ def volcano_group(cluster: Cluster, goal: Goal) -> Group | None:
 
 
 def topology_finding(cluster: Cluster, goal: Goal) -> Finding | None:
-    """None if neither the HyperNodes nor incomplete subgroups keep the job waiting."""
+    """The finding for a job that HyperNodes or incomplete subgroups keep waiting. Otherwise None."""
     diagnosis = _diagnosis(cluster, goal)
     cause, short = diagnosis.cause, diagnosis.shortfall
     if cause is not None and cause.reason == "HyperNodesNotReady":

@@ -76,7 +76,10 @@ def _keys(given: Cluster) -> dict[str, None]:
 
 
 def _answer(given: Cluster, key: str, *, alone: bool) -> Answer | None:
-    """With ``alone``, also find the position in Kueue's queue. That is too slow for a list of jobs."""
+    """The answer for the workload ``key``, which has no pods, or None.
+
+    With ``alone``, also find its position in Kueue's queue. That is too slow for a list of jobs.
+    """
     name, skipped = name_of_key(key), given.engine.decoder.context.skipped_workloads.get(key)
     answer = Answer(str(name), "waiting", 0, 0, forecast=Forecast(reason="it has no pods"))
     manifest = given.manifest(key) or {}

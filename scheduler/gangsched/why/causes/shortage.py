@@ -139,7 +139,8 @@ class Shortage:
         if not attempt.queue or self.left:
             return None
         if limit is not None and limit.name != "capability" and not self.ahead:
-            # minResources may ask for more than the pods do. A limit that is the cluster's size is not the queue's.
+            # The cause is the cluster's size, not the queue, in two cases. The job's minResources exceed the whole
+            # cluster, or the queue's limit already is the whole cluster and no guarantee of another queue lowers it.
             size = self.nodes.allocatable(limit.resource).sum() / per_unit(limit.resource)
             if limit.requested > size or (limit.allowed >= size and not guarantees(cluster, attempt)):
                 return "capacity", f"the cluster is too small to admit it ({attempt.queue})."
@@ -254,7 +255,10 @@ class Shortage:
         return min(packed, self.attempt.placed + sum(self.attempt.rolled_back.values())) if self.filtered else packed
 
     def allowed_room(self) -> str:
-        """A sentence on the free room of the nodes that the pod's rules allow, since those rules may be intended."""
+        """A sentence on the free resources of the nodes that the pod's rules allow, or ''.
+
+        The user may have meant those rules, and then only these nodes matter.
+        """
         nodes, allowed = self.nodes, self.nodes.allowed(self.pod)
         if not self.exclusions() or self.filtered or not nodes.slots(self.pod, empty=True)[allowed].any():
             return ""

@@ -33,7 +33,7 @@ def resumed(manifest: Raw) -> Raw:
 
 
 def with_held_pods(given: Cluster, text: str, namespace: str | None) -> Assumption | None:
-    """An assumption that gives a suspended workload held pods, as a dumped workload has; None if not needed.
+    """An assumption that creates a suspended workload's pods as held pods. None if ``text`` names no such workload.
 
     A suspended manifest expands to no pods, and without pods no remedy can be tried.
     """

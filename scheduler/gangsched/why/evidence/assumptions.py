@@ -1,4 +1,7 @@
-"""Assumptions that ``why`` makes where a gap in a dump would hide every cause. Remedies are proved under them."""
+"""Fills the gaps in a dump that would hide every cause, such as missing claims, by stated assumptions.
+
+Remedies are proved under the same assumptions.
+"""
 
 from __future__ import annotations
 

@@ -93,7 +93,7 @@ class Caveats:
         return tuple(dict.fromkeys(found))
 
     def beside_the_point(self, answer: Answer) -> tuple[str, ...]:
-        """The answer's ``not_modelled`` rules that cannot change the answer, or that repeat what it says."""
+        """The answer's ``not_modelled`` rules that cannot change the answer, or that the answer already states."""
         needs_no_room = answer.cause in _BEFORE_NODES and not answer.remedies
         about_room = (*self.missing_pods, _DEFAULT_CONF, _not_dumped(_VOLUME_RESOURCES)) if needs_no_room else ()
         # Skipped pods cannot change this cause: the pod is too large even without them.
@@ -108,7 +108,7 @@ class Caveats:
         )
 
     def of_volumes(self, pods: Sequence[Pod]) -> list[str]:
-        """The caveat for pending pods of a dump that holds no claim. A live snapshot would hold them."""
+        """A caveat if pending pods of a dump use claims, but the dump holds none. A live snapshot gets no caveat."""
         kinds = self._engine.decoder.context.claim_kinds
         # A dump with volumes and StorageClasses is taken to list claims too, so the cluster has no claims.
         were_listed = "PersistentVolumeClaim" in kinds or ("PersistentVolume" in kinds and "StorageClass" in kinds)
@@ -150,7 +150,10 @@ class Caveats:
                     yield left_out_text(plugin)
 
     def _of_operator(self, pods: Sequence[Pod], groups: Sequence[Group]) -> Iterator[str]:
-        """A caveat for a job that names no scheduler: a flag of its operator, not in any manifest, may pick Volcano."""
+        """A caveat for a job that names no scheduler, since its operator may still hand it to Volcano.
+
+        A flag of the operator decides that, and no manifest shows the flag.
+        """
         assumed = any(
             each.api_group == COSCHEDULING_API and each.workload and not has_server_uid(each) for each in groups
         )

@@ -108,7 +108,7 @@ class Queued:
         return self._kueue.not_modelled(self.simulated) if self._kueue and self.simulated else []
 
     def wait_lines(self) -> list[str]:
-        """Lines on why Kueue has not admitted a dumped job. ``obstacle`` reports a permanent reason instead."""
+        """Lines on why Kueue has not admitted a dumped job. A permanent reason is left to ``obstacle``."""
         if self.wait is not None:
             return [] if self.wait.is_final else [_sentence(self.wait.text)]
         workload = self.simulated
@@ -137,7 +137,7 @@ class Queued:
         return _sentence(self.wait.text) if self.wait is not None and self.wait.is_final else ""
 
     def place(self, forecast: Forecast | None = None) -> Forecast:
-        """The forecast, with the job's place in the line of its ClusterQueue."""
+        """The forecast, with the job's position among the pending Workloads of its ClusterQueue."""
         forecast = forecast or Forecast(reason="the model cannot tell when Kueue admits it")
         queue = self.cluster_queue()
         line = [] if queue is None else list(queue.line)

@@ -52,7 +52,7 @@ class Waits:
         return self._texts[workload]
 
     def of(self, workload: Workload) -> Wait | None:
-        """None if it is admitted, or if the quota tree shows no reason."""
+        """Why the Workload waits. None if it is admitted, or if the quota tree shows no reason."""
         kueue = self._kueue
         if workload.admitted_by:
             return None

@@ -16,7 +16,7 @@ _MINIMUM_KEYS = {
     "gang.scheduling.koordinator.sh/name": "gang.scheduling.koordinator.sh/min-available",
     "kueue.x-k8s.io/pod-group-name": "kueue.x-k8s.io/pod-group-total-count",
 }
-"""The key of the gang's name -> the key of its minimum."""
+"""The label or annotation that names a gang -> the one that holds the gang's minimum."""
 
 
 class _Gang(NamedTuple):

@@ -88,7 +88,7 @@ def never_created(given: Cluster, job: Job, pending: Sequence[Pod]) -> bool:
 def blame_controller(given: Cluster, goal: Goal) -> Finding:
     key = workload_key(goal.pending[0])
     has_replica_set = any(map(has_server_uid, goal.job.pods)) or given.facts.reports(key)
-    # A pause does not stop an existing ReplicaSet.
+    # `paused` explains the missing pods only if no ReplicaSet exists yet, since an existing one still creates pods.
     if dig(given.manifest(key), "spec", "paused") and not has_replica_set:
         return Finding(
             "gated", "it is paused (spec.paused), so its controller starts no rollout that would create its pods."
@@ -210,7 +210,7 @@ def old_pods_of_rollout(given: Cluster, pods: Sequence[Pod]) -> list[Pod]:
 
 
 def _rollout(given: Cluster, pods: Sequence[Pod], cause: Cause | None) -> list[str]:
-    """A line on a stuck rollout: the old pods stay until the new ones are ready, and may hold the room they need."""
+    """A line on a stuck rollout. The old pods stay until the new ones are ready, and may hold the room for them."""
     old = old_pods_of_rollout(given, pods) if cause else []
     if not old or old[0].owner is None:
         return []

@@ -27,7 +27,7 @@ An event and a condition may repeat one refusal for different pods.
 
 def reports(given: Cluster, goal: Goal, starting: Sequence[Pod] = ()) -> tuple[str, ...]:
     """The cluster's reports on the job's pending pods and on its bound ``starting`` pods, without repeats."""
-    # Volcano gives the pods that did fit the reason Schedulable; the others say what went wrong.
+    # Put the pods with a real failure first. Volcano gives the pods that did fit the reason Schedulable.
     pods = sorted(
         goal.pending, key=lambda pod: (c := pod.condition("PodScheduled")) is None or c.reason == "Schedulable"
     )
@@ -38,7 +38,7 @@ def reports(given: Cluster, goal: Goal, starting: Sequence[Pod] = ()) -> tuple[s
         found.setdefault(_REFUSED_POD.sub("", message), (key, text))
         if len(found) > 4 * MAX_REPORTS:  # the other pods of a large job say the same
             break
-    # A group's message often repeats that of its pod.
+    # Drop a message that is a part of another. A group's message often repeats that of its pod.
     whole = [each for message, each in found.items() if not any(message in other for other in found.keys() - {message})]
     whole.sort(key=lambda each: _rank(each[1]))
     quoted = [f"{key.partition('/')[0].lower()}/{key.rpartition('/')[2]}: {text}" for key, text in whole]
@@ -97,7 +97,8 @@ def _of_scheduler(given: Cluster, obj: Pod | Group) -> list[str]:
         if each.message and each.reason != "Schedulable"
     ]
     key = keys_of(obj)[0]
-    # kube-scheduler puts these words before the message of a pod's group, which may begin with them too.
+    # Remove a doubled prefix. kube-scheduler puts GROUP_UNSCHEDULABLE before the group's message, which may already
+    # begin with it.
     twice = f"{GROUP_UNSCHEDULABLE}, {GROUP_UNSCHEDULABLE}"
     texts = [text.replace(twice, GROUP_UNSCHEDULABLE) for text in texts or given.facts.reports(key, obj.uid)]
     return [*texts, *filter(None, [given.facts.scaling(key, obj.uid)])]

@@ -64,7 +64,7 @@ class Explanation:
         node: The node that the pod is bound to, if any.
         nodes: Feasible nodes first, by descending total score, then by name.
         chosen: The node that the attempt would take. If it is empty, ``message`` says why.
-        by_nodes: Why a plugin is called node by node for this pod. Empty if all use columns.
+        by_nodes: Why a plugin is called once per node for this pod. Empty if each handles all nodes at once.
         waiting: The pod's state in the queue. None if it has a node.
         attempt: The steps that the next cycle of the pod or its tree would take.
     """

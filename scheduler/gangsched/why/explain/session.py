@@ -17,7 +17,10 @@ from gangsched_framework.volcano.reasons import FitErrors
 
 
 def explain_in_session(core: Scheduler, pod: Pod) -> Explanation:
-    """Changes nothing. Scores are rounded to whole numbers for display; the choice uses the exact ones."""
+    """Explain a pod that Volcano schedules, without changing anything.
+
+    Scores are rounded to whole numbers for display. The choice of the node uses the exact scores.
+    """
     view = Inspector(core)
     key, node = job_key(pod), view.node_of(pod)
     with view.dry_session() as session:

@@ -21,7 +21,10 @@ from gangsched_framework.pod_spec import NodeSelectorTerm, Requirement, VolumeRe
 
 
 def add_volumes(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
-    """A first run, with volumes that every node can reach, shows on which nodes the disks must be."""
+    """Add a local volume for each unbound claim.
+
+    A first trial uses volumes that every node can reach. Each volume is then tied to the node that its pod got.
+    """
     if NO_FREE_VOLUME not in finding.attempt.reasons:
         return
     needs = {key: (pod, request) for pod in finding.needed for key, request in _unbound_claims(cluster, pod)}

@@ -1,4 +1,7 @@
-"""Applies a change in the order of a real cluster: other jobs can take new room before the job's new pods exist."""
+"""Applies a remedy in the order that a real cluster would see.
+
+There, other jobs can take the new room before the job's new pods exist.
+"""
 
 from __future__ import annotations
 
@@ -60,13 +63,16 @@ def move_to_back(engine: Simulator, pods: list[Pod]) -> None:
 
 
 def apply_with_job_last(engine: Simulator, change: Change, late: list[Pod]) -> None:
-    """Apply the shared part of the change, schedule without the ``late`` pods, and then apply the job's part."""
+    """Apply the change so that the job comes last.
+
+    First change the objects that are not the job's, then schedule without the ``late`` pods, and then change the job.
+    """
     for pod in late:
         if (old := engine.api_server.admission.pod(pod.key)) is None:
             continue
         if not has_server_uid(old):
             engine.delete(old)
-        elif not workload_key(old).startswith("Deployment/"):  # a rollout's old pods go on competing, and may win
+        elif not workload_key(old).startswith("Deployment/"):  # a Deployment's old pods are left to compete
             # Gate the old pod instead of deleting it. It must keep its part of a ResourceQuota, because its replacement
             # is created within a second.
             engine.apply(evolve(old, uid=f"{old.uid}-", scheduling_gates=(_GATE,), node_name="", status=PodStatus()))

@@ -25,7 +25,7 @@ _API_GROUPS = {"Queue": "scheduling.volcano.sh", "HyperNode": "topology.volcano.
 
 
 def needs_administrator(remedy: Remedy) -> bool:
-    """A job's owner can change the job and its claims, or wait. Everything else is shared with other users."""
+    """Whether the remedy needs an administrator. A job's owner can only change the job and its claims, or wait."""
     change = remedy.change
     if change.configs or any(step.kind == "delete-jobs" for step in remedy.parts):
         return True
@@ -33,7 +33,10 @@ def needs_administrator(remedy: Remedy) -> bool:
 
 
 def commands_of(given: Cluster, job: Job, remedy: Remedy) -> tuple[Command, ...]:
-    """Shared objects come first, so that the job finds them when it is submitted again."""
+    """The commands that carry out the remedy; () if kubectl cannot make one of its edits.
+
+    Shared objects are changed first, so that the job finds them when it is submitted again.
+    """
     change = remedy.change
     commands = [command for obj in change.add for command in _create(obj)]
     for step in remedy.parts:
@@ -98,9 +101,10 @@ def _json(value: object) -> str:
 
 
 def _target(kind: str, api_group: str, namespace: str, name: str) -> Command:
-    """The API group distinguishes Volcano's Job from a batch Job.
+    """The kubectl arguments that name one object.
 
-    The slash keeps a name from being read as an option.
+    The API group distinguishes Volcano's Job from a batch Job. The form ``resource/name`` keeps the name from being
+    read as an option.
     """
     resource = kind.lower() if api_group in ("", "apps", "batch") else f"{kind.lower()}.{api_group}"
     return (f"{resource}/{name}", *([f"--namespace={namespace}"] if namespace else []))
@@ -176,7 +180,7 @@ def _by_patch(change: Change) -> Iterable[tuple[list[ClusterObject], Mapping[str
 
 
 def _patch(given: Cluster, objects: Sequence[ClusterObject], patch: Mapping[str, Any]) -> list[Command] | None:
-    """None if kubectl cannot make the edit."""
+    """The commands that apply ``patch`` to the objects. None if kubectl cannot make the edit."""
     first = objects[0]
     if isinstance(first, Node):
         return [("kubectl", "uncordon", *_targets(objects))]
@@ -187,7 +191,8 @@ def _patch(given: Cluster, objects: Sequence[ClusterObject], patch: Mapping[str,
         and (present := given.pods[first.key].spec.tolerations)
         and "tolerations" in patch["spec"]
     ):
-        # A merge patch would replace the list, and lose the tolerationSeconds that the API server has added.
+        # Append with a JSON patch. A merge patch would replace the list, and lose the tolerationSeconds that the API
+        # server has added.
         added = patch["spec"]["tolerations"][len(set(present)) :]
         operations = [{"op": "add", "path": "/spec/tolerations/-", "value": each} for each in added]
         return [("kubectl", "patch", *_targets(objects), "--type=json", "-p", _json(operations))]
@@ -242,7 +247,7 @@ def _edit_workload(given: Cluster, edit: WorkloadEdit) -> Iterator[Command]:
     else:
         yield command
     for pod in _stale_pods(given, edit):
-        # The replacement pod has the same name, so kubectl might wait for that pod to disappear too.
+        # Do not wait for the deletion. The replacement pod has the same name, so kubectl might wait for it too.
         yield "kubectl", "delete", *_target_of(pod), "--ignore-not-found", "--wait=false"
     yield from _release_quota(given, edit)
 

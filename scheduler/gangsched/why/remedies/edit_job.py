@@ -239,7 +239,7 @@ def _higher_classes(cluster: Cluster, prover: Prover) -> list[PriorityClass]:
     """
     pod = prover.goal.pending[0]
     used = {(each.priority_class_name, each.priority) for each in cluster.pods.values() if not belongs_to_node(each)}
-    # A dump seldom holds PriorityClasses.
+    # Collect the classes from the pods too, since a dump seldom holds PriorityClasses.
     classes = {name: PriorityClass(name, value) for name, value in sorted(used) if name}
     classes |= cluster.view.priority_classes
     own = cluster.priority_of(pod)
@@ -277,7 +277,11 @@ def relax_node_rules(cluster: Cluster, finding: Finding, prover: Prover) -> Iter
 
 
 def _may_be_removed(rule: Exclusion, pods: list[Pod]) -> bool:
-    """An image runs only on its own platform, and a DaemonSet's controller ties each pod to its node."""
+    """Whether a remedy may remove the node rule from these pods.
+
+    A rule on the OS or architecture must stay, since an image runs only on its own platform. So must the rules of a pod
+    that belongs to its node, such as a DaemonSet's.
+    """
     return not any(map(belongs_to_node, pods)) and not any(label.endswith(_PLATFORM) for label in rule.labels)
 
 

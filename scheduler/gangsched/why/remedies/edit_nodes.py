@@ -40,7 +40,8 @@ def _as_new(node: Node) -> Node:
 
 def copies_of(node: Node, number: int, taken: Container[str]) -> tuple[Node, ...]:
     """New, empty and healthy nodes with the labels, taints and resources of ``node``."""
-    stem, model = node.name[:50].rstrip(".-"), _as_new(node)  # a label value has 63 characters
+    # The new name becomes a label value, which has at most 63 characters.
+    stem, model = node.name[:50].rstrip(".-"), _as_new(node)
     names = islice((name for n in count(1) if (name := f"{stem}-new-{n}") not in taken), number)
     return tuple(evolve(model, name=name, uid=f"Node|{name}", labels={**node.labels, HOSTNAME: name}) for name in names)
 
@@ -48,7 +49,7 @@ def copies_of(node: Node, number: int, taken: Container[str]) -> tuple[Node, ...
 def add_nodes(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
     left = finding.left or finding.needed
     shapes = shapes_of(left)
-    # Other pending pods may take the new nodes first, but none takes more than one.
+    # The most nodes to try. Other pending pods may take the new nodes first, but each needs at most one.
     most = min(sum(not pod.node_name for pod in prover.given.pods.values()) + 8, MAX_NEW_NODES)
     for node in islice(_models(cluster, finding, [shape[0] for shape in shapes]), 3):
         model = as_worker(node)
@@ -143,7 +144,8 @@ def _models(cluster: Cluster, finding: Finding, pods: list[Pod]) -> Iterator[Nod
     size = nodes.allocatable(next(iter(requests_of(pods[0].spec))))
     is_control = np.array([runs_control_plane(info.node) for info in nodes.infos])
     order = np.lexsort((-size * (slots[0] == 0), -slots[0], is_control, ~in_domain))
-    # Other labels matter only if a rule about domains, volumes or other pods has refused the job.
+    # Yield one node for each set of resources. Tell nodes apart by their labels too only if a rule about domains,
+    # volumes or other pods has refused the job.
     by_labels = finding.cause in ("constraint", "topology")
     seen = set()
     for at in order[usable[order]]:

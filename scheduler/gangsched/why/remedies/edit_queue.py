@@ -165,7 +165,7 @@ def raise_deserved(cluster: Cluster, finding: Finding, prover: Prover) -> Iterat
 
 
 def _within_parent(cluster: Cluster, resources: Iterable[str], raised: Queue, *others: Any) -> bool:
-    """Volcano's webhook refuses children that together deserve more than their parent."""
+    """Whether the children's total ``deserved`` stays within their parent's. Volcano's webhook requires that."""
     queues = {**cluster.view.queues, **{queue.name: queue for queue in (raised, *others)}}
     parent = queues.get(raised.parent) if raised.parent != "root" else None
     most = (parent.deserved if parent else None) or {}

@@ -15,13 +15,16 @@ Manifest = dict[str, Any]
 _VOLCANO, _KUBEFLOW, _SPARK = "batch.volcano.sh/", "kubeflow.org/", "sparkoperator.k8s.io/"
 _REPLICATED_JOB, _MANAGER = "jobset.sigs.k8s.io/replicatedjob-name", "gangsched.dev/tolerations"
 CONTAINER_RESOURCES = "containerResources"
-"""A key in a pod's patch: container name -> merge patch of its resources. Patching the list would replace it."""
+"""An extra key in a pod's patch, whose value maps a container's name to a merge patch of its resources.
+
+A merge patch of ``containers`` itself would replace the whole list.
+"""
 _KUBEFLOW_POLICY = ("spec", "runPolicy", "schedulingPolicy")
 
 
 def edit_templates(manifest: Manifest, patch: Mapping[str, Any], pod: Pod) -> None:
     """Apply ``patch``, a merge patch of the spec of ``pod``, to every pod template of the manifest."""
-    # Admission sets the priority from the class, and a template keeps its own tolerations.
+    # With a new class, drop `priority`, since admission sets it. Tolerations are appended to the template's own.
     patch = {**patch, "priority": None} if patch.get("priorityClassName") else dict(patch)
     added = patch.pop("tolerations", [])[len(set(pod.spec.tolerations)) :]
     resources = patch.pop(CONTAINER_RESOURCES, {})
@@ -147,7 +150,8 @@ def _put(target: Manifest, path: tuple[str, ...], value: object) -> None:
 def json_patch(old: Any, new: Any, path: str = "") -> Iterator[dict[str, Any]]:
     """The RFC 6902 operations from ``old`` to ``new``.
 
-    A merge patch would replace whole lists of tasks, and so erase the commands that a live snapshot has redacted.
+    Unlike a merge patch, they do not replace whole lists. A live snapshot redacts the containers' commands, so
+    replacing a list of tasks would erase them.
     """
     if isinstance(old, dict) and isinstance(new, dict):
         for name in old | new:

@@ -107,7 +107,10 @@ def raise_nominal_quota(cluster: Cluster, _finding: Finding, prover: Prover) -> 
 def _smallest(
     cluster: Cluster, prover: Prover, kind: str, field: str, raised: Callable[[Queue, Usage], _Raised]
 ) -> Remedy | None:
-    """The smallest raise that admits the job. It may have to cover Workloads ahead, which take new quota first."""
+    """The smallest raise of ``field`` that admits the job.
+
+    The raise may also have to cover the Workloads ahead of the job, since they take the new quota first.
+    """
     kueue, queued = cluster.engine.lifecycle.kueue, Queued.of(cluster, prover.goal.job)
     workload, queue = queued.simulated, queued.cluster_queue()
     if kueue is None or workload is None or queue is None or workload not in kueue.queues.line_of:
@@ -164,5 +167,5 @@ def _edit(table: Mapping[str, str], node: QuotaNode, field: str, values: Usage) 
 
 
 def _patch_of(manifest: _Manifest) -> dict[str, Any]:
-    """A merge patch replaces a list whole."""
+    """A merge patch with all the resource groups, since a merge patch replaces a list whole."""
     return {"spec": {"resourceGroups": manifest["spec"]["resourceGroups"]}}

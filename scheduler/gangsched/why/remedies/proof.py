@@ -80,7 +80,10 @@ class Prover:
         self.alone = after_run.evicted == self.engine.evicted and all(
             pod.node_name or key in own for key, pod in given.pods.items()
         )
-        """True if no other pod was pending and nothing was evicted. Trials can then skip the first run."""
+        """True if no other job's pod was pending, and the run without a change evicted nothing.
+
+        Trials in a large cluster can then start from the result of that run.
+        """
         self.small = len(given.view.nodes) + len(given.pods) <= SMALL_CLUSTER
         self._start = after_run if self.alone and not self.small else self.engine
         self._after_run = after_run
@@ -133,7 +136,8 @@ class Prover:
             if (best := trial(most).progress) > trial(guess).progress:
                 size = first_true(lambda size: trial(size).progress >= best, guess, most)
         elif self.small:
-            # More is not always better: two new nodes may go to a larger job that one would not have started.
+            # The search assumed that a larger size never does worse, so try the small sizes one by one. It can do
+            # worse: two new nodes may go to a larger job, where a single one would have gone to this job.
             size = next((less for less in range(1, min(size, _SCANNED)) if trial(less).usable), size)
         return self._result(trial(size or guess))
 
@@ -200,7 +204,7 @@ class Prover:
     def _with_job_last(self, change: Change) -> Simulator | None:
         """A fork that has run with the change and with the job's pods last in line; None if the order cannot matter."""
         whole = self._earlier.then(change)
-        # A job that waits alone still competes with its own old pods, if it is edited and gets new room.
+        # Even a job that waits alone competes with its own old pods, if the change both edits it and adds objects.
         order_matters = not self.alone or bool(whole.workloads and whole.add)
         late = late_pods(self.given, self.goal.job, whole) if order_matters else []
         if not late and not self._overtaken:

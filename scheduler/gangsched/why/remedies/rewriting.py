@@ -33,7 +33,7 @@ from gangsched_framework.objects import ClusterObject, Pod, PodGroup, PodSpec, P
 
 _IDENTITY = ("name", "uid", "labels", "owner", "group_name", "status")
 _READ_ONCE = {"priority", "scheduler_name", "preemption_policy"}
-"""The queue reads these when an object is created, so a change needs a new uid, as it would in a cluster."""
+"""The scheduling queue reads these fields only when an object is created, so a change to one needs a new uid."""
 
 
 def as_written(given: Cluster, change: Change) -> Change | None:
@@ -66,11 +66,11 @@ def _rewritten(given: Cluster, change: Change, key: str, manifest: Manifest) -> 
     after = _expanded(given, change, edited)
     if len(after) != len(before) + len(added):
         return None
-    if added:  # only the groups change
+    if added:  # the new pods are in `change.add` already, so compare only the other objects
         before = [obj for obj in before if not isinstance(obj, Pod)]
         after = [obj for obj in after if not isinstance(obj, Pod)]
 
-    # Only the workload's edit can express a change of some containers.
+    # Leave out the patches of container resources. Only the workload's edit can express those.
     patch_of_kind = {type(obj): patch for obj, patch in patches if CONTAINER_RESOURCES not in patch["spec"]}
     made = [(obj, patch_of_kind.get(type(obj), {})) for obj in _changed(_replaceable(given, key), before, after)]
     others = [(obj, patch) for obj, patch in change.patch if not _belongs_to(key, obj)]

@@ -20,7 +20,7 @@ from gangsched_framework.objects import EntityKey
 MAX_REMEDIES = 4
 _MAX_CHANGES = 4
 _LAST_RESORTS = ("lower-minimum", "wait-for-jobs")
-"""No pair begins with these kinds, because their size depends on the other change."""
+"""No pair of remedies begins with one of these kinds, because their size depends on the other change."""
 
 
 def search_remedies(
@@ -32,7 +32,8 @@ def search_remedies(
     """
     remedies = list(islice(_search(cluster, finding, prover), MAX_REMEDIES))
     lines: list[str] = []
-    if all(remedy.kind == "lower-minimum" for remedy in remedies):  # few jobs can run at a smaller size
+    # Look for a pair too, since few jobs can run at a smaller size.
+    if all(remedy.kind == "lower-minimum" for remedy in remedies):
         pair, lines = _find_pair(finding, prover, part, [remedy.kind for remedy in remedies])
         remedies = [*pair, *remedies]
     remedies = [_for_user(prover, remedy) for remedy in remedies]
@@ -46,7 +47,8 @@ def _rank(remedy: Remedy) -> tuple[bool, bool]:
 
 
 def _search(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy]:
-    if not finding.needed and not finding.row and finding.cause in ("queue", "constraint"):  # no pod of it is tried
+    # The scheduler tries no pod of this job, so no remedy of these causes applies.
+    if not finding.needed and not finding.row and finding.cause in ("queue", "constraint"):
         return
     for candidates in row_of(finding).remedies:
         for remedy in candidates(cluster, finding, prover):
@@ -61,11 +63,13 @@ def _search(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Reme
 def _find_pair(
     finding: Finding, prover: Prover, part: EntityKey | None, known: Collection[str]
 ) -> tuple[tuple[Remedy, ...], list[str]]:
-    """A job may wait for several reasons. Make a change that failed alone, ask again, and prove both together.
+    """Find two changes that start the job together, since a job may wait for several reasons.
 
-    Returns one pair. If none works, it returns a sentence on the cause that appears after the first change. The
-    ``known`` kinds work alone, so they are not used as a second step. While each change uncovers another cause, the
-    second step may be a pair itself.
+    It makes a change that failed alone, diagnoses the job again, and proves a remedy for the new cause. While each
+    change uncovers another cause, the second step may be a pair itself. The ``known`` kinds work alone, so they are not
+    used as a second step.
+
+    Returns the pair and no lines, or else no pair and a line on the cause that appears after the first change.
     """
     lines: list[str] = []
     sequels: Iterable[_Sequel] = _sequels(prover, finding, part)

@@ -1,4 +1,4 @@
-"""Finds the size of a remedy in few trials, since each one schedules the whole backlog again."""
+"""Finds the size of a remedy in few trials, since each trial schedules the whole backlog again."""
 
 from __future__ import annotations
 
@@ -39,10 +39,8 @@ def demand_up_to(goal: Goal, before: Simulator, fork: Simulator) -> Demand | Non
 def first_true_near(test: Callable[[int], bool], fails: int, passes: int, lower: int, upper: int) -> int:
     """Like ``first_true``, for a result above ``fails`` and at most ``passes``.
 
-    ``upper`` and ``lower`` are tried first.
-
-    They are the likely results: large pods need nodes that the jobs ahead leave empty (``upper``), while small pods
-    fill the gaps (``lower``).
+    ``upper`` and ``lower`` are the likely results, and are tried first. Large pods need nodes that the jobs ahead leave
+    empty (``upper``), while small pods fill the gaps (``lower``).
     """
     likely = [upper, upper - 1, lower, lower - 1]
     while passes - fails > 1:
@@ -52,9 +50,10 @@ def first_true_near(test: Callable[[int], bool], fails: int, passes: int, lower:
 
 
 def first_true(test: Callable[[int], bool], guess: int, most: int) -> int | None:
-    """A number from 1 to ``most`` that passes while the one before it fails. None if ``guess`` and ``most`` both fail.
+    """Find a number from 1 to ``most`` that passes ``test`` while the one before it fails.
 
-    The steps double away from the guess, so a right guess costs two tests.
+    Returns None if ``guess`` and ``most`` both fail. The search moves away from ``guess`` in steps that double, so a
+    right guess costs two tests.
     """
     if most < 1:
         return None

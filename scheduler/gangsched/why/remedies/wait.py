@@ -38,7 +38,8 @@ def wait_for(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Rem
         others = [each for each in chosen if each is not job]
         if prover.proved(_ended(others), cluster.engine):
             chosen = others
-    # The jobs end after the scheduler has placed all it can. The change must also work if it is made before that.
+    # The search above ended the jobs after the scheduler had placed all it can. Prove that the remedy also works if
+    # they end before that, unless both orders start from the same state.
     yield remedy if prover.alone and not prover.small else prover.proved(_ended(chosen))
 
 
@@ -55,7 +56,7 @@ def delete_stuck(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator
 
 
 def delete_quota_holders(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
-    """Pending pods count against a ResourceQuota, so a job that cannot start keeps its part."""
+    """Delete other jobs that have no bound pod, since their pending pods still count against the ResourceQuota."""
     own = finding.needed[0]
     quotas = cluster.rules.quotas_of(own)
     holders = (pod for pod in cluster.view.pods.values() if any(covers(quota, pod) for quota in quotas))
@@ -74,7 +75,10 @@ def delete_quota_holders(cluster: Cluster, finding: Finding, prover: Prover) -> 
 
 
 def _owners(cluster: Cluster, jobs: Sequence[Job]) -> str:
-    """Name the objects to delete: a job's workload if it has no other pods, since it would recreate the PodGroup."""
+    """The names of the objects to delete for these jobs.
+
+    A job's workload is named if the job has all its pods, since the workload would recreate a deleted PodGroup.
+    """
     sizes = Counter(workload_key(pod) for pod in cluster.pods.values() if pod.workload)
 
     def name(job: Job) -> str:

@@ -28,7 +28,7 @@ from gangsched_framework.volcano.tiers import VOLCANO
 
 _LIMIT_QUEUES = {"Proportion", "Capacity", "proportion", "capacity"}
 _LATE = 60 * SECOND
-"""A kubelet needs a moment after the grace period to remove a pod."""
+"""How long after its grace period a pod may still exist before it counts as stuck. A kubelet needs a moment."""
 
 
 def was_refused(pod: Pod) -> bool:
@@ -60,7 +60,10 @@ class Finding:
 
 @define
 class Running:
-    """The bound pods of Volcano: their ``jobs`` and ``cpu`` by queue. ``foreign`` counts those of other schedulers."""
+    """The bound pods.
+
+    ``jobs`` and ``cpu`` cover Volcano's pods, by queue. ``foreign`` counts the other schedulers' pods.
+    """
 
     jobs: dict[str, set[Job]] = field(factory=dict)
     cpu: Counter[str] = field(factory=Counter)
@@ -136,7 +139,10 @@ class Cluster:
         return {entity.key: entity for entity in (*state.active, *state.backoff, *state.parked)}
 
     def state_of(self, key: EntityKey) -> EntityState | None:
-        """The entity's state in the queue. backoffQ is checked first: a full read resumes all suspended trees."""
+        """The entity's state in the queue, or None.
+
+        backoffQ is checked first, because reading the whole queue catches up on the skipped retries of every tree.
+        """
         return self.view.backing_off(key) or self.entities.get(key)
 
     @cached_property
@@ -149,7 +155,7 @@ class Cluster:
 
     @cached_property
     def shares(self) -> dict[str, QueueShare]:
-        """Empty if no plugin limits queues."""
+        """Each queue's share, by queue name. Empty if no plugin limits queues."""
         if all(_LIMIT_QUEUES.isdisjoint(self.view.plugins_of(name)) for name in (*self.view.profiles, VOLCANO)):
             return {}
         return {queue.name: queue for queue in self.engine.shares().queues}

@@ -143,7 +143,10 @@ class Jobs:
         return [*filter(self.is_bound, self.members.get(leaf, ())), *self.view.succeeded(leaf)]
 
     def ignores_minimum(self, key: EntityKey) -> bool:
-        """Without its gang plugin, a scheduler binds any pod that fits, so the first pod starts the job."""
+        """Whether the group's scheduler lacks its gang plugin.
+
+        It then binds any pod that fits, which starts the job.
+        """
         pods = self.members.get(key) if key.kind == POD_GROUP else self.below(key)
         if not pods or not (self.in_sessions(pods[0]) or pods[0].scheduler_name in self.view.profiles):
             return False

@@ -22,7 +22,10 @@ from gangsched_plugins.common.selectors import compile_node_terms, matches_any
 from gangsched_plugins.common.tolerations import HARD_EFFECTS, tolerated
 
 Amounts = NDArray[np.float64]
-"""One amount for each node. Floats cannot overflow, and remedies are proved by the scheduler's own integers."""
+"""One amount for each node.
+
+Floats cannot overflow. Their rounding cannot make a remedy wrong, since the scheduler proves each with integers.
+"""
 CORDON = Taint("node.kubernetes.io/unschedulable")
 
 
@@ -141,7 +144,10 @@ class Nodes:
         return allowed
 
     def exclusions(self, pod: Pod) -> dict[Exclusion, Mask]:
-        """Each excluded node is listed under the first rule that excludes it."""
+        """Each rule of the pod that excludes nodes -> those nodes.
+
+        A node is only under the first rule that it breaks.
+        """
         key = pod.scheduler_name, _rules_of(pod.spec)
         if key not in self._exclusions:
             found = self._exclusions[key] = {}

@@ -17,7 +17,7 @@ from gangsched_framework.resources import CPU, MEMORY, PODS
 
 
 def capability_of(queue: Queue, resource: str) -> int:
-    """In the units of ``Resources``."""
+    """The queue's capability for the resource, in the units of ``Resources``."""
     return (queue.capability or {})[resource] * per_unit(resource) // UNIT
 
 
@@ -34,7 +34,8 @@ def exceeded(cluster: Cluster, pods: Sequence[Pod], attempt: Attempt) -> Iterato
                 ):
                     continue  # Volcano reads this 0 as no limit
                 required = round(cluster.shares[name].allocated.get(resource, 0) * per_unit(resource)) + value
-                if limit is not None and (limit.queue, limit.resource) == (name, resource):  # counts minResources
+                # Volcano's own request may be higher than the pods' total, since it counts minResources.
+                if limit is not None and (limit.queue, limit.resource) == (name, resource):
                     required = max(required, round((limit.used + limit.requested) * per_unit(resource)))
                 if required > capability_of(queue, resource):
                     yield queue, resource, required
@@ -103,7 +104,7 @@ def lineage(cluster: Cluster, name: str) -> list[str]:
 
 
 def budget_holders(cluster: Cluster, goal: Goal, attempt: Attempt) -> list[str]:
-    """Sentences on the reservations that count against the limit which refused the job, although they run no pod."""
+    """Sentences on the reservations that run no pod, but count against the limit that refused the job."""
     ahead = admitted_ahead(cluster, goal, attempt)
     waiting, empty = (listed(job.name for job in ahead if bool(job.pods) == has) for has in (True, False))
     lines = (
@@ -122,7 +123,7 @@ def overstated(cluster: Cluster, goal: Goal, attempt: Attempt) -> dict[str, int]
     """
     pods = goal.job.pods
     group = cluster.root_of(pods[0]) if pods and not attempt.enqueued else None
-    # Spark's minResources also cover the executors, which do not exist yet.
+    # A job with only a driver is not overstated: Spark's minResources also cover the executors, which do not exist yet.
     if group is None or len(pods) < group.required or all(role_of(pod) == "driver" for pod in pods):
         return {}
     total, asked = total_of(pods), group.min_resources or {}

@@ -37,5 +37,8 @@ RULES = {reason: rule for rule, reasons in _BY_RULE.items() for reason in reason
 
 
 def is_counted(reason: str) -> bool:
-    """Whether ``Nodes`` reports this reason in more detail: a rule on nodes, or ``Insufficient <resource>``."""
+    """Whether ``Nodes`` computes this Filter reason itself, in more detail.
+
+    That holds for the pod's rules on nodes, and for ``Insufficient <resource>``.
+    """
     return RULES.get(reason) == "node" or reason.rpartition(" ")[0] == "Insufficient"

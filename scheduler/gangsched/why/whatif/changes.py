@@ -41,7 +41,11 @@ def _pods_of_workloads(engine: Engine, objects: Sequence[ClusterObject]) -> list
 
 
 def add_nodes(engine: Engine, text: str) -> None:
-    """``N`` of the commonest kind of node, ``NxNODE`` like that node, ``NxSHAPE`` as in ``--nodes``, or a file."""
+    """Add the nodes that ``text`` describes.
+
+    ``N`` adds copies of the commonest kind of node, and ``NxNODE`` adds copies of that node. ``text`` may also be
+    ``NxSHAPE`` as in ``--nodes``, or a file name.
+    """
     nodes, match = Inspector(engine.core).nodes, _COPIES.fullmatch(text)
     if match is None or os.path.exists(text):
         new = _described(engine, text)

@@ -24,7 +24,7 @@ _EFFECTS = {
     "waiting": "waits",
     "deleted": "deleted",
 }
-"""The key in JSON and the word in the table."""
+"""Each kind of effect, which is also its key in JSON -> its text in the table. Effects are sorted in this order."""
 
 
 @frozen

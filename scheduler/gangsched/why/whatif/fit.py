@@ -46,7 +46,10 @@ _REFERENCES = ("groupname", "group-name", "claimname", "labels", "labelselector"
 
 @frozen
 class Fit:
-    """How many ``copies`` of ``pods`` pods each are fully bound without an eviction. ``cause`` says why no more fit."""
+    """The result of ``fit``: ``copies`` copies, of ``pods`` pods each, are fully bound without an eviction.
+
+    ``cause`` says why no more fit.
+    """
 
     copies: int
     pods: int
@@ -62,7 +65,10 @@ class Fit:
 
 
 def fit(engine: Engine, path: str) -> Fit:
-    """Count the copies that fit beside the pods that ``engine`` has bound. It must have run. Raises GangschedError."""
+    """Count the copies of the workload in ``path`` that fit beside the pods that ``engine`` has bound.
+
+    The engine must have run already. Raises GangschedError.
+    """
     if path == STDIN:
         raise GangschedError("--fit reads its input twice, so it cannot use standard input; name a file")
     decoder = engine.decoder
