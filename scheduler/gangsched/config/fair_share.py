@@ -1,4 +1,8 @@
-"""The dynamic form of queueSort in a profile. Each of its fair-share plugins is a *tier* of the order."""
+"""Sets up a profile whose queueSort has fair-share plugins.
+
+Such a sort is called *dynamic*, because shares change while entities wait. Each of its plugins is a *tier* of the
+order. Any other queueSort is *static*.
+"""
 
 from __future__ import annotations
 

@@ -294,7 +294,7 @@ class _Builder:
 
 
 def _reference(entry: Entry, point: str) -> PluginRef:
-    """Weight 0 or absent counts as 1."""
+    """The entry's ``PluginRef`` at ``point``. A weight that is 0 or absent counts as 1."""
     return PluginRef(entry.name, (entry.weight or 1) if point in WEIGHTED else 1)
 
 

@@ -17,7 +17,10 @@ _PAIRS = (("preFilter", "filter", _FILTERS), ("preScore", "score", _SCORERS))
 def missing_pre_points(
     points: Mapping[str, Sequence[PluginRef]], written: Mapping[str, PluginSet]
 ) -> Iterator[tuple[ValuePath, str]]:
-    """For each such plugin, the path of the entry that disables it (empty if there is none), and a warning."""
+    """For each plugin that lacks its PreFilter or PreScore, yield a path and a warning.
+
+    The path leads to the entry that disables the plugin there, and is empty if there is no such entry.
+    """
     for first, second, plugins in _PAIRS:
         enabled = {ref.name for ref in points.get(first, ())}
         for ref in points.get(second, ()):

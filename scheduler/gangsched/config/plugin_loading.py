@@ -80,12 +80,15 @@ def _load_class(source: str) -> type[Any]:
 
 
 def _run_file(path: Path) -> ModuleType:
-    """The module of a file. It runs once for each content: its classes share their globals, and an edit is seen."""
+    """Import a file as a module.
+
+    The file runs again only if its content has changed. So its classes share their globals, and an edit takes effect.
+    """
     try:
         text = path.read_bytes()
     except OSError as problem:
         raise ConfigurationError(f"{path}: {unreadable(problem)}") from None
-    # Not the file's own name: a queue.py must not replace the standard library's.
+    # Name the module by a hash, so that a user's queue.py does not replace the standard library's module.
     name = f"gangsched_plugin_{hashlib.sha256(bytes(path) + text).hexdigest()[:16]}"
     if name not in sys.modules:
         module = sys.modules[name] = ModuleType(name)

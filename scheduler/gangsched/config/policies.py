@@ -20,7 +20,11 @@ KUEUE = "kueue"
 
 @frozen
 class Policy:
-    """``plugins`` replace the configuration's queueSort and backfill plugins; none leaves the profiles as they are."""
+    """A policy preset.
+
+    Its ``plugins`` replace the configuration's queueSort and backfill plugins. If it has none, the profiles keep
+    theirs.
+    """
 
     summary: str
     plugins: tuple[str, ...] = ()
@@ -52,7 +56,8 @@ POLICIES: Mapping[str, Policy] = {
 PRESET_PLUGINS = frozenset(name for policy in POLICIES.values() for name in policy.plugins)
 RETRIES: tuple[str, ...] = get_args(Retry)
 
-# CPU decides only for pods without GPUs: the score leaves out an extended resource that a pod does not request.
+# Pack by GPUs. CPU decides only for pods without GPUs, since the score leaves out an extended resource that a pod does
+# not request.
 _PACK = {
     "type": "MostAllocated",
     "resources": [{"name": "nvidia.com/gpu", "weight": 100}, {"name": "cpu", "weight": 1}],

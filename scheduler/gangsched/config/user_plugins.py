@@ -39,7 +39,7 @@ _NEEDS = {
     "export_state": "restore_state",
     "restore_state": "export_state",
 }
-"""A method that is only called when the class has another one too."""
+"""A method -> another method that the class must have, or the first is never called."""
 
 
 def enable_supplied(config: SchedulerConfig, registry: Registry) -> SchedulerConfig:

@@ -19,7 +19,10 @@ MAX_SECONDS = (2**63 - 1) // 10**9
 
 
 def problems(document: Document, settings: Mapping[str, int], registry: Registry) -> Iterator[Problem]:
-    """What is wrong, in the scheduler's order. ``settings``: the document's, with defaults."""
+    """The document's problems, in the order that kube-scheduler reports them.
+
+    ``settings`` are the document's top-level settings, with the defaults filled in.
+    """
     if settings["parallelism"] <= 0:
         yield invalid(("parallelism",), settings["parallelism"], "should be an integer value greater than zero")
     taken: dict[str, int] = {}
@@ -27,7 +30,7 @@ def problems(document: Document, settings: Mapping[str, int], registry: Registry
         yield from _profile_problems(profile, len(document.profiles))
         name = profile.scheduler_name
         if name and name in taken:
-            # Upstream prints an empty struct for the other profile's place.
+            # Upstream's message has an empty struct in place of the name, so the hint names the other profile.
             hint = f'; "{name}" is the name of profiles[{taken[name]}]'
             yield duplicate((*profile.path, "schedulerName"), {}, hint)
         elif name:

@@ -46,7 +46,10 @@ def is_volcano(content: object) -> bool:
 
 
 class VolcanoReader:
-    """``read`` raises ConfigFileError and fills ``warnings``. ``lenient`` skips unknown plugins and fields."""
+    """Reads one volcano-scheduler.conf. With ``lenient``, it skips unknown plugins and fields.
+
+    ``read`` raises ConfigFileError, and fills ``warnings``.
+    """
 
     def __init__(self, source: Source, registry: Registry, *, lenient: bool = False) -> None:
         self._source, self._registry, self._lenient = source, registry, lenient
@@ -144,13 +147,19 @@ class VolcanoReader:
         return PluginOption(name, arguments, disabled, hierarchy, self._place(path))
 
     def _arguments(self, entry: Mapping[str, Any], path: ValuePath, defaults: Mapping[str, Any]) -> dict[str, Any]:
-        """The arguments that count. Volcano keeps the default for a value of the wrong type, so that is a warning."""
+        """The plugin's arguments that have an effect.
+
+        A value of the wrong type gets only a warning, since Volcano then keeps the default.
+        """
         return self._mapping(entry["name"], entry.get("arguments"), (*path, "arguments"), defaults)
 
     def _mapping(
         self, owner: str, raw: object, path: ValuePath, defaults: Mapping[str, Any], *, decoded: bool = False
     ) -> dict[str, Any]:
-        """``decoded``: Volcano reads these with mapstructure, which ignores the case of nested fields."""
+        """Check a mapping of arguments against ``defaults``, and return those that have an effect.
+
+        ``decoded`` is True if Volcano reads them with mapstructure, which ignores the letter case of nested fields.
+        """
         kept: dict[str, Any] = {}
         fields = {known.lower(): known for known in defaults if decoded and path[-1] != "arguments"}
         for spelt, written in self._typed(raw, path, dict).items():

@@ -26,7 +26,10 @@ def columns(rows: Sequence[Sequence[str]], right: Sequence[int] = ()) -> str:
 
 
 def fitted_columns(rows: Sequence[Sequence[str]], width: int, *, wrap: bool = True) -> str:
-    """``columns`` in ``width`` characters. The last column is wrapped or cut; names in the first lose their middle."""
+    """Like ``columns``, but fitted to ``width`` characters.
+
+    The last column is wrapped, or cut if ``wrap`` is False. A long name in the first column loses its middle.
+    """
     rows = [[on_one_line(cell) for cell in row] for row in rows]
     first, *middle, last = (max(map(len, column)) for column in zip(*rows, strict=True))
     free = width - sum(middle) - _GAP * (len(middle) + 1)

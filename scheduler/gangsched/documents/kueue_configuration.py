@@ -50,7 +50,10 @@ def read_kueue_configuration(document: Mapping[str, Any]) -> KueueConfig:
     is_v1beta1 = document["apiVersion"] == f"{CONFIG_API}v1beta1"
 
     def is_on(section: str, *, by_default: bool) -> bool:
-        """v1beta1 has a switch in each section."""
+        """Whether a section is on.
+
+        Its ``enable`` field decides if it is set. In v1beta1, a section without it is off.
+        """
         switch = _value(document, f"{section}.enable", bool)
         return (by_default and not is_v1beta1) if switch is None else bool(switch)
 

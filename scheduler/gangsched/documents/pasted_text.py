@@ -17,7 +17,10 @@ _FAULTS = (
 
 
 def pasting_fault(text: str, source: str, line: int | None) -> InputError | None:
-    """The fault at the ``line`` of a syntax error, or just before it: the parser often notices one a line late."""
+    """The error for a pasting fault on the ``line`` of a syntax error or on the line before it, or None.
+
+    The parser often notices a fault one line late.
+    """
     lines = text.split("\n", line or 0)[: line or 0]
     for number in range(len(lines), max(0, len(lines) - 2), -1):
         for pattern, message in _FAULTS:

@@ -46,7 +46,7 @@ _WORDS: dict[str, bool | None] = {
 }
 _LETTERS = {"y": True, "Y": True, "n": False, "N": False}
 _HASH = re.compile(r"[0-9]+e[0-9]+\Z")
-"""A hash such as 5976e84321 overflows a float, so kubectl prints it without quotes and reads it as text."""
+"""Matches a hash such as 5976e84321. It overflows a float, so kubectl prints it unquoted and reads it as text."""
 _NOT_TEXT = frozenset(["", *"-+.0123456789~nNtTfFyYoO"])  # the first characters of plain scalars that may not be text
 _INT = re.compile(r"[-+]?(0b[01_]+|0o?[0-7_]+|0x[0-9a-fA-F_]+|[1-9][0-9_]*|0)\Z")
 _FLOAT = re.compile(r"[-+]?(\.[0-9]+|[0-9]+(\.[0-9]*)?)([eE][-+]?[0-9]+)?\Z")
@@ -85,7 +85,7 @@ def as_utf8(data: bytes) -> bytes:
 
 
 def whole_or_float(number: float) -> int | float:
-    """kubectl converts to JSON first, where ``1e+06`` and ``2.0`` become integers."""
+    """``number`` as an int if it is whole. kubectl converts to JSON first, where ``1e+06`` and ``2.0`` become ints."""
     return int(number) if number.is_integer() and abs(number) < 2**63 else number
 
 

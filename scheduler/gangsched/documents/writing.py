@@ -11,7 +11,10 @@ from gangsched_framework.errors import InputError
 
 
 def write_whole(name: str, content: bytes) -> None:
-    """After any failure the file holds its old content or the new one. Raises InputError."""
+    """Write ``content`` to the file ``name``. Raises InputError.
+
+    After any failure, the file holds either its old content or all of the new.
+    """
     target = Path(os.path.realpath(name))  # so that a symbolic link is not replaced
     try:
         if target.exists() and not target.is_file():
