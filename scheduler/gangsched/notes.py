@@ -87,7 +87,7 @@ class NoteLog:
         self._write(str(note))
 
     def add_lines(self, lines: Iterable[str]) -> None:
-        """Add the output of one of several runs. Runs repeat most lines, so plain lines are deduplicated too."""
+        """Add the output of one of several runs. Each distinct line is written once, whatever its level."""
         for line in lines:
             self(Note.from_line(line))
 

@@ -66,7 +66,7 @@ class PodBatch:
 
 
 Branch = tuple[str, ...]
-"""Identifies a set of tenants in a queue hierarchy. When their ancestor's share changes, they are sorted as one."""
+"""The path to a parent in the queue hierarchy. The tenants directly below it move together in the sort order."""
 
 
 @define(eq=False)

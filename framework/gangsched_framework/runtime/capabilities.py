@@ -85,7 +85,7 @@ class Capabilities:
     """
 
     for_spec: Mapping[PodSpec, Capabilities] = field(repr=False)
-    """The capabilities for pods of one spec: plugins whose ``applies_to`` is False for it switch nothing off."""
+    """The capabilities for each pod spec. Only the plugins that apply to a spec (``applies_to``) can limit them."""
 
     @classmethod
     def of(cls, profile: Profile, at: Callable[[str], Sequence[Any]], absent: Sequence[str] = ()) -> Capabilities:

@@ -92,7 +92,7 @@ class Templates:
         return number
 
     def index_key(self, pod: Pod) -> int | None:
-        """``number`` as a key of a ``PodIndex``, which then leaves out the pods without terms."""
+        """The pod's template number, for a ``PodIndex``. None if it has no affinity terms, so the index skips it."""
         return self.number(pod) if pod.spec.has_affinity else None
 
     def regards(self, pod: Pod, namespace_labels: Labels) -> tuple[Regard, ...]:

@@ -60,7 +60,7 @@ class _Fingerprinter(_Sender):
             return reduce(obj.replace(co_filename="", co_firstlineno=1))
         reduced = super().reducer_override(obj)
         if isinstance(obj, type) and reduced is not NotImplemented:
-            # cloudpickle gives each class a random id among its arguments. The attributes are in the state.
+            # cloudpickle's reduce arguments include a random class id, so replace them. ``state`` has the attributes.
             _, _, *state = reduced
             return (type, (type(obj), obj.__qualname__, obj.__bases__), *state)
         return reduced

@@ -38,7 +38,7 @@ class Complaints:
         return shown(self.path)
 
     def at(self, line: int, problem: InputError) -> InputError:
-        """Return ``problem`` with this trace's name and the line. Raise the result if ``lenient`` cannot skip it."""
+        """Return ``problem``, with this trace's name and the line as its place unless it has one already."""
         problem.where = problem.where or (f"{self.name}:{line}" if line else self.name)
         return problem
 

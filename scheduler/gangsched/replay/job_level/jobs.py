@@ -20,8 +20,8 @@ from gangsched_framework.resources import Resources
 class Refusal(NamedTuple):
     """A failed attempt: how many pods had found a node, and why the next one found none.
 
-    ``unreserved`` are the nodes that EASY allowed for that pod, or -1 for all. ``own`` are the nodes that its job
-    already uses and must not use twice.
+    ``unreserved`` is the bitmask of the nodes that EASY allowed for that pod, or -1 for all.
+    ``own`` are the nodes that its job already uses and must not use twice.
     """
 
     placed: int

@@ -34,7 +34,7 @@ def add(engine: Engine, paths: Sequence[str]) -> None:
 
 
 def _pods_of_workloads(engine: Engine, objects: Sequence[ClusterObject]) -> list[Pod]:
-    """The known pods of the workloads that made ``objects``. Generated pod names differ each time a file is read."""
+    """The engine's pods that share a workload with a pod of ``objects``. Generated names cannot be compared."""
     made = (obj for obj in objects if isinstance(obj, Pod) and obj.workload and not obj.node_name)
     workloads = {(pod.namespace, pod.workload) for pod in made}
     return [pod for pod in Cluster(engine).pods.values() if (pod.namespace, pod.workload) in workloads]
