@@ -145,3 +145,26 @@ def test_a_backlog_of_jobs_without_pods_is_admitted_as_by_the_oracle(hierarchy, 
     )
     assert fast.summary["gangs"]["finished"] == len(rows)
     assert fast.jobs == plain.jobs
+
+
+@pytest.mark.parametrize("limits", ["overcommit", "proportion", "overcommit proportion"])
+@pytest.mark.parametrize("seed", seeds(1, 30))
+def test_jobs_of_many_sizes_are_admitted_as_by_the_oracle(limits, seed):
+    """Their minResources are rounded into groups. CPUs, which are rounded, decide as often as GPUs."""
+    draw, config = Random(seed), conf(second=f"{limits} drf predicates")
+    rows = [
+        {
+            "submit": at // 10,
+            "duration": draw.randrange(1, 9),
+            "gpus": draw.choice((1, 2)),
+            "cpus": draw.randrange(1000, 9000) / 1000,
+            "queue": draw.choice("ab"),
+        }
+        for at in range(50)
+    ]
+    nodes = [{"name": name, "gpus": 8, "cpus": 24} for name in "xy"]
+    fast, plain = (
+        replay_trace(rows, nodes, config=config, on_start=start, quiet=True) for start in (None, use_the_oracle)
+    )
+    assert fast.summary["gangs"]["finished"] == len(rows)
+    assert fast.jobs == plain.jobs
