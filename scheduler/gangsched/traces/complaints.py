@@ -29,7 +29,7 @@ class Complaints:
     lenient: bool = False
     skipped: int = 0
     first: str = ""
-    tell: NoteLog = field(default=lambda _line: None, converter=_as_log, eq=False)
+    tell: NoteLog = field(factory=lambda: NoteLog(lambda _line: None), converter=_as_log, eq=False)
     _warnings: int = 0
 
     @property
