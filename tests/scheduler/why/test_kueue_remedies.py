@@ -4,7 +4,8 @@ import json
 
 import pytest
 
-from tests.kueue_manifests import GPU, after, cluster, flavor, groups, job, kueue, node, queue
+from tests.kueue_manifests import API, GPU, after, cluster, flavor, groups, job, kueue, node, queue
+from tests.scheduler.why.manifests import dumped, loaded, obj, owned_by
 
 
 def remedy_of(engine, kind, name="j"):
@@ -56,3 +57,17 @@ def test_no_limit_is_raised_if_nobody_lends():
 def test_more_quota_than_nodes_needs_nodes_too():
     remedy = remedy_of(cluster(queue("x", 4), job("j", "x", 6), gpus=4), "pair")
     assert [step.kind for step in remedy.steps] == ["raise-nominal-quota", "add-nodes"]
+
+
+def test_a_dumped_job_keeps_its_place_in_line_while_a_remedy_is_tried():
+    jobs = [dumped(job(name, "x", gpus=gpus, suspend=True)) for name, gpus in (("head", 5), ("mine", 1))]
+    pending = [{"type": "QuotaReserved", "status": "False", "reason": "Pending"}]
+    workloads = [
+        dumped(
+            obj(API, "Workload", name, owned_by("batch/v1", "Job", name), spec={"queueName": "x"}), conditions=pending
+        )
+        for name in ("head", "mine")
+    ]
+    engine = loaded(node(), flavor(), *queue("x", 4, queueingStrategy="StrictFIFO"), *jobs, *workloads)
+
+    assert [remedy.kind for remedy in engine.why("job/mine").remedies] == ["raise-nominal-quota", "delete-jobs"]

@@ -25,8 +25,7 @@ def late_pods(given: Cluster, job: Job, change: Change) -> list[Pod]:
     pods = [given.pods[pod.key] for pod in job.pods if pod.key in given.pods]
     if not any(map(given.facts.is_observed, pods[:1])):
         return []
-    obstacles = (given.rules.obstacle(pod) for pod in pods if pod.key in given.held)
-    if any(obstacle is not None and obstacle.kind in ("kueue", "enqueue") for obstacle in obstacles):
+    if any(_keeps_its_place(given, pod) for pod in pods if pod.key in given.held):
         return []
     edited = {obj.key: obj for obj in change.put if isinstance(obj, Pod)}
     spec_of_role = {role_of(pod): pod.spec for pod in edited.values()}
@@ -40,6 +39,14 @@ def late_pods(given: Cluster, job: Job, change: Change) -> list[Pod]:
         elif pod.key in edited or not has_server_uid(pod):
             late.append(edited.get(pod.key, pod))
     return late
+
+
+def _keeps_its_place(given: Cluster, held: Pod) -> bool:
+    kueue = given.engine.lifecycle.kueue
+    if kueue is not None and kueue.manages(held):  # whatever the obstacle: in a dump, its job is also suspended
+        return True
+    obstacle = given.rules.obstacle(held)
+    return obstacle is not None and obstacle.kind == "enqueue"
 
 
 def overtaken_pods(given: Cluster, job: Job) -> list[Pod]:
