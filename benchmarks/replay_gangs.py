@@ -5,7 +5,7 @@
 The goals: ``--gangs none`` costs at most 4 times the replay with gangs, and the README's four runs at most twice
 what kube, volcano, drf and easy cost.
 
-``--plain-pods`` checks how near ``--gangs none`` is to pods without any PodGroup. It takes a minute or two.
+``--plain-pods`` checks how near ``--gangs none`` is to pods without any PodGroup. It takes several minutes.
 """
 
 from __future__ import annotations
