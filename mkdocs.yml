@@ -35,13 +35,33 @@ nav:
 - Home: README.md
 - docs/tutorial.md
 - examples/README.md
-- Ask about a cluster: [docs/inputs.md, docs/jobs.md, docs/why.md, docs/claims.md, docs/builder.md, docs/cluster.md]
-- Replay traces: [docs/replay.md, docs/studies.md, docs/traces.md, docs/history.md, docs/compare.md]
-- Choose a policy: [docs/policies.md, docs/volcano.md, docs/kueue.md, docs/fairshare.md, docs/gpu-sharing.md, docs/choices.md]
-- Embed and extend: [docs/embedding.md, docs/checkpoints.md, docs/plugins.md, docs/volcano-plugins.md]
-- Benchmark: [docs/benchmarking.md, docs/performance.md]
+- Guides:
+  - docs/guides/why.md
+  - docs/guides/replay.md
+  - docs/guides/history.md
+  - docs/guides/compare.md
+  - docs/guides/studies.md
+  - docs/guides/cluster.md
+  - docs/guides/builder.md
+  - docs/guides/embedding.md
+  - docs/guides/checkpoints.md
+  - docs/guides/plugins.md
+  - docs/guides/volcano-plugins.md
+  - docs/guides/benchmarking.md
+- Concepts:
+  - docs/concepts/jobs.md
+  - docs/concepts/policies.md
+  - docs/concepts/fairshare.md
+  - docs/concepts/gpu-sharing.md
 - Reference:
-  - docs/api.md
+  - docs/reference/inputs.md
+  - docs/reference/claims.md
+  - docs/reference/traces.md
+  - docs/reference/volcano.md
+  - docs/reference/kueue.md
+  - docs/reference/choices.md
+  - docs/reference/performance.md
+  - docs/reference/api.md
   - Engine and replay: reference/gangsched.md
   - Results: reference/results.md
   - Answers of why: reference/gangsched.why.model.md
@@ -49,7 +69,7 @@ nav:
   - Plugin declarations: reference/gangsched_framework.declarations.md
   - Session contract: reference/gangsched_framework.volcano.md
   - Builders and fakes: reference/gangsched_framework.testing.md
-  - docs/limits.md
+  - docs/reference/limits.md
   - CHANGELOG.md
-- Contribute: [CONTRIBUTING.md, docs/design.md, docs/accelerators.md, docs/testing.md]
+- Contribute: [CONTRIBUTING.md, docs/contribute/design.md, docs/contribute/accelerators.md, docs/contribute/testing.md]
 not_in_nav: "README.md"     # of each source folder

@@ -25,7 +25,7 @@ Job = dict[str, Any]
 
 
 class Pack:
-    """The Score plugin of docs/plugins.md. It declares nothing."""
+    """The Score plugin of docs/guides/plugins.md. It declares nothing."""
 
     def score(self, state: CycleState, pod: Pod, node: NodeInfo) -> int:
         return 100 // (1 + max(node.free(GPU) - pod.incoming.requested.get(GPU), 0))

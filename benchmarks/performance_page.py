@@ -1,4 +1,4 @@
-"""Measures the tables of docs/performance.md in one run of about five CPU minutes.
+"""Measures the tables of docs/reference/performance.md in one run of about five CPU minutes.
 
     python -m benchmarks.performance_page [--write]
 
@@ -29,7 +29,7 @@ from gangsched.bench.cases import find
 from gangsched.gc_tuning import calm_collector
 
 ROOT = Path(__file__).resolve().parents[1]
-PAGE = ROOT / "docs" / "performance.md"
+PAGE = ROOT / "docs/reference/performance.md"
 ROUNDS = 3
 Rows = Iterator[Sequence[str]]
 """A table, its heading first."""
@@ -206,7 +206,7 @@ def rewritten(page: str, parts: Mapping[str, str]) -> str:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--write", action="store_true", help="rewrite the tables of docs/performance.md")
+    parser.add_argument("--write", action="store_true", help="rewrite the tables of docs/reference/performance.md")
     asked = parser.parse_args()
     parts = {}
     with tempfile.TemporaryDirectory() as folder:

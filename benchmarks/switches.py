@@ -111,4 +111,4 @@ OFF: dict[str, Switch] = {
     "vacancies": _replacing((LowerPriorityUnits, "_units_are_disjoint", _always(False))),
     "cached dry runs": _replacing((RowMemo, "of", lambda _memo, _kind: {})),
 }
-"""By the names in docs/accelerators.md."""
+"""By the names in docs/contribute/accelerators.md."""

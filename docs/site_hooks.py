@@ -45,7 +45,7 @@ _INTERNAL = (
     *("lifecycle", "is_carrying_out", "on_victim", "on_carried_out"),
     *("before_1_37", "requires_equal_priority", "beside_the_point", "titles", "titled"),
 )
-"""A new member becomes public by being listed (docs/api.md), so name the internal ones here before a release."""
+"""A new member becomes public by being listed, so name the internal ones here before a release."""
 HIDDEN = f"!^(_|({'|'.join(_INTERNAL)})$)"
 
 
@@ -53,7 +53,7 @@ def on_files(files, config):
     theme = [file for file in files if file.src_dir != config.docs_dir]
     pages = [
         File(path.relative_to(ROOT).as_posix(), str(ROOT), config.site_dir, config.use_directory_urls)
-        for path in linked_from([*ROOT.glob("*.md"), *ROOT.glob("docs/*.md"), ROOT / "docs/site.css"])
+        for path in linked_from([*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md"), ROOT / "docs/site.css"])
     ]
     results = ["# Results", "What `Engine.explain`, `queue_state`, `shares` and `Scheduler.pop` return."]
     texts = {name: reference_page(name) for name in MODULES}

@@ -39,7 +39,7 @@ def test_the_embedding_example_has_at_most_ten_lines() -> None:
     assert len([line for line in _block("python").splitlines() if line.strip()]) <= 10
 
 
-@pytest.mark.parametrize("name", ["embedding.md", "jobs.md"])
+@pytest.mark.parametrize("name", ["guides/embedding.md", "concepts/jobs.md"])
 def test_the_examples_of_a_page_hold_as_printed(name: str) -> None:
     page = (README_PATH.parent / "docs" / name).read_text(encoding="utf-8")
     names: dict[str, object] = {}
@@ -49,14 +49,14 @@ def test_the_examples_of_a_page_hold_as_printed(name: str) -> None:
 
 @pytest.mark.parametrize("form", ["OneZone", "FastOneZone"])
 def test_the_plugin_of_the_plugins_page_works_as_printed(monkeypatch: pytest.MonkeyPatch, form: str) -> None:
-    text = (README_PATH.parent / "docs" / "plugins.md").read_text(encoding="utf-8")
+    text = (README_PATH.parent / "docs/guides/plugins.md").read_text(encoding="utf-8")
     blocks = re.findall(r"^```python\n(.*?)^```", text, re.DOTALL | re.MULTILINE)
     configuration = re.search(r"^```yaml\n(.*?)^```", text, re.DOTALL | re.MULTILINE)
     entry_point = re.search(r'^(\w+) = "(.+)"$', text, re.MULTILINE)
     assert configuration is not None
     assert entry_point is not None
     names: dict[str, object] = {}
-    exec(compile("".join(blocks), "docs/plugins.md", "exec"), names)
+    exec(compile("".join(blocks), "docs/guides/plugins.md", "exec"), names)
     module, _, attribute = entry_point[2].partition(":")
     monkeypatch.setitem(sys.modules, module.partition(".")[0], ModuleType("package"))
     monkeypatch.setitem(sys.modules, module, SimpleNamespace(**{attribute: names[form]}))

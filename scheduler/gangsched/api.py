@@ -367,7 +367,7 @@ class Engine:
             self.api_server.end_due_work()
         return True
 
-    # --- copies (docs/checkpoints.md) ---------------------------------------------------------------------------------
+    # --- copies (docs/guides/checkpoints.md) --------------------------------------------------------------------------
 
     def fork(self) -> Self:
         """An independent copy of this engine, without its callbacks.

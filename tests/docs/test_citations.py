@@ -31,7 +31,7 @@ def test_nothing_cites_a_missing_document():
     [
         ("(architecture.md §3)", ["§", "architecture.md"]),
         ("# DIV-5 (B-05)", ["DIV-5", "B-05"]),
-        ("see docs/limits.md", []),
+        ("see docs/reference/limits.md", []),
     ],
 )
 def test_what_counts_as_a_citation(line, cited):

@@ -4,7 +4,7 @@ import re
 
 from tests.docs.pages import ROOT, assert_shown, follow
 
-PAGE = (ROOT / "docs/design.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs/contribute/design.md").read_text(encoding="utf-8")
 SOURCES = [path for folder in ("framework", "plugins", "queue", "scheduler") for path in (ROOT / folder).rglob("*.py")]
 
 
@@ -38,7 +38,7 @@ def test_each_list_for_a_new_kind_is_in_the_file_that_it_names():
 
 def test_its_transcripts(monkeypatch):
     monkeypatch.chdir(ROOT)
-    steps = list(follow("docs/design.md"))
+    steps = list(follow("docs/contribute/design.md"))
     assert steps
     for step in steps:
         assert_shown(*step)

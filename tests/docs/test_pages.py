@@ -30,7 +30,17 @@ def test_the_transcripts_of_the_readme(monkeypatch):
     assert_shown(*why)
 
 
-@pytest.mark.parametrize("page", ["choices", "claims", "gpu-sharing", "inputs", "policies", "volcano-plugins"])
+@pytest.mark.parametrize(
+    "page",
+    [
+        "reference/choices",
+        "reference/claims",
+        "concepts/gpu-sharing",
+        "reference/inputs",
+        "concepts/policies",
+        "guides/volcano-plugins",
+    ],
+)
 def test_the_transcripts_of_a_page(page, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     (tmp_path / "examples").symlink_to(ROOT / "examples")
@@ -42,7 +52,7 @@ def test_the_transcripts_of_a_page(page, tmp_path, monkeypatch):
 
 def test_the_fork_and_the_checkpoint_of_their_page(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    page = (ROOT / "docs/checkpoints.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs/guides/checkpoints.md").read_text(encoding="utf-8")
     names = {}
     exec(re.search(r"```python\n(.*?)```", page, re.DOTALL)[1], names)
     assert names["loaded"].bindings == {"default/train": "n2"}

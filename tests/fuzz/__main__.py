@@ -1,4 +1,4 @@
-"""The long run of the fuzzer: ``python -m tests.fuzz --inputs 100000 --seed 1`` (docs/testing.md).
+"""The long run of the fuzzer: ``python -m tests.fuzz --inputs 100000 --seed 1`` (docs/contribute/testing.md).
 
 Prints how many inputs of each kind were accepted and refused. A failing input is kept, its number printed, and the
 run goes on; ``--kind KIND --only NUMBER`` repeats it. Exit code 1 when one failed.

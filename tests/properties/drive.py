@@ -1,4 +1,4 @@
-"""The plain driver of the stories: ``python -m tests.properties.drive --steps 1000000 --seed 1`` (docs/testing.md).
+"""The plain driver of the stories: ``python -m tests.properties.drive --steps 1000000 --seed 1``.
 
 A world lives for ``--world-steps`` steps, then another one begins. A failing world is shortened and its story printed.
 """

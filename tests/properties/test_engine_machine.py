@@ -1,6 +1,6 @@
 """A stateful machine drives the whole engine; every invariant holds after each step.
 
-The rules are those of ``story.py``; ``python -m tests.properties.drive`` plays them for longer (docs/testing.md).
+The rules are those of ``story.py``; ``python -m tests.properties.drive`` plays them for longer.
 """
 
 from __future__ import annotations

@@ -1,1 +1,1 @@
-"""``gangsched builder``: a local page to edit a scenario and step through its scheduling (docs/builder.md)."""
+"""``gangsched builder``: a local page to edit a scenario and step through its scheduling (docs/guides/builder.md)."""

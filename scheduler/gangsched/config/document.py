@@ -43,9 +43,9 @@ _DOCUMENT = Fields(
         "podInitialBackoffSeconds": Int(64),
         "podMaxBackoffSeconds": Int(64),
         "profiles": ListOf(_PROFILE),
-        SECTION: GROUP_SCHEDULING,  # ours (docs/choices.md)
+        SECTION: GROUP_SCHEDULING,  # ours (docs/reference/choices.md)
         "nodeOrder": OneOf(get_args(NodeOrder)),  # ours
-        "retry": OneOf(get_args(Retry)),  # ours (docs/policies.md)
+        "retry": OneOf(get_args(Retry)),  # ours (docs/concepts/policies.md)
         "extenders": ListOf(FreeMap()),
         # Valid fields that do not affect decisions. They are read and ignored.
         "delayCacheUntilActive": Bool(),

@@ -224,7 +224,7 @@ def compare(
     options: ReplayOptions | None = None,
     **keywords: Unpack[ReplayKeywords],
 ) -> Comparison:
-    """Replay ``trace`` under each policy, and put the results beside the finished ``runs`` (docs/compare.md).
+    """Replay ``trace`` under each policy, and put the results beside the finished ``runs`` (docs/guides/compare.md).
 
     ``options`` and the keywords of ``replay_trace`` apply to every replay. Without ``policies`` there is one replay,
     under ``policy``. ``causes`` replays each policy again to explain its longest waits, for the report.

@@ -1,4 +1,4 @@
-"""A real cluster: snapshots, recordings, and the engine as a second scheduler (docs/cluster.md)."""
+"""A real cluster: snapshots, recordings, and the engine as a second scheduler (docs/guides/cluster.md)."""
 
 from importlib.util import find_spec
 

@@ -19,7 +19,7 @@ NOT_ACCELERATORS = {
 
 
 def test_every_documented_accelerator_has_a_switch_and_a_case():
-    page = (ROOT / "docs" / "accelerators.md").read_text(encoding="utf-8").lower()
+    page = (ROOT / "docs/contribute/accelerators.md").read_text(encoding="utf-8").lower()
     headings = set(re.findall(r"^###? (.+)", page, re.MULTILINE))
     sessions = page.partition("| part | idea | not used |")[2].partition("\n\n")[0]
     parts = set(re.findall(r"^\| (.+?) \|", sessions, re.MULTILINE))

@@ -1,4 +1,4 @@
-"""The script that rewrites docs/performance.md."""
+"""The script that rewrites docs/reference/performance.md."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""The figures of docs/choices.md are what the replays say."""
+"""The figures of docs/reference/choices.md are what the replays say."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from tests.scheduler.cli.command import gangsched, gangsched_json
 
 ROOT = Path(__file__).resolve().parents[3]
 TRACE = str(ROOT / "examples" / "debated-choices.jsonl.gz")
-PAGE = (ROOT / "docs" / "choices.md").read_text()
+PAGE = (ROOT / "docs/reference/choices.md").read_text()
 ROWS = [
     [cell.strip() for cell in line.strip("| ").split("|")]
     for line in PAGE.splitlines()

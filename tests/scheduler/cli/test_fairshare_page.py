@@ -1,4 +1,4 @@
-"""The figures and the Queue of docs/fairshare.md are what the command says of them."""
+"""The figures and the Queue of docs/concepts/fairshare.md are what the command says of them."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from tests.scheduler.cli.command import gangsched
 
 ROOT = Path(__file__).resolve().parents[3]
 EXAMPLES = ROOT / "examples"
-PAGE = (ROOT / "docs" / "fairshare.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs/concepts/fairshare.md").read_text(encoding="utf-8")
 TABLE = PAGE.partition("| | fifo |")[2]
 ROWS = [[cell.strip() for cell in line.strip("|").split("|")] for line in TABLE.splitlines()[2:10]]
 POLICIES = ("fifo", "drf", "proportion")

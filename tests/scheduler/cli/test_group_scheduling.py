@@ -1,4 +1,4 @@
-"""``--group-scheduling``: the debated choices on the command line, in a trace and in Python (docs/choices.md)."""
+"""``--group-scheduling``: the debated choices on the command line, in a trace and in Python."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""``why``, ``whatif``, ``replay --why`` and the summary of ``run``, on the files of docs/why.md."""
+"""``why``, ``whatif``, ``replay --why`` and the summary of ``run``, on the files of docs/guides/why.md."""
 
 import json
 import re
@@ -11,7 +11,7 @@ from gangsched.why.model import Cause
 from tests.scheduler.cli.command import gangsched, gangsched_json
 
 ROOT = Path(__file__).parents[3]
-PAGE = (ROOT / "docs/why.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs/guides/why.md").read_text(encoding="utf-8")
 SHOWN = dict(re.findall(r"```console\n\$ gangsched (.*?)\n(.*?)```", PAGE, re.DOTALL))
 BLOCKED = ("-f", "cluster.yaml", "-f", "fragmentation.yaml")
 TRAIN = "podgroup/default/train"

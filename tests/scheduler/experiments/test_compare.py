@@ -173,7 +173,7 @@ def test_bad_arguments(line, message):
 
 @pytest.mark.slow
 def test_the_python_example_of_the_manual():
-    page, names = (Path(__file__).parents[3] / "docs" / "compare.md").read_text(encoding="utf-8"), {}
+    page, names = (Path(__file__).parents[3] / "docs/guides/compare.md").read_text(encoding="utf-8"), {}
     exec(page.split("```python")[1].split("```")[0], names)
     assert "No job waited" in Path("report.html").read_text(encoding="utf-8")
     assert (len(names["swept"].runs), names["swept"].failures) == (12, [])

@@ -20,7 +20,7 @@ from tests.scheduler.live.objects import COSCHEDULING, VOLCANO
 DEPLOY = Path(__file__).parents[3] / "deploy"
 PROGRAMS = Path(os.environ.get("GANGSCHED_KUBE_BIN", "")).absolute()
 INSTALLED = "GANGSCHED_KUBE_BIN" in os.environ
-ABSENT = "needs etcd and kube-apiserver in $GANGSCHED_KUBE_BIN (docs/testing.md)"
+ABSENT = "needs etcd and kube-apiserver in $GANGSCHED_KUBE_BIN (docs/contribute/testing.md)"
 PODS, EVENTS = "/api/v1/namespaces/default/pods", "/apis/events.k8s.io/v1/namespaces/default/events"
 LEASES = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases"
 GROUPS = [f"/apis/{api}/namespaces/default/podgroups" for api in (COSCHEDULING, VOLCANO)]

@@ -1,4 +1,4 @@
-"""The examples of docs/replay.md and docs/traces.md run as printed."""
+"""The examples of docs/guides/replay.md and docs/reference/traces.md run as printed."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ from gangsched import compare
 from gangsched.traces.nodes import nodes_of
 from tests.scheduler.replay.play import moments, play
 
-DOCS = Path(__file__).resolve().parents[3] / "docs" / "replay.md"
+DOCS = Path(__file__).resolve().parents[3] / "docs/guides/replay.md"
 
 
 def test_the_trace_in_the_docs_plays(tmp_path: Path) -> None:
-    text = DOCS.with_name("traces.md").read_text(encoding="utf-8")
+    text = (DOCS.parents[1] / "reference/traces.md").read_text(encoding="utf-8")
     (trace,) = re.findall(r"```json\n(.*?)```", text, re.DOTALL)
     path = tmp_path / "t.jsonl"
     path.write_text(trace, encoding="utf-8")

@@ -1,4 +1,4 @@
-"""Whether a tree that succeeded preempts for the pods it could not place (KEP-4671, KEP-6012; docs/choices.md)."""
+"""Whether a tree that succeeded preempts for the pods it could not place (KEP-4671, KEP-6012)."""
 
 from __future__ import annotations
 

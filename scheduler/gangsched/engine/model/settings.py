@@ -27,7 +27,7 @@ ExtraPodPreemption = Literal["nonePlaced", "anyFailed"]
 
 @frozen
 class GroupScheduling:
-    """What upstream still debates about groups (KEP-6012, KEP-4671; docs/choices.md). The defaults are today's rules.
+    """What upstream still debates about groups (KEP-6012, KEP-4671). The defaults are today's rules.
 
     Attributes:
         evaluation: ``doubleRun`` places every minimum of the tree before the first extra pod.
@@ -48,7 +48,7 @@ class Settings:
     """Settings of the scheduling core. Times are in nanoseconds.
 
     ``plans``, ``boards``, ``scan``, ``slot_counts`` and ``lane_tree`` each switch one accelerator
-    (docs/accelerators.md).
+    (docs/contribute/accelerators.md).
 
     Attributes:
         node_order: ``name``, or ``upstream`` for kube-scheduler's zone-interleaved order.

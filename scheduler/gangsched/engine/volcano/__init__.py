@@ -1,1 +1,1 @@
-"""Volcano sessions: the second scheduling algorithm over the same cluster (docs/volcano.md)."""
+"""Volcano sessions: the second scheduling algorithm over the same cluster (docs/reference/volcano.md)."""

@@ -1,4 +1,4 @@
-"""The named table formats. Each is a column mapping for the one reader; docs/traces.md names their sources."""
+"""The named table formats. Each maps columns for the one reader; docs/reference/traces.md names their sources."""
 
 from __future__ import annotations
 

@@ -95,7 +95,9 @@ def test_a_broken_hypernode_is_an_error_in_a_file_and_a_warning_in_a_dump(broken
 
 def test_both_commands_of_the_manual_place_the_job_alike(monkeypatch):
     monkeypatch.chdir(ROOT / "examples/racks")
-    commands = re.findall(r"gangsched (run .*(?:composite|partitions).*)", (ROOT / "docs/volcano.md").read_text())
+    commands = re.findall(
+        r"gangsched (run .*(?:composite|partitions).*)", (ROOT / "docs/reference/volcano.md").read_text()
+    )
     placed = [sorted(gangsched_json(*command.split())["bindings"].items()) for command in commands]
     assert [[node[0] for _, node in each] for each in placed] == [list("bbcc")] * 2
 

@@ -1,4 +1,4 @@
-"""Skips the retries between two events, for entities whose failures ``memo.py`` cannot cache (docs/accelerators.md).
+"""Skips the retries between two events, for entities whose failures ``memo.py`` cannot cache.
 
 These are plain pods, gated entities, and trees with affinity, claims or running pods. Once each of them has failed on
 the cluster as it is, all further retries repeat those failures until the next event. They stay in the queue; a jump of

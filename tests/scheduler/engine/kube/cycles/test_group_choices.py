@@ -1,4 +1,4 @@
-"""What upstream still debates about groups (docs/choices.md): each choice changes what it says, and nothing else."""
+"""What upstream still debates about groups: each choice changes what it says, and nothing else."""
 
 from __future__ import annotations
 
