@@ -1,4 +1,4 @@
-"""The job tables, Volcano configurations and plugin that the replay benchmarks share."""
+"""The job tables, configurations and plugin that the replay benchmarks share."""
 
 from __future__ import annotations
 
@@ -87,6 +87,7 @@ PREEMPT = volcano("preempt, backfill", {"name": "drf", "enablePreemptable": Fals
 RECLAIM = EXAMPLES / "volcano" / "philly.conf"
 FLAT_DRF = volcano("backfill", {"name": "drf"})
 HIERARCHICAL_DRF = volcano("backfill", {"name": "drf", "enableHierarchy": True})
+FAIR_SHARING = {"apiVersion": "config.kueue.x-k8s.io/v1beta2", "kind": "Configuration", "fairSharing": {}}
 
 
 def departments(jobs: Sequence[Job]) -> list[dict[str, Any]]:

@@ -24,6 +24,7 @@ from gangsched.engine.accel.sessions.hierarchical_turns import HierarchicalTurns
 from gangsched.engine.accel.sessions.rankings import Rankings
 from gangsched.engine.model.settings import Settings
 from gangsched.engine.volcano.search import Search
+from gangsched.host.kueue import fair_sharing
 from gangsched.replay import run
 from gangsched_framework.volcano import Session
 from gangsched_plugins.common.label_index import Bucket, PodIndex, Requirements, SelectorIndex
@@ -105,6 +106,7 @@ OFF: dict[str, Switch] = {
         (HierarchicalTurns, "jobs", lambda _turns, queue: queue.waiting.values()),
     ),
     "cached hierarchy": _replacing((drf._Hierarchy, "catch_up", _always(False))),
+    "hopeless fair searches": _replacing((fair_sharing._Search, "is_hopeless", _always(False))),
     "label indexes": _replacing(
         (SelectorIndex, "candidates", lambda index, _pod: index._items), (PodIndex, "candidates", _pods_of_namespace)
     ),

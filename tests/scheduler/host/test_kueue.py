@@ -191,3 +191,15 @@ def test_a_replay_says_why_kueue_never_admitted_a_job():
 def test_the_example(capsys):
     runpy.run_path(str(EXAMPLE / "borrow_and_reclaim.py"))
     assert capsys.readouterr().out.count("sweep-2 is waiting") == 1
+
+
+def test_fair_sharing_stays_with_one_of_two_queues_with_equal_shares():
+    queues = [each for name in "abc" for each in queue(name, 1, **RECLAIMS)]
+    engine = cluster(configuration(fairSharing={}), *queues, *queue("spare", 6, **RECLAIMS))
+    for name, gpus in {"a-first": 1, "b-small": 1, "c-big": 3, "c-small": 1, "b-big": 3}.items():
+        after(engine, job(name, name[0], gpus=gpus))
+    engine.apply(job("a-second", "a"))
+    engine.run_until(engine.now + 60 * SECOND)
+
+    # b-big, the newest, is tried first and refused. The next candidate is then b's, although c-small is newer.
+    assert after(engine).keys() == {"a-first", "a-second", "b-big", "c-big", "c-small"}

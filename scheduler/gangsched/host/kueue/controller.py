@@ -110,7 +110,7 @@ class Kueue:
             for manifest in objects_by_weight(weights, world.nodes.values()):
                 self.catalog.add(manifest)
         self.config = self._given_config or self.catalog.config or KueueConfig()
-        self.assigner = Assigner(self.catalog.flavors, self.config)
+        self.assigner = Assigner(self.catalog.flavors, self.config, oracle=self._core.accelerators is None)
         self.members.use(self.catalog, self.config)
 
     def _rebuild(self, judged: Iterable[str] = ()) -> None:

@@ -6,10 +6,9 @@ from collections.abc import Iterable, Iterator, Mapping
 
 from attrs import define, field
 
-from gangsched.host.kueue.fair_sharing import Share, share_of
 from gangsched.host.kueue.flavors import Assigner, Assignment, Progress
 from gangsched.host.kueue.preemption import Victim, restore
-from gangsched.host.kueue.quota import Queue, QuotaNode
+from gangsched.host.kueue.quota import Queue, QuotaNode, Share
 from gangsched.host.kueue.workload import Usage, Workload
 from gangsched.manifests.kueue.objects import ANY
 
@@ -98,4 +97,4 @@ def _winner(node: QuotaNode, entries: Mapping[QuotaNode, Assignment]) -> Assignm
 
 def _standing(node: QuotaNode, entry: Assignment) -> tuple[bool, Share, tuple[int, int, int]]:
     with entry.queue.charged(entry.usage):
-        return node.borrows(entry.usage), share_of(node), entry.workload.rank
+        return node.borrows(entry.usage), node.share(), entry.workload.rank

@@ -1,45 +1,26 @@
-"""Kueue's fair sharing: the share of a queue or cohort, and the victims that shares allow."""
+"""Kueue's fair sharing: the victims that the shares of queues and cohorts allow."""
 
 from __future__ import annotations
 
-from collections import Counter, deque
-from collections.abc import Iterable, Sequence
-from fractions import Fraction
+from collections import deque
+from collections.abc import Callable, Iterator, Sequence
+from itertools import groupby, pairwise
 
 from gangsched.documents.kueue_configuration import FINAL_SHARE, INITIAL_SHARE
 from gangsched.host.kueue.preemption import Preemptor, Victim, restore
 from gangsched.host.kueue.quota import Queue, QuotaNode
 
-Share = tuple[bool, Fraction]
-"""(borrows with weight 0, weighted share). A borrower with weight 0 ranks above every other share."""
 
-_NO_SHARE: Share = False, Fraction(0)
+def fair_victims(preemptor: Preemptor, strategies: Sequence[str], *, oracle: bool) -> list[Victim]:
+    """The victims under fair sharing (fairPreemptions). Empty if evicting all allowed ones would not make room.
 
-
-def share_of(node: QuotaNode) -> Share:
-    """The dominant resource share: the highest ratio of borrowed to lendable amount, divided by the weight."""
-    if node.parent is None or node not in node.parent.borrowers:
-        return _NO_SHARE
-    borrowed: Counter[str] = Counter()
-    for key, used in node.used.items():
-        borrowed[key[1]] += max(0, used - node.total[key])
-    lendable = node.parent.lendable()
-    parts = [Fraction(amount, lendable[name]) for name, amount in borrowed.items() if amount and lendable[name] > 0]
-    if not parts:
-        return _NO_SHARE
-    return (False, max(parts) / node.weight) if node.weight else (True, max(parts))
-
-
-def fair_victims(preemptor: Preemptor, strategies: Sequence[str]) -> list[Victim]:
-    """The victims under fair sharing (fairPreemptions). Empty if evicting all allowed ones would not make room."""
-    own = preemptor.queue
-    queues = (queue for queue in own.root.queues() if queue is own or queue.borrows(preemptor.short))
-    candidates = [victim for queue in queues for victim in preemptor.candidates_in(queue)]
-    if not candidates:
-        return []
+    With ``oracle``, the search runs even if it is sure to find none.
+    """
     search = _Search(preemptor)
-    with own.charged(preemptor.usage):  # shares are compared as they would be after the admission
-        fits = search.first_pass(sorted(candidates, key=preemptor.order), strategies[0])
+    with preemptor.queue.charged(preemptor.usage):  # shares are compared as they would be after the admission
+        if not oracle and search.is_hopeless():
+            return []
+        fits = search.first_pass(strategies[0])
         if not fits and len(strategies) > 1:
             fits = search.second_pass()
     if fits:
@@ -54,54 +35,88 @@ class _Search:
     def __init__(self, preemptor: Preemptor) -> None:
         self._preemptor = preemptor
         self._above = list(preemptor.queue.path())
-        self._left: dict[QuotaNode, deque[Victim]] = {}
-        self._refused: list[Victim] = []
+        self._left: dict[Queue, deque[Victim]] = {}
+        self._refused: dict[Queue, deque[Victim]] = {}
         self.released: list[Victim] = []
 
-    def first_pass(self, candidates: Iterable[Victim], strategy: str) -> bool:
+    def is_hopeless(self) -> bool:
+        """True only if no strategy allows a first victim. Behind a backlog, most searches end that way."""
+        own = self._preemptor.queue
+        if not own.borrows(self._preemptor.short) or self._preemptor.candidates_in(own):
+            return False
+        for ours, cohort in pairwise(self._above):
+            new_share = ours.share()
+            # An eviction never raises a share, so both strategies refuse every victim below a lower one.
+            rivals = [theirs for theirs in cohort.borrowers if theirs is not ours and theirs.share() >= new_share]
+            if any(theirs.share() > new_share for theirs in rivals):
+                return False
+            if any(self._has_victim_at_equal_share(queue) for theirs in rivals for queue in theirs.queues()):
+                return False
+        return True
+
+    def _has_victim_at_equal_share(self, queue: Queue) -> bool:
+        """At an equal share, only a victim whose eviction leaves that share as it is can be allowed."""
+        by_usage = {tuple(victim.workload.usage.items()): victim for victim in self._preemptor.candidates_in(queue)}
+        return any(self._allows(FINAL_SHARE, victim) for victim in by_usage.values())
+
+    def first_pass(self, strategy: str) -> bool:
         own = self._preemptor.queue
         is_within_nominal = not own.borrows(self._preemptor.short)
-        self._begin(candidates)
-        while (queue := self._highest(own.root)) is not None:
-            victim = self._left[queue].popleft()
-            if queue is own or is_within_nominal or self._allows(strategy, victim):
-                if self._release(victim):
-                    return True
-            else:
-                self._refused.append(victim)
-        return False
-
-    def second_pass(self) -> bool:
-        """Retry the candidates that the first pass refused, with LessThanInitialShare. Takes at most one per queue."""
-        self._begin(self._refused)
-        while (queue := self._highest(self._preemptor.queue.root)) is not None:
-            victim = self._left.pop(queue)[0]
-            if self._allows(INITIAL_SHARE, victim) and self._release(victim):
+        while (victim := self._first_allowed(strategy, is_within_nominal=is_within_nominal)) is not None:
+            if self._release(victim):
                 return True
         return False
 
-    def _begin(self, candidates: Iterable[Victim]) -> None:
-        self._left = {}
-        for victim in candidates:
-            self._left.setdefault(victim.queue, deque()).append(victim)
+    def _first_allowed(self, strategy: str, *, is_within_nominal: bool) -> Victim | None:
+        """The next victim of the first pass. The search stays with a queue until it finds one there or none is left."""
+        own = self._preemptor.queue
+        for queue in self._by_share(own.root, self._candidates):
+            candidates = self._candidates(queue)
+            while candidates:
+                victim = candidates.popleft()
+                if queue is own or is_within_nominal or self._allows(strategy, victim):
+                    return victim
+                self._refused.setdefault(queue, deque()).append(victim)
+        return None
 
-    def _highest(self, node: QuotaNode) -> QuotaNode | None:
-        """The next queue to take a victim from.
+    def second_pass(self) -> bool:
+        """Retry the candidates that the first pass refused, with LessThanInitialShare. Takes at most one per queue."""
+        while (victim := self._first_allowed_on_retry()) is not None:
+            if self._release(victim):
+                return True
+        return False
 
-        At each level, descend to the highest-share child that has a candidate.
+    def _first_allowed_on_retry(self) -> Victim | None:
+        for queue in self._by_share(self._preemptor.queue.root, lambda queue: self._refused.get(queue, ())):
+            victim = self._refused.pop(queue)[0]
+            if self._allows(INITIAL_SHARE, victim):
+                return victim
+        return None
+
+    def _candidates(self, queue: Queue) -> deque[Victim]:
+        """The queue's candidates that the first pass has not tried, in order. They are listed on first use."""
+        if queue not in self._left:
+            preemptor = self._preemptor
+            takes_part = queue is preemptor.queue or queue.borrows(preemptor.short)
+            self._left[queue] = deque(sorted(preemptor.candidates_in(queue), key=preemptor.order) if takes_part else ())
+        return self._left[queue]
+
+    def _by_share(self, node: QuotaNode, candidates: Callable[[Queue], Sequence[Victim]]) -> Iterator[Queue]:
+        """The queues with candidates, by the highest share at each level. The order holds until a victim is released.
+
+        At equal shares, Cohorts come first, from the last one. Queues follow in the order of their first candidates.
         """
         if isinstance(node, Queue):
-            return node if self._left.get(node) else None
-        children = (child for child in node.children if child in node.borrowers or child in self._above)
-        open_children = {child: queue for child in children if (queue := self._highest(child)) is not None}
-        if not open_children:
-            return None
-        shares = {child: share_of(child) for child in open_children}
-        highest = max(shares.values())
-        tied = [child for child, share in shares.items() if share == highest]
-        if cohorts := [child for child in tied if not isinstance(child, Queue)]:
-            return open_children[cohorts[-1]]
-        return min(tied, key=lambda queue: self._preemptor.order(self._left[queue][0]))
+            if candidates(node):
+                yield node
+            return
+        children = [child for child in node.children if child in node.borrowers or child in self._above]
+        for _, equals in groupby(sorted(children, key=QuotaNode.share, reverse=True), QuotaNode.share):
+            tied = list(equals)
+            for cohort in reversed([child for child in tied if not isinstance(child, Queue)]):
+                yield from self._by_share(cohort, candidates)
+            queues = [child for child in tied if isinstance(child, Queue) and candidates(child)]
+            yield from sorted(queues, key=lambda queue: self._preemptor.order(candidates(queue)[0]))
 
     def _allows(self, strategy: str, victim: Victim) -> bool:
         """Whether the strategy allows the eviction.
@@ -110,11 +125,11 @@ class _Search:
         """
         theirs = next(node for node in victim.queue.path() if node.parent in self._above)
         ours = next(node for node in self._above if node.parent is theirs.parent)
-        new_share = share_of(ours)
+        new_share = ours.share()
         if strategy != FINAL_SHARE:
-            return new_share < share_of(theirs)
+            return new_share < theirs.share()
         with victim.queue.charged(victim.workload.usage, -1):
-            return new_share <= share_of(theirs)
+            return new_share <= theirs.share()
 
     def _release(self, victim: Victim) -> bool:
         victim.release()

@@ -68,10 +68,13 @@ class Assignment:
 
 
 class Assigner:
-    """Assigns flavors against the current usage, and leaves that usage unchanged."""
+    """Assigns flavors against the current usage, and leaves that usage unchanged.
 
-    def __init__(self, flavors: Mapping[str, Flavor], config: KueueConfig) -> None:
-        self._flavors, self._config = flavors, config
+    ``oracle`` is that of ``Settings``: no search for victims is skipped.
+    """
+
+    def __init__(self, flavors: Mapping[str, Flavor], config: KueueConfig, *, oracle: bool) -> None:
+        self._flavors, self._config, self._oracle = flavors, config, oracle
 
     def judge(self, workload: Workload, queue: Queue, progress: Progress) -> Assignment:
         """Assign flavors at the full size or, failing that, at the largest size that partial admission allows."""
@@ -187,7 +190,7 @@ class Assigner:
 
     def _victims(self, preemptor: Preemptor) -> list[Victim]:
         strategies = self._config.fair_strategies
-        return fair_victims(preemptor, strategies) if strategies else classic_victims(preemptor)
+        return fair_victims(preemptor, strategies, oracle=self._oracle) if strategies else classic_victims(preemptor)
 
 
 def _merit(verdict: _Verdict, queue: Queue) -> tuple[int, int, int]:

@@ -5,10 +5,21 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
+from functools import cached_property
+from math import lcm
 
 from gangsched.host.kueue.line import Line
 from gangsched.host.kueue.workload import Usage, Workload
 from gangsched.manifests.kueue.objects import ClusterQueue, Cohort, FlavorResource
+
+Share = tuple[bool, int]
+"""(borrows with weight 0, weighted share). A borrower with weight 0 ranks above every other share.
+
+The share is the numerator of a fraction whose denominator is the same for all children of a Cohort. So it is exact, and
+compares only with the share of a sibling.
+"""
+
+_NO_SHARE: Share = False, 0
 
 
 class QuotaNode:
@@ -31,7 +42,7 @@ class QuotaNode:
         self.borrowers: dict[QuotaNode, None] = {}
         """The children whose usage exceeds their ``total`` for some flavor and resource."""
         self._capacity: dict[FlavorResource, int] = {}
-        self._lendable: Counter[str] | None = None
+        self._share: Share | None = None  # cached until the usage changes
 
     def path(self) -> Iterator[QuotaNode]:
         """This node, and the Cohorts above it."""
@@ -61,13 +72,38 @@ class QuotaNode:
             self._capacity[key] = min(most, self.ceiling.get(key, most))
         return self._capacity[key]
 
-    def lendable(self) -> Mapping[str, int]:
-        """The capacity of each resource, over all flavors of the tree."""
-        if self._lendable is None:
-            self._lendable = Counter()
-            for key in list(self.root.total):
-                self._lendable[key[1]] += self.capacity(key)
-        return self._lendable
+    def _lendable(self) -> Mapping[str, int]:
+        """The capacity of each resource, over all flavors of the tree. Resources without any are left out."""
+        lendable: Counter[str] = Counter()
+        for key in list(self.root.total):
+            lendable[key[1]] += self.capacity(key)
+        return +lendable
+
+    def share(self) -> Share:
+        """The dominant resource share: the highest ratio of borrowed to lendable amount, divided by the weight."""
+        if self._share is None:
+            self._share = self._dominant_share()
+        return self._share
+
+    def _dominant_share(self) -> Share:
+        if self.parent is None:
+            return _NO_SHARE
+        borrowed: dict[str, int] = {}
+        for key, used in self.used.items():
+            if used > self.total[key]:
+                borrowed[key[1]] = borrowed.get(key[1], 0) + used - self.total[key]
+        unit_shares = self.parent._unit_shares
+        highest = max([amount * unit_shares.get(name, 0) for name, amount in borrowed.items()], default=0)
+        if not highest:
+            return _NO_SHARE
+        return (False, highest // self.weight) if self.weight else (True, highest)
+
+    @cached_property
+    def _unit_shares(self) -> dict[str, int]:
+        """By resource: the share of a child that borrows one unit. It is a multiple of every child's weight."""
+        lendable = self._lendable()
+        denominator = lcm(*lendable.values()) * lcm(*(child.weight for child in self.children if child.weight))
+        return {name: denominator // amount for name, amount in lendable.items()}
 
     def borrows(self, keys: Iterable[FlavorResource]) -> bool:
         return any(self.used[key] > self.total[key] for key in keys)
@@ -97,6 +133,7 @@ class QuotaNode:
     def _charge(self, key: FlavorResource, amount: int) -> None:
         before = self.used[key]
         after = self.used[key] = before + amount
+        self._share = None
         if self.parent is None:
             return
         if after > self.total[key]:
