@@ -47,6 +47,16 @@ _LIST_START = re.compile(
     r"""\{\s*(?:"(?:apiVersion|kind|metadata)"\s*:\s*(?:"[^"\\]*"|\{[^{}]*\})\s*,\s*){0,3}"items"\s*:\s*\["""
 )
 """Matches the start of a ``List`` up to its first item, as kubectl and the API server write it."""
+_FIRST_KEY = r"""["']?(?:apiVersion|kind|metadata|spec|status)["']?\s*:"""
+_FIRST_ITEM = re.compile(rf"\A{_LIST_START.pattern}\s*\{{\s*{_FIRST_KEY}|^items:\s+-\s+{_FIRST_KEY}", re.MULTILINE)
+
+
+def opens_with_items(head: str) -> bool:
+    """Whether the start of a JSON or YAML text shows ``items`` that are Kubernetes objects.
+
+    The list's own ``apiVersion`` and ``kind`` may follow its items, megabytes later.
+    """
+    return _FIRST_ITEM.search(head.lstrip()) is not None
 
 
 class Piece(NamedTuple):
@@ -100,11 +110,15 @@ class JsonReader:
         header = json.loads(match[0] + "]}")
         if not str(header.get("kind", "List")).endswith("List"):
             return None
+        has_header = {"kind", "apiVersion"} <= header.keys()
         position, number = _skip(text, match.end()), 0
         while number or not text.startswith("]", position):
             item, end = self._value(position, "items", number)
-            if not number and not (isinstance(item, dict) and {"kind", "apiVersion"} <= {*header, *item}):
-                return None  # the list's kind comes after its items
+            if not has_header and not (isinstance(item, dict) and {"kind", "apiVersion"} <= item.keys()):
+                # The item takes its type from fields of the list that follow the items.
+                if not number:
+                    return None
+                header, has_header = {**self._value(start)[0], "items": []}, True
             yield Piece(index, item, end, number, header)
             position, number = _skip(text, end), number + 1
             if not text.startswith(",", position):

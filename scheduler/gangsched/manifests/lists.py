@@ -41,7 +41,7 @@ def list_item(header: Raw, index: int, item: object) -> Raw:
     """Check one item of a list. An item without a kind takes its apiVersion and kind from ``header``."""
     if not isinstance(item, (dict, Mapping)):
         raise found(describe(item), "an object with apiVersion and kind", "items", index)
-    if "kind" not in item and (kind := str(header.get("kind")).removesuffix("List")):
+    if "kind" not in item and (kind := str(header.get("kind", "")).removesuffix("List")):
         return {"apiVersion": header.get("apiVersion"), "kind": kind, **item}
     return item
 

@@ -15,7 +15,7 @@ from gangsched.documents.errors import found
 from gangsched.manifests import Decoder, Defaults
 from gangsched.manifests.facts import dig, items_at, text_at
 from gangsched.manifests.fields import Raw
-from gangsched.manifests.json_documents import JsonReader
+from gangsched.manifests.json_documents import JsonReader, opens_with_items
 from gangsched.manifests.lists import flattened, list_item
 from gangsched.manifests.own_annotations import DURATION, INTERRUPTED, RECORDED_WAIT
 from gangsched.manifests.server import final_status
@@ -56,7 +56,9 @@ def is_job_list(text: TraceText) -> bool:
     if '"gangsched_trace"' in text.beginning or not text.beginning.startswith(_BEGINNINGS):
         return False
     head = text.head(10)
-    return bool(_KIND_LIST.search(head) or (_ITEMS.search(head) and _API_VERSION.search(head)))
+    return opens_with_items(head) or bool(
+        _KIND_LIST.search(head) or (_ITEMS.search(head) and _API_VERSION.search(head))
+    )
 
 
 class _Step(NamedTuple):
