@@ -102,7 +102,7 @@ def _reading(file: Path) -> Iterator[Path]:
 def _table(file: Path, *required: str) -> list[Row]:
     with _reading(file), file.open(encoding="utf-8-sig", newline="") as stream:
         reader = csv.reader(stream, strict=True)
-        header = next(reader, [])
+        header = [_unescaped(name) for name in next(reader, [])]
         if absent := [name for name in required if name not in header]:
             raise InputError(
                 str(file), 1, f"found no column {absent[0]}, but expected the table as replay --out wrote it"
@@ -119,14 +119,18 @@ def _row(header: list[str], cells: list[str]) -> Row:
     return {column: _value(column, text) for column, text in zip(header, cells, strict=True)}
 
 
+def _unescaped(text: str) -> str:
+    """``write_csv`` puts an apostrophe before text that a spreadsheet would take for a formula."""
+    return text[1:] if text.startswith("'") and text[1:].lstrip().startswith(("=", "+", "-", "@")) else text
+
+
 def _value(column: str, text: str) -> str | float | None:
     if not text:
         if column in _NEVER_EMPTY:
             raise ValueError(f"{column}: found an empty cell, but expected a value")
         return None
     if column not in _NUMBERS:
-        # write_csv puts an apostrophe before text that a spreadsheet would take for a formula.
-        return text[1:] if text[0] == "'" and text[1:].lstrip().startswith(("=", "+", "-", "@")) else text
+        return _unescaped(text)
     try:
         number = float(text)
     except ValueError:

@@ -91,10 +91,10 @@ class RunFolder:
 def write_csv(stream: TextIO, header: Sequence[str], rows: Iterable[Mapping[str, Any]]) -> None:
     """Write the columns ``header`` of ``rows``.
 
-    Text is escaped, so that no cell is a formula or has a control character.
+    Text is escaped, so that no cell and no column name is a formula or has a control character.
     """
     writer = csv.writer(stream, lineterminator="\n")
-    writer.writerow(header)
+    writer.writerow(map(_cell, header))
     writer.writerows([_cell(row[column]) for column in header] for row in rows)
 
 

@@ -6,7 +6,7 @@ import sys
 import pandas as pd
 import pytest
 
-from gangsched import GangschedError, replay_trace
+from gangsched import GangschedError, compare, replay_trace
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.formats import open_trace
 from gangsched.traces.times import SECOND
@@ -148,6 +148,39 @@ def test_sacct_json_of_each_version_gives_the_same_job(saved, version, indent):
     (job,) = open_trace(Complaints(saved(json.dumps(sacct_json(version), indent=indent)))).jobs()
     assert (job.name, job.queue, job.size.gpus, job.size.memory) == ("7_0", "lab", 4, 2048 * MIB)
     assert (job.duration, job.time_limit, job.recorded_wait) == (100 * SECOND, 120 * SECOND, 30 * SECOND)
+
+
+STATES = "RUNNING SUSPENDED COMPLETED CANCELLED FAILED TIMEOUT NODE_FAIL PREEMPTED BOOT_FAIL DEADLINE OUT_OF_MEMORY"
+PRINTED_FLAGS = (
+    "COMPLETING STAGE_OUT CONFIGURING EXPEDITING RESIZING REQUEUED REQUEUE_FED REQUEUE_HOLD SPECIAL_EXIT STOPPED "
+    "REVOKED RESV_DEL_HOLD SIGNALING"
+)
+
+
+@pytest.mark.parametrize("elapsed", [0, 100])
+def test_each_state_and_flag_of_sacct_json_reads_as_the_word_that_sacct_prints(saved, elapsed):
+    bases, flags = ["PENDING", *STATES.split()], PRINTED_FLAGS.split()
+    states = [([base], base) for base in bases]
+    states += [([base, flag], flag) for base in bases for flag in flags]
+    states += [([base, flag], base) for base in bases for flag in ("LAUNCH_FAILED", "RECONFIG_FAIL", "POWER_UP_NODE")]
+    states += [(["PENDING", "REQUEUED", "COMPLETING"], "COMPLETING"), (["PENDING", "STOPPED", "RESIZING"], "RESIZING")]
+    (job,) = sacct_json("23.11", elapsed=elapsed, end=T0 + 30 + elapsed)["jobs"]
+    listed = [job | {"job_id": at, "array": {}, "state": {"current": state}} for at, (state, _) in enumerate(states)]
+    times = {"Start": T0 + 30, "End": T0 + 30 + elapsed, "ElapsedRaw": elapsed, "AllocTRES": "gres/gpu=4"}
+    printed = [slurm(at, State=word, **times) for at, (_, word) in enumerate(states)]
+
+    from_json = open_trace(Complaints(saved(json.dumps({"jobs": listed})))).jobs()
+    from_text = open_trace(Complaints("rows"), rows=printed).jobs()
+    assert [(job.name, job.duration, job.extra) for job in from_json] == [
+        (job.name, job.duration, job.extra) for job in from_text
+    ]
+    assert str(states.index((["PENDING", "REQUEUED"], "REQUEUED"))) in {job.name for job in from_json}
+
+
+def test_a_column_name_is_no_formula_in_a_run_folder_and_is_read_back(tmp_path):
+    replay([{"submit": 0, "duration": 1, "gpus": 1, "=total": "=1+1"}], out=tmp_path / "run")
+    assert ",'=total," in (tmp_path / "run" / "groups.csv").read_text()
+    assert compare(runs={"a": tmp_path / "run"}).runs[0].jobs[0]["=total"] == "=1+1"
 
 
 @pytest.mark.parametrize(

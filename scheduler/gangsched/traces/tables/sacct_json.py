@@ -28,6 +28,11 @@ _TEXTS = {
     "Constraints": "constraints",
     "Restarts": "restart_cnt",
 }
+_PRINTED_FLAGS = (
+    *("COMPLETING", "STAGE_OUT", "CONFIGURING", "EXPEDITING", "RESIZING", "REQUEUED", "REQUEUE_FED", "REQUEUE_HOLD"),
+    *("SPECIAL_EXIT", "STOPPED", "REVOKED", "RESV_DEL_HOLD", "SIGNALING"),
+)
+"""The flags that sacct prints in place of the state, in the order in which Slurm's ``job_state_string`` tries them."""
 _A_JOB = "a job as sacct --json writes it, with job_id, state, time and tres"
 
 
@@ -68,10 +73,21 @@ def _columns(job: Mapping[str, Any]) -> dict[str, Any]:
         "TimelimitRaw": _time_limit(times["limit"]) if "limit" in times else None,
         "ReqTRES": _tres(job["tres"].get("requested")),
         "AllocTRES": _tres(job["tres"].get("allocated")),
-        "State": state[0] if isinstance(state, list) and state else state,  # flags such as REQUEUED follow the state
+        "State": _state(state),
         "Reservation": (job.get("reservation") or {}).get("name"),
         **{column: job.get(key) for column, key in _TEXTS.items()},
     }
+
+
+def _state(state: Any) -> Any:
+    """The word that ``sacct -P`` prints. From 23.11 on, the JSON lists the base state and then its flags.
+
+    The database keeps only the flag of a run that was requeued, resized or revoked. Its base state is then 0, which
+    the JSON names PENDING although the job ran.
+    """
+    if not isinstance(state, list):
+        return state
+    return next((flag for flag in _PRINTED_FLAGS if flag in state), state[0] if state else None)
 
 
 def _number(value: Any) -> Any:
