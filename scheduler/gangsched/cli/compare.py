@@ -23,6 +23,7 @@ from gangsched.experiments.policies import VARIED, Options, parse_policy
 from gangsched.gc_tuning import calm_collector
 from gangsched.replay.folder import write_csv
 from gangsched.replay.result_tables import Row
+from gangsched.traces.tables.parquet import is_parquet
 
 _OF_REPLAY = (
     *("format", "columns", "queues", "until", "retry", "plugins", "gates", "groups"),
@@ -84,6 +85,11 @@ def _arguments(policies: Sequence[str], configs: Sequence[str], gates: str, grou
     return {**rest, "policies": named, "feature_gates": gates, "group_scheduling": parse_choices(groups)}
 
 
+def _is_run_folder(name: str) -> bool:
+    """Any folder but a Parquet table. A user may keep Parquet files in a run folder too."""
+    return os.path.isdir(name) and (os.path.exists(os.path.join(name, "run.json")) or not is_parquet(name))
+
+
 def _print_csv(rows: Sequence[Row]) -> None:
     header = dict.fromkeys(name for row in rows for name in row)
     write_csv(sys.stdout, list(header), (header | row for row in rows))
@@ -106,7 +112,7 @@ def compare(context: click.Context, /, sources: tuple[str, ...], output: str, re
     """
     if not sources:
         raise click.UsageError("nothing to compare: give a trace, or folders that replay --out wrote")
-    folders = [name for name in sources if os.path.isdir(name)]
+    folders = [name for name in sources if _is_run_folder(name)]
     traces = [name for name in sources if name not in folders]
     for name in traces:
         if name != "-" and not os.path.exists(name):

@@ -25,9 +25,11 @@ from gangsched.config.plugin_loading import is_instance, plugin_registry, plugin
 from gangsched.documents.errors import invalid
 from gangsched.experiments.policies import Options, listed
 from gangsched.extras import PACKAGES, missing_extra
-from gangsched.manifests.sources import STDIN, manifests_in, standard_input
+from gangsched.manifests.sources import STDIN, standard_input
 from gangsched.replay.options import TIMES, ReplayOptions, nanoseconds
 from gangsched.traces.nodes import nodes_of
+from gangsched.traces.tables.node_list import files_in
+from gangsched.traces.tables.parquet import parts_in
 from gangsched_framework.errors import GangschedError, InputError, unreadable
 
 LARGEST_FILE = 2**30
@@ -201,7 +203,7 @@ class Packer:
     def _bundle(self, path: str, option: str) -> tuple[str, list[str]]:
         if path not in self._bundles:
             whole = os.path.abspath(path)
-            members = manifests_in(path) if os.path.isdir(path) and option != "trace" else [path]
+            members = _members(path, option)
             members += _imported_neighbours(whole) if option == "plugins" else []
             contents = {os.path.relpath(each, os.path.dirname(whole)): _read(each) for each in members}
             folder = _digest(repr([(name, _digest(contents[name])) for name in sorted(contents)]).encode())
@@ -209,6 +211,13 @@ class Packer:
             self.blobs |= blobs
             self._bundles[path] = f"{folder}/{os.path.basename(whole)}", list(blobs)
         return self._bundles[path]
+
+
+def _members(path: str, option: str) -> list[str]:
+    """The files that a run reads for ``path``."""
+    if option == "trace":
+        return parts_in(path) or [path]
+    return files_in(path) if os.path.isdir(path) else [path]
 
 
 def installed_plugins(plugins: object) -> list[str]:

@@ -128,6 +128,10 @@ def manifests_in(path: str) -> list[str]:
     return files
 
 
+def has_manifests(folder: str) -> bool:
+    return bool(_files_in(folder))
+
+
 def unread_folders(paths: Sequence[str]) -> list[str]:
     """Subfolders of ``paths`` that hold manifests and are not read."""
     folders = [path for path in paths if os.path.isdir(path)]

@@ -17,7 +17,6 @@ from gangsched.config.plugin_loading import plugin_sources
 from gangsched.documents.errors import invalid
 from gangsched.engine.inspection import Inspector
 from gangsched.host.playback import LOOP_EVICTIONS_PLAYED
-from gangsched.manifests.sources import manifests_in
 from gangsched.notes import Tell, as_advice, as_warning
 from gangsched.replay import result_tables as tables
 from gangsched.replay import studies
@@ -49,6 +48,7 @@ from gangsched.traces.events import EventSource, TraceHeader
 from gangsched.traces.formats import open_trace
 from gangsched.traces.nodes import with_shared_gpus
 from gangsched.traces.reading import sha256_of
+from gangsched.traces.tables.node_list import files_in
 from gangsched.traces.tables.trace import TableTrace
 from gangsched.traces.tables.variation import Variation
 from gangsched.traces.times import seconds
@@ -373,4 +373,4 @@ def _path(given: object) -> str | None:
 
 def _files(name: str) -> list[str]:
     """The files that an option's value names. Empty for a node shape such as ``80x8gpu``."""
-    return manifests_in(name) if Path(name).is_dir() else [name] if Path(name).is_file() else []
+    return files_in(name) if Path(name).is_dir() else [name] if Path(name).is_file() else []

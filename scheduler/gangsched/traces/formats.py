@@ -16,7 +16,7 @@ from gangsched.traces.complaints import Complaints
 from gangsched.traces.events import EventSource
 from gangsched.traces.job_list import JobList, is_job_list
 from gangsched.traces.native import NativeTrace
-from gangsched.traces.reading import TraceText, sha256_of
+from gangsched.traces.reading import TraceText
 from gangsched.traces.tables import batsim, json_records, parquet, philly_log, sacct_json, swf
 from gangsched.traces.tables.columns import count_known, find_columns, normal, parse_columns
 from gangsched.traces.tables.foreign import name_json, refuse_known_format
@@ -54,7 +54,7 @@ def open_trace(
     if known != "native" and parquet.is_parquet(complaints.path):
         table = parquet.table(complaints)
         layout = LAYOUTS[known] if known else detect_layout(table.header)
-        digest = partial(sha256_of, complaints.path)
+        digest = partial(parquet.sha256, complaints.path)
         return TableTrace(table, layout, complaints, digest, columns=given, pod_per_gpu=pod_per_gpu)
     text = TraceText(complaints)
     if known is None and not given and is_job_list(text):

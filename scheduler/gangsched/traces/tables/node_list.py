@@ -14,6 +14,7 @@ from attrs import define, evolve, field
 
 from gangsched.documents.errors import describe, found, invalid
 from gangsched.manifests.names import DNS_SUBDOMAIN, LABEL_VALUE, require_qualified
+from gangsched.manifests.sources import has_manifests, manifests_in
 from gangsched.notes import Note, as_warning, indented
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.reading import TraceText
@@ -66,6 +67,8 @@ class ListedNode:
 
 def is_table(path: str) -> bool:
     """True if a node file is a table and not manifests. The file extension decides, or else the first lines."""
+    if os.path.isdir(path):
+        return not has_manifests(path) and parquet.is_parquet(path)
     name = path.lower().removesuffix(".gz")
     if name.endswith((".yaml", ".yml", ".json")) or not os.path.isfile(path):
         return False
@@ -75,6 +78,11 @@ def is_table(path: str) -> bool:
     if any(_SINFO.search(line) for _, line in islice(text.table_lines(), 5)):  # sinfo -l begins with the date
         return True
     return ":" not in text.beginning and is_node_list(re.split("[,;|\t]", text.beginning))
+
+
+def files_in(folder: str) -> list[str]:
+    """The files that an option such as ``--nodes`` reads from a folder. Raises InputError if there is none."""
+    return parquet.parts_in(folder) if is_table(folder) else manifests_in(folder)
 
 
 def is_node_list(header: Sequence[str]) -> bool:

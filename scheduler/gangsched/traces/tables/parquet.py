@@ -1,77 +1,152 @@
-"""A table in a Parquet file. It needs the extra ``parquet``."""
+"""A table in a Parquet file, or in a folder of them. It needs the extra ``parquet``."""
 
 from __future__ import annotations
 
+import hashlib
+import os
+from collections import Counter
 from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from importlib import import_module
 from pathlib import Path
 from typing import Any
 
 from gangsched.documents.errors import invalid
 from gangsched.extras import missing_extra
-from gangsched.manifests.sources import STDIN
+from gangsched.manifests.sources import STDIN, shown
+from gangsched.notes import as_warning
 from gangsched.traces.complaints import Complaints
-from gangsched.traces.reading import PARQUET
+from gangsched.traces.reading import sha256_of
+from gangsched.traces.tables.parquet_folders import Folder, starts_like_parquet
 from gangsched.traces.tables.rows import Table, from_values
-from gangsched_framework.errors import InputError
 
 _ROWS_AT_ONCE = 4096
 
 
 def is_parquet(path: str) -> bool:
-    """True for a regular file that starts like Parquet.
+    """True for a regular file that starts like Parquet, and for a folder of Parquet files.
 
     Pipes are not checked: Parquet is read from its end, and peeking would consume the pipe's bytes.
     """
-    try:
-        if path == STDIN or not Path(path).is_file():
-            return False
-        with Path(path).open("rb") as stream:
-            return stream.read(len(PARQUET)) == PARQUET
-    except (OSError, ValueError):  # the text reader reports the bad path
-        return False
+    return path != STDIN and (starts_like_parquet(path) or bool(parts_in(path)))
+
+
+def parts_in(path: str) -> list[str]:
+    """The files that hold the table in the folder ``path``. Empty if it is no Parquet folder. Raises InputError."""
+    return list(Folder(path).parts) if os.path.isdir(path) else []
+
+
+def sha256(path: str) -> str:
+    """SHA-256 of a file's bytes, or of the names and digests of a folder's parts."""
+    if not os.path.isdir(path):
+        return sha256_of(path)
+    parts = [(Path(part).relative_to(path).as_posix(), sha256_of(part)) for part in parts_in(path)]
+    return hashlib.sha256(ascii(parts).encode()).hexdigest()
 
 
 def table(complaints: Complaints) -> Table:
-    """Read the file ``complaints.path``. Errors count rows from 1.
+    """Read the file or folder ``complaints.path``. Errors count rows from 1.
 
     Raises InputError, or GangschedError if pyarrow is not installed.
     """
     try:
-        arrow, parquet = import_module("pyarrow"), import_module("pyarrow.parquet")
+        arrow = import_module("pyarrow")
+        import_module("pyarrow.parquet")
     except ImportError:
         raise missing_extra("A Parquet file", "parquet") from None
-    faults = (arrow.ArrowException, OSError, ValueError, OverflowError)
-    try:
-        file = parquet.ParquetFile(Path(complaints.path).absolute())  # pyarrow takes some relative names for URLs
-        columns = list(file.schema_arrow)
-    except faults as problem:
-        raise _damaged(problem, complaints) from None
-    nested = [column.name for column in columns if arrow.types.is_nested(column.type)]
+    parts = _parts(complaints)
+    stored: dict[str, list[str]] = {}
+    nested: dict[str, None] = {}
+    for part in parts:
+        with _opened(part, arrow) as file:
+            columns = list(file.schema_arrow)
+        nested |= dict.fromkeys(column.name for column in columns if arrow.types.is_nested(column.type))
+        # pandas saves an index that has no name as __index_level_0__.
+        names = (each.name for each in columns if not each.name.startswith("__index_level_"))
+        stored[part] = [name for name in names if name not in nested]
     if nested:
         complaints.tell(f"{complaints.name}: columns of lists or records are not read: {', '.join(nested)}")
-    # pandas saves an index that has no name as __index_level_0__.
-    names = [each.name for each in columns if each.name not in nested and not each.name.startswith("__index_level_")]
+    named = {part: names + [name for name in parts[part] if name not in names] for part, names in stored.items()}
+    header = _header(named, complaints)
 
     def rows() -> Iterator[Sequence[object]]:
-        try:
-            with file:
-                for batch in file.iter_batches(_ROWS_AT_ONCE, columns=names):
-                    yield from zip(*(_values(column, arrow) for column in batch.columns), strict=True)
-        except faults as problem:
-            raise _damaged(problem, complaints) from None
+        for part, partition in parts.items():
+            with _opened(part, arrow) as file:
+                for batch in file.iter_batches(_ROWS_AT_ONCE, columns=stored[part]):
+                    yield from zip(*_columns(batch, header, partition, arrow), strict=True)
 
-    return from_values(names, rows(), complaints)
+    return from_values(header, rows(), complaints)
+
+
+def _parts(complaints: Complaints) -> dict[str, dict[str, str]]:
+    """Each file of the table, with the cells that the names of its folders give."""
+    if not os.path.isdir(complaints.path):
+        return {complaints.path: {}}
+    folder = Folder(complaints.path)
+    if folder.others:
+        more = f" and {len(folder.others) - 1:,} more" if len(folder.others) > 1 else ""
+        complaints.tell(as_warning(f"not read as part of the Parquet table: {shown(folder.others[0])}{more}"))
+    return folder.parts
+
+
+def _header(columns_of: dict[str, list[str]], complaints: Complaints) -> list[str]:
+    """The columns of all parts. A table that grew over time has some in its later parts only."""
+    counts: Counter[str] = Counter()
+    for names in columns_of.values():
+        counts |= Counter(names)  # a repeated name stays repeated, so that the reader does not pick one silently
+    header = list(counts.elements())
+    for part, names in columns_of.items():
+        if lacking := [name for name in header if name not in names]:
+            text = f"{shown(part)} lacks columns that other files have, so these cells are empty: {', '.join(lacking)}"
+            complaints.tell(as_warning(text))
+            break
+    return header
+
+
+@contextmanager
+def _opened(path: str, arrow: Any) -> Iterator[Any]:
+    """The open file. What pyarrow raises while it is read becomes an InputError."""
+    try:
+        whole_path = Path(path).absolute()  # pyarrow takes some relative names for URLs
+        # In nanoseconds, which is the default for Spark's times, the year 9999 would wrap around.
+        with arrow.parquet.ParquetFile(whole_path, coerce_int96_timestamp_unit="us") as file:
+            yield file
+    except (arrow.ArrowException, OSError, ValueError, OverflowError) as problem:
+        raise invalid(f"this Parquet file is damaged or cut ({problem}); export it again", where=shown(path)) from None
+
+
+def _columns(batch: Any, header: Sequence[str], partition: dict[str, str], arrow: Any) -> Iterator[Sequence[object]]:
+    """The values of each column of ``header``."""
+    names = batch.schema.names
+    for name in header:
+        if name in names:
+            yield _values(batch.column(names.index(name)), arrow)
+        else:
+            yield [partition.get(name)] * batch.num_rows
 
 
 def _values(column: Any, arrow: Any) -> list[object]:
     """The column as Python values. Times are cut to Python's microseconds, and bytes are decoded as text."""
-    if arrow.types.is_timestamp(column.type):
-        column = column.cast(arrow.timestamp("us", "UTC" if column.type.tz else None), safe=False)
-    elif arrow.types.is_duration(column.type):
-        column = column.cast(arrow.duration("us"), safe=False)
-    return [value.decode(errors="replace") if isinstance(value, bytes) else value for value in column.to_pylist()]
+    kind = column.type
+    unit = "us" if getattr(kind, "unit", "") == "ns" else getattr(kind, "unit", "")
+    if arrow.types.is_timestamp(kind):
+        column = column.cast(arrow.timestamp(unit, "UTC" if kind.tz else None), safe=False)
+    elif arrow.types.is_duration(kind):
+        column = column.cast(arrow.duration(unit), safe=False)
+    elif arrow.types.is_time64(kind):
+        column = column.cast(arrow.time64(unit), safe=False)
+    try:
+        values = column.to_pylist()
+    except (ValueError, OverflowError):
+        values = [_value(scalar) for scalar in column]
+    return [value.decode(errors="replace") if isinstance(value, bytes) else value for value in values]
 
 
-def _damaged(problem: Exception, complaints: Complaints) -> InputError:
-    return complaints.at(0, invalid(f"this Parquet file is damaged or cut ({problem}); export it again"))
+def _value(scalar: Any) -> object:
+    """One value. One that Python cannot hold becomes text that is no time or number, so only its reader refuses it."""
+    try:
+        return scalar.as_py()
+    except UnicodeDecodeError as problem:
+        return problem.object
+    except (ValueError, OverflowError):
+        return f"<{getattr(scalar, 'value', '?')} as {scalar.type}>"
