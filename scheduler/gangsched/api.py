@@ -290,6 +290,8 @@ class Engine:
         in_front: set[EntityKey | None] = set()
         retried_at = 0
         self.lifecycle.reconcile()
+        if wait:  # a pod whose retry was skipped would count as untried, and the clock would move on for it
+            self.core.retries.try_every_pod()
         while max_cycles is None or len(reports) < max_cycles:
             head = self.core.peek()
             if head is None or (head in tried and head not in in_front and head != SESSION):
@@ -534,6 +536,7 @@ class Engine:
         if not isinstance(pod, str | Pod):
             raise GangschedError(f"explain: found a {type(pod).__name__}, but expected a pod or its name")
         key = pod.key if isinstance(pod, Pod) else pod
+        self.api_server.catch_up_pods()
         known = named_pod(self.core, self.lifecycle.admission.held, key)
         if known.key in self.lifecycle.admission.held:
             return self._with_pods_created(known).explain(known.key)

@@ -21,7 +21,7 @@ from gangsched.engine.kube.cycle import CYCLES, Cycle, EntityCycle, rehearse
 from gangsched.engine.kube.evaluate import Evaluation, evaluate
 from gangsched.engine.model.configuration import Configuration
 from gangsched.engine.model.decisions import Decision, RecordEvent
-from gangsched.engine.model.report import SESSION, CycleReport, SkippedRetries
+from gangsched.engine.model.report import SESSION, CycleReport, NewOutcome, SkippedRetries
 from gangsched.engine.model.settings import SECOND, Settings
 from gangsched.engine.model.stage_log import StageLog
 from gangsched.engine.model.trace import TraceStep
@@ -403,11 +403,15 @@ class Scheduler:
         return self.retries.next_skipped(earliest)
 
     def skip_below_minimum(self) -> None:
-        """With ``idle``, also skip the retries of a large gang of identical pods until enough fit for its minimum.
+        """With ``idle``, also skip the retries of a gang of identical pods until enough fit for its minimum.
 
         Decisions stay the same. The skipped retries may fail at different pods; ``SkippedRetries`` shows the last one.
         """
         self.retries.skip_below_minimum()
+
+    def report_new_outcomes(self, listener: Callable[[NewOutcome], None]) -> None:
+        """Call ``listener`` whenever ``skip_below_minimum`` skips a retry that fails at another pod than the last."""
+        self.retries.report_new_outcomes(listener, lambda: self._cycles_begun)
 
     def take_skipped(self) -> list[SkippedRetries]:
         """Return and clear the records of skipped retries, for the host's logs.

@@ -169,6 +169,12 @@ class ApiServer:
                         new = merged(known, obj)
                 latest[identity_of(obj)] = None if isinstance(new, Pod) and new.terminal else new
 
+    def catch_up_pods(self) -> None:
+        """Give the waiting plain pods the conditions that their skipped retries would have written."""
+        if self._idle:
+            self._core.retries.catch_up_pods()
+            self._settle()
+
     def _put(self, obj: ClusterObject, *, replace: bool) -> None:
         core = self._core
         if self._idle and (late := core.before_update(obj)):

@@ -115,6 +115,7 @@ class ClusterView:
     @property
     def pods(self) -> Mapping[str, Pod]:
         """The waiting and running pods by ``namespace/name``, also those that a quota or controller holds back."""
+        self._engine.api_server.catch_up_pods()
         return MappingProxyType({**self._world.pods, **self._engine.api_server.admission.held})
 
     @property
@@ -130,6 +131,7 @@ class ClusterView:
     @property
     def jobs(self) -> Mapping[str, JobView]:
         """The jobs that have pods, by ``kind/namespace/name``."""
+        self._engine.api_server.catch_up_pods()
         by_workload, views = self._index.by_workload(), self._job_views
         _drop_changed(views, by_workload.take_changed())
         names = by_workload.labels()

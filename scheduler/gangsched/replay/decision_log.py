@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import json
+from functools import cache
 from typing import Any, TextIO
 
 from attrs import define, field
@@ -18,10 +19,13 @@ from gangsched.engine.model.decisions import (
     SetGroupCondition,
     SetGroupPhase,
 )
-from gangsched.engine.model.report import CycleReport, Refused
+from gangsched.engine.model.report import CycleReport, NewOutcome, Refused
 from gangsched.traces.times import seconds
 from gangsched_framework.entity_key import key_of_pod
 from gangsched_framework.objects import Condition, EntityKey
+from gangsched_framework.status import Code
+
+_to_json = json.JSONEncoder(separators=(",", ":"), check_circular=False).encode
 
 
 @define(eq=False)
@@ -88,6 +92,8 @@ class _Open:
     head: dict[str, Any]
     last: int
     count: int = 1
+    counted: int = 0
+    """How many of the skipped retries that ``repeat`` has yet to report are in this line or earlier ones."""
 
 
 @define(eq=False)
@@ -117,10 +123,19 @@ class OutcomeLog:
         if outcome["outcome"] == "Success":
             self.end(entity)
 
+    def add_skipped(self, new: NewOutcome) -> None:
+        """Begin a new line with a retry that was skipped."""
+        self.repeat(new.entity, new.skipped - 1, new.previous)
+        self.end(new.entity)
+        pods = {pod: _rejection(*refusal) for pod, refusal in zip(new.pods, new.refusals, strict=True)}
+        self.add_outcome(new.entity, new.cycle, new.attempt, new.time, {"outcome": new.code.value, "pods": pods})
+        self._open[new.entity].counted = new.skipped
+
     def repeat(self, entity: EntityKey, count: int, last: int) -> None:
         """Count ``count`` more repeats of the entity's current outcome, the latest at time ``last``."""
         known = self._open[entity]
-        known.count += count
+        known.count += count - known.counted
+        known.counted = 0
         known.last = last
 
     def end(self, entity: EntityKey) -> None:
@@ -128,7 +143,7 @@ class OutcomeLog:
         known = self._open.pop(entity, None)
         if known is not None:
             line = {**known.head, "last": seconds(known.last), "count": known.count, **known.outcome}
-            self.sink.write(json.dumps(line, separators=(",", ":")) + "\n")
+            self.sink.write(_to_json(line) + "\n")
 
     def close(self) -> None:
         """Write what is still open."""
@@ -149,5 +164,9 @@ def _outcome(report: CycleReport) -> dict[str, Any]:
 
 
 def _refusal(verdict: Refused) -> dict[str, Any]:
-    code = verdict.status.code.value
-    return {"code": code, "plugins": list(verdict.plugins)} if verdict.plugins else {"code": code}
+    return _rejection(verdict.status.code, frozenset(verdict.plugins))
+
+
+@cache
+def _rejection(code: Code, plugins: frozenset[str]) -> dict[str, Any]:
+    return {"code": code.value, "plugins": sorted(plugins)} if plugins else {"code": code.value}

@@ -236,9 +236,10 @@ def _play_events(
         failures=studies.failures_of(options, source, present),
     )
     studies.set_clock(engine, options)
-    # No log or callback reads the outcome of each retry, so more of them can be skipped.
-    if log is None and options.on_start is None and options.on_instant is None:
+    if options.on_start is None:  # no listener of `on_report` expects a report whenever a gang fails at another pod
         engine.core.skip_below_minimum()
+        if log is not None:
+            engine.core.report_new_outcomes(log.add_skipped)
     notes.watch_retries(complaints.tell)
     result = player.play(
         notes.watching(for_engine(source, engine, options.policy)), [*present, *studies.hypernodes(source)]

@@ -9,8 +9,10 @@ The subclass *suspends* a failed tree: the tree stays in the queue, but its retr
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from gangsched.engine.model.decisions import Decision
-from gangsched.engine.model.report import CycleReport, SkippedRetries
+from gangsched.engine.model.report import CycleReport, NewOutcome, SkippedRetries
 from gangsched_framework.infos import PoppedPodGroupInfo, QueuedPodInfo
 from gangsched_framework.objects import ClusterObject, EntityKey
 from gangsched_queue.scheduling_queue import SchedulingQueue
@@ -59,6 +61,9 @@ class Retries:
     def queue_read(self) -> None:
         """Note that the host is reading the queue, perhaps to see whether every entity has been tried."""
 
+    def try_every_pod(self) -> None:
+        """Skip no retry of a plain pod until the clock next jumps. The host wants a report for each."""
+
     # --- what a host asks about skipped retries -----------------------------------------------------------------------
 
     def next_skipped(self, earliest: int) -> int | None:
@@ -70,10 +75,16 @@ class Retries:
         return False
 
     def skip_below_minimum(self) -> None:
-        """Also skip the retries of a large gang of identical pods while too few of them fit to reach its minimum.
+        """Also skip the retries of a gang of identical pods while too few of them fit to reach its minimum.
 
         Those retries all fail, but perhaps at different pods. Only the outcome of the last one is reported.
         """
+
+    def report_new_outcomes(self, listener: Callable[[NewOutcome], None], cycles_begun: Callable[[], int]) -> None:
+        """Call ``listener`` for each skipped retry that fails at another pod than the attempt before it."""
+
+    def catch_up_pods(self) -> None:
+        """Apply the skipped retries of all plain pods, so that ``settle`` emits their conditions."""
 
     def before_update(self, known: ClusterObject | None) -> tuple[Decision, ...]:
         """Resume the tree of a pod or group that is about to change. Returns the conditions of its skipped retries."""

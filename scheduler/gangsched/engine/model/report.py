@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import ClassVar
+from collections.abc import Mapping, Sequence
+from typing import ClassVar, NamedTuple
 
 from attrs import field, frozen
 
@@ -127,3 +127,21 @@ class SkippedRetries:
     serial: int
     groups: Mapping[EntityKey, GroupVerdict]
     pods: Mapping[str, Refused]
+
+
+class NewOutcome(NamedTuple):
+    """A skipped retry of a gang that fails at another pod than the attempt before it, which was at ``previous``.
+
+    ``skipped`` counts the gang's retries since its last real attempt, this one included. They all appear in a later
+    ``SkippedRetries``. ``refusals`` has the code and the rejecting plugins for each of ``pods``.
+    """
+
+    entity: EntityKey
+    cycle: int
+    attempt: int
+    time: int
+    previous: int
+    skipped: int
+    code: Code
+    pods: Sequence[str]
+    refusals: Sequence[tuple[Code, frozenset[str]]]

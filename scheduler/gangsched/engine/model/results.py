@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from functools import cached_property
 
 from attrs import define, field, frozen
@@ -96,6 +96,10 @@ class Failure:
     fit_error: FitError | None = None
 
 
+Record = tuple[Code, tuple[Code, ...], tuple[tuple[Code, frozenset[str]], ...]]
+"""The code of a refused tree's root and of each group, and each pod's code and rejecting plugins."""
+
+
 @frozen(eq=False)
 class Refusal:
     """The outcome of a refused tree by position: ``groups`` in tree order, ``pods`` in the order they are handled.
@@ -109,7 +113,7 @@ class Refusal:
     pods: tuple[Failure, ...]
 
     @cached_property
-    def record(self) -> tuple[Hashable, ...]:
+    def record(self) -> Record:
         """The parts of the failure that a decision log shows: codes and rejecting plugins, but no messages."""
         shown = {  # most pods of a gang share one failure
             pod: (pod.status.code, frozenset() if pod.fit_error is None else pod.fit_error.unschedulable_plugins)

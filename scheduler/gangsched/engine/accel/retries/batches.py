@@ -104,6 +104,10 @@ class Batches(Generic[F]):
             self.due = self.batches[0].due if self.batches else NEVER
         return batch, batch.rounds - self._joined.pop(member[1])
 
+    def skipped(self, key: EntityKey, batch: Batch[F]) -> int:
+        """How many retries a tree of this batch has skipped."""
+        return batch.rounds - self._joined[key]
+
     def due_before(self, time: int) -> list[Batch[F]]:
         return self.batches[: bisect_left(self.batches, time, key=_DUE)]
 

@@ -11,6 +11,8 @@ from gangsched_framework.fair_order import Key
 from gangsched_framework.framework import Framework
 from gangsched_queue.entities import Entity
 
+Position = tuple[Key, Member]
+
 
 class RetryOrder:
     """Positions under one profile's QueueSort.

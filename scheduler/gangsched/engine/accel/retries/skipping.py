@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from gangsched.engine.accel.retries.repeats import RepeatedFailures
 from gangsched.engine.accel.retries.skipper import RetrySkipper
 from gangsched.engine.kube.retries import Retries
 from gangsched.engine.model.decisions import Decision
 from gangsched.engine.model.outbox import Outbox
-from gangsched.engine.model.report import CycleReport, SkippedRetries
+from gangsched.engine.model.report import CycleReport, NewOutcome, SkippedRetries
 from gangsched.engine.placing.pod_algorithm import PodAlgorithm
 from gangsched_framework.infos import PoppedPodGroupInfo, QueuedPodInfo
 from gangsched_framework.objects import ClusterObject, CompositePodGroup, EntityKey, Pod, PodGroup
@@ -71,6 +73,9 @@ class SkippingRetries(Retries):
 
     def skip_below_minimum(self) -> None:
         self._skipper.below_minimum = True
+
+    def report_new_outcomes(self, listener: Callable[[NewOutcome], None], cycles_begun: Callable[[], int]) -> None:
+        self._skipper.report_new_outcomes(listener, cycles_begun)
 
     def changed(self) -> None:
         if self._repeats is not None:

@@ -1,12 +1,13 @@
 """Gangs that are not tried while they lack the slots for their minimum, against runs of every retry."""
 
+import io
 from random import Random
 
 import pytest
 
 from gangsched import Engine, replay_trace
-from gangsched.engine.accel.retries import skipper
 from gangsched.engine.accel.retries.gang_failure import GangFailure
+from gangsched.replay.decision_log import OutcomeLog
 from gangsched_framework.testing import make_pod, make_pod_group
 from tests.budget import seeds
 from tests.scheduler.engine.accel.retries.test_skipper import ORDERS, SECOND
@@ -15,14 +16,10 @@ from tests.scheduler.engine.accel.retries.test_slot_counts import calls_of, gang
 OPTIONS = {
     "default": {},
     "hdrf": ORDERS["hdrf"],
+    "undeclared order": ORDERS["undeclared"],
     "no placements": {"feature_gates": {"TopologyAwareWorkloadScheduling": False, "CompositePodGroup": False}},
     "two passes": {"group_scheduling": {"evaluation": "doubleRun", "preCheck": False}},
 }
-
-
-@pytest.fixture
-def any_width(monkeypatch):
-    monkeypatch.setattr(skipper, "FEW_PODS", 1)
 
 
 def wide_gang(rng, name):
@@ -31,11 +28,20 @@ def wide_gang(rng, name):
     return [make_pod_group(name).min_count(size - rng.choice((0, 0, 2))).obj(), *pods]
 
 
-def story(seed, *, idle, **options):
-    """The queue, the conditions and the number of attempts at a few times."""
-    rng, engine, seen, cycles = Random(seed), Engine(idle=idle, **options), [], []
-    engine.core.skip_below_minimum()
-    engine.on_report.append(cycles.append)
+def story(seed, *, idle, logged, **options):
+    """The queue, the conditions and the number of attempts at a few times, and the decision log."""
+    rng, engine, seen, log = Random(seed), Engine(idle=idle, **options), [], OutcomeLog(io.StringIO())
+    cycles = []
+
+    def follow(engine):
+        engine.core.skip_below_minimum()
+        engine.on_report.append(cycles.append)
+        if logged:
+            engine.core.report_new_outcomes(log.add_skipped)
+            engine.on_report.append(log.add)
+            engine.on_skipped.append(lambda retries: log.repeat(retries.entity, retries.count, retries.last))
+
+    follow(engine)
     engine.apply(*(node(rng, f"n{at}") for at in range(4)))
     for step in range(1, 61):
         what, running = rng.random(), sorted(engine.bindings)
@@ -53,19 +59,26 @@ def story(seed, *, idle, **options):
             pods = {key: (pod.node_name, pod.status) for key, pod in world.pods.items()}
             groups = {group.key: group.conditions for group in world.forest.groups()}
             seen.append((queue, pods, groups, len(cycles) + engine.core.idle_retries))
+        if step == 40:
+            engine = engine.fork()
+            follow(engine)
     engine.core._check()
-    return seen
+    log.close()
+    return seen, sorted(log.sink.getvalue().splitlines())
 
 
 @pytest.mark.parametrize("options", OPTIONS)
 @pytest.mark.parametrize("seed", seeds(2, 40))
-def test_gangs_end_as_if_every_retry_ran(any_width, seed, options):
-    assert story(seed, idle=True, **OPTIONS[options]) == story(seed, idle=False, **OPTIONS[options])
+def test_gangs_end_as_if_every_retry_ran(seed, options):
+    plain, log = story(seed, idle=False, logged=True, **OPTIONS[options])
+
+    assert story(seed, idle=True, logged=True, **OPTIONS[options]) == (plain, log)
+    assert story(seed, idle=True, logged=False, **OPTIONS[options]) == (plain, [])
 
 
 @pytest.mark.parametrize("column", ["pods", "nodes"])
 @pytest.mark.parametrize("seed", seeds(3, 40))
-def test_a_replay_gives_the_same_summary(any_width, seed, column):
+def test_a_replay_gives_the_same_summary(seed, column):
     rng = Random(seed)
     sizes = [(rng.randint(1, 7), rng.choice((2, 4, 8))) for _ in range(25)]
     rows = [
@@ -85,9 +98,13 @@ def test_a_wide_gang_is_tried_when_it_arrives_and_when_it_fits(monkeypatch, tmp_
     summary = replay_trace(rows, "20x8gpu", quiet=True).summary
     assert len(steps) == 20 + 2
 
-    # The decision log shows at which pod each retry failed, so it needs one for each number of slots.
     assert replay_trace(rows, "20x8gpu", quiet=True, out=tmp_path / "run").summary == summary
-    assert len(steps) == 22 + 20 + 21
+    assert len(steps) == 22 + 22
+
+    replay_trace(rows, "20x8gpu", quiet=True, out=tmp_path / "plain", idle=False)
+    derived, plain = ((tmp_path / name / "decisions.jsonl").read_text() for name in ("run", "plain"))
+    assert derived == plain
+    assert derived.count('Unschedulable","pods') == 20  # one line for each number of slots
 
 
 def test_the_reason_of_a_waiting_gang_is_that_of_its_last_skipped_retry(monkeypatch):
