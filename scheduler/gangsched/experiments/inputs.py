@@ -11,7 +11,7 @@ import sys
 import tempfile
 import zlib
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager, nullcontext, suppress
+from contextlib import contextmanager, nullcontext
 from copy import deepcopy
 from functools import cache
 from importlib.util import find_spec
@@ -23,6 +23,7 @@ from attrs import evolve, frozen
 
 from gangsched.config.plugin_loading import is_instance, plugin_registry, plugin_sources
 from gangsched.documents.errors import invalid
+from gangsched.experiments.libraries import is_library
 from gangsched.experiments.policies import Options, listed
 from gangsched.extras import PACKAGES, missing_extra
 from gangsched.manifests.sources import STDIN, standard_input
@@ -98,10 +99,9 @@ class Packed:
     origins: dict[str, str]
     code: str
     instances: dict[int, object]
-    """The plugin instances, by their position in ``plugins``.
-
-    ``key`` does not cover their state, so a run that has any must not be cached.
-    """
+    """The plugin instances, by their position in ``plugins``."""
+    uncovered: tuple[str, ...]
+    """What the run depends on and ``key`` does not cover. A run that has any must not be cached."""
 
     @property
     def key(self) -> str:
@@ -142,6 +142,9 @@ class Packer:
         self._bundles: dict[str, tuple[str, list[str]]] = {}
         self._pickles: dict[int, tuple[str, object]] = {}
         """``id(object)`` -> its file name and the object. Keeping the object stops Python from reusing the id."""
+        self._uncovered: dict[str, list[str]] = {}
+        """The name of a pickle or a plugin file -> the code that it uses and its hash does not cover."""
+        self._is_library = cache(is_library)
         self._code = cache(code_digest)
         self._is_shape = cache(lambda text: not os.path.exists(text) and nodes_of(text) is not None)
 
@@ -181,7 +184,13 @@ class Packer:
         sent["plugins"] = [as_plugin(each) for each in sources if isinstance(each, str | type)]
         sent |= {name: f"{nanoseconds(sent[name], name)}ns" for name in TIMES if sent.get(name) is not None}
         text = json.dumps(sent, sort_keys=True, default=as_pickle)
-        return Packed(text, tuple(files), origins, self._code(*installed_plugins(sent["plugins"])), instances)
+        installed = installed_plugins(sent["plugins"])
+        uncovered = (
+            *(f"the state of an instance of {type(each).__name__}" for each in instances.values()),
+            *(f"the package of {each}" for each in installed if not self._is_library(each.rpartition(":")[0])),
+            *(code for file in files for code in self._uncovered.get(file, ())),
+        )
+        return Packed(text, tuple(files), origins, self._code(*installed), instances, uncovered)
 
     def _pickle(self, value: object) -> str:
         """Pickle ``value`` into ``blobs``, and return its file name, which is a hash of the content."""
@@ -192,24 +201,27 @@ class Packer:
             except ImportError:
                 raise missing_extra(f"a sweep with {what}", "sweep") from None
             try:
-                name, content = f"{_digest(fingerprint(value))}.pickle", pickled(value)
+                (identity, only_named), content = fingerprint(value), pickled(value)
             except Exception as problem:  # an object's own __reduce__ may raise anything
                 fix = "open files, locks and connections inside a method, not in a global or a class attribute"
                 raise invalid(f"cannot send {what} to a worker ({problem}); create {fix}", "sweep") from problem
+            name = f"{_digest(identity)}.pickle"
             self.blobs[name] = zlib.compress(content, 1)
+            self._uncovered[name] = [f"{code}, which {what} uses" for code in only_named]
             self._pickles[id(value)] = name, value
         return self._pickles[id(value)][0]
 
     def _bundle(self, path: str, option: str) -> tuple[str, list[str]]:
         if path not in self._bundles:
             whole = os.path.abspath(path)
-            members = _members(path, option)
-            members += _imported_neighbours(whole) if option == "plugins" else []
+            neighbours, uncovered = _imports_of(whole) if option == "plugins" else ([], [])
+            members = [*_members(path, option), *neighbours]
             contents = {os.path.relpath(each, os.path.dirname(whole)): _read(each) for each in members}
             folder = _digest(repr([(name, _digest(contents[name])) for name in sorted(contents)]).encode())
             blobs = {f"{folder}/{name}": zlib.compress(content, 1) for name, content in contents.items()}
             self.blobs |= blobs
-            self._bundles[path] = f"{folder}/{os.path.basename(whole)}", list(blobs)
+            name = f"{folder}/{os.path.basename(whole)}"
+            self._bundles[path], self._uncovered[name] = (name, list(blobs)), uncovered
         return self._bundles[path]
 
 
@@ -226,14 +238,21 @@ def installed_plugins(plugins: object) -> list[str]:
 
 
 def code_digest(*plugins: str) -> str:
-    """A digest of gangsched's source and of the modules of ``plugins`` and of entry points.
+    """A digest of gangsched's source and of the packages of ``plugins`` and of entry points.
 
     A version number would stay the same while somebody edits a checkout.
     """
     registry = plugin_registry(plugins)
     modules = {registry.class_of(name).__module__ for name in registry if registry.is_third_party(name)}
-    files = [getattr(sys.modules.get(module), "__file__", None) for module in sorted(modules)]
-    return _digest(b"".join([_own_digest().encode(), *(_read(file) for file in files if file)]))
+    files = dict.fromkeys(file for module in sorted(modules) for file in _files_of_package(module))
+    return _digest(b"".join([_own_digest().encode(), *map(_read, files)]))
+
+
+def _files_of_package(module: str) -> list[str]:
+    """The module's file, and the source of the package that it is part of."""
+    own, top = (getattr(sys.modules.get(name), "__file__", None) or "" for name in (module, module.partition(".")[0]))
+    package = sorted(Path(top).parent.rglob("*.py")) if top.endswith("__init__.py") else []
+    return [file for file in (own, *map(str, package)) if os.path.isfile(file)]
 
 
 @cache
@@ -253,11 +272,24 @@ def _source_of(plugin: type[Any]) -> str | None:
     return f"{plugin.__module__ if in_package else file}:{plugin.__name__}"
 
 
-def _imported_neighbours(path: str) -> list[str]:
-    finder = ModuleFinder([os.path.dirname(path)])
-    with suppress(OSError, SyntaxError, ImportError, AttributeError, ValueError):  # loading the plugin reports these
+def _imports_of(path: str) -> tuple[list[str], list[str]]:
+    """The neighbouring files that a plugin file imports, and the code that it uses which these files do not cover.
+
+    cloudpickle cannot send a plugin file in this way. It leaves out a module that a method imports and a function
+    under ``functools.cache``, and it fails on a lock or an open file among the globals.
+    """
+    finder, plugin_file, uncovered = ModuleFinder([os.path.dirname(path)]), os.path.basename(path), []
+    try:
         finder.run_script(path)
-    return [file for module in finder.modules.values() if (file := getattr(module, "__file__", None))]
+    except (OSError, SyntaxError, ImportError, AttributeError, ValueError):  # loading the plugin reports real faults
+        uncovered.append(f"the imports of {plugin_file}")
+    beside = finder.modules.keys() - {"__main__"}
+    elsewhere = {name.partition(".")[0] for name in finder.badmodules} - beside
+    uncovered += [f"{name}, which {plugin_file} imports" for name in sorted(elsewhere) if not is_library(name)]
+    # A forked worker keeps the modules of this process, which may be older than their files.
+    loaded = sorted(name for name in beside if name in sys.modules and not is_library(name))
+    uncovered += [f"{name}, which this process has imported already" for name in loaded]
+    return [file for module in finder.modules.values() if (file := getattr(module, "__file__", None))], uncovered
 
 
 def _read(path: str) -> bytes:

@@ -2,34 +2,45 @@
 
 from __future__ import annotations
 
+import dis
 import io
 import os
+import re
 import sys
 from contextlib import ExitStack
+from functools import cache
 from pathlib import Path
 from types import CodeType, FunctionType, ModuleType
 from typing import Any
 
 import cloudpickle  # type: ignore[import-untyped]
 
+from gangsched.experiments.libraries import is_library
 from gangsched.extras import PACKAGES
+
+_CLASS_ID = re.compile("[0-9a-f]{32}")
+"""The random id by which cloudpickle recognises a class that it has loaded before."""
 
 
 def pickled(value: object) -> bytes:
     """``value`` with the code and the globals that it uses from a notebook, a script, or the modules beside them."""
-    return _dump(_Sender, value)
-
-
-def fingerprint(value: object) -> bytes:
-    """Bytes for a cache key. They change with the code or data of ``value``, but not when a notebook restarts."""
-    return _dump(_Fingerprinter, value)
-
-
-def _dump(kind: type[_Sender], value: object) -> bytes:
     stream = io.BytesIO()
     with ExitStack() as cleanup:
-        kind(stream, cleanup).dump(value)
+        _Sender(stream, cleanup).dump(value)
     return stream.getvalue()
+
+
+def fingerprint(value: object) -> tuple[bytes, list[str]]:
+    """Bytes for a cache key, and the names of the user's code that ``value`` uses but the bytes do not hold.
+
+    The bytes are those that a worker gets, so they change with all else that it runs. They stay the same when a
+    notebook restarts.
+    """
+    stream = io.BytesIO()
+    with ExitStack() as cleanup:
+        pickler = _Fingerprinter(stream, cleanup)
+        pickler.dump(value)
+    return stream.getvalue(), sorted(pickler.only_named)
 
 
 class _Sender(cloudpickle.Pickler):  # type: ignore[misc]
@@ -54,21 +65,52 @@ class _Sender(cloudpickle.Pickler):  # type: ignore[misc]
 class _Fingerprinter(_Sender):
     """A pickler for cache keys. It omits details that vary between Python sessions. Its output is never loaded."""
 
+    def __init__(self, stream: io.BytesIO, cleanup: ExitStack) -> None:
+        super().__init__(stream, cleanup)
+        self.only_named: set[str] = set()
+        """The user's code that a worker looks up by name. An edit to it does not change the pickle."""
+        self._is_library = cache(is_library)
+
     def reducer_override(self, obj: Any) -> Any:
-        if isinstance(obj, CodeType):  # a notebook names each cell's file after the kernel's process
-            reduce = self.dispatch_table[CodeType]
-            return reduce(obj.replace(co_filename="", co_firstlineno=1))
+        if isinstance(obj, CodeType):
+            self.only_named.update(name for name in _imports(obj) if not self._is_library(name))
+            # A notebook names each cell's file after the kernel's process.
+            return self.dispatch_table[CodeType](obj.replace(co_filename="", co_firstlineno=1))
         reduced = super().reducer_override(obj)
-        if isinstance(obj, type) and reduced is not NotImplemented:
-            # cloudpickle's reduce arguments include a random class id, so replace them. ``state`` has the attributes.
-            _, _, *state = reduced
-            return (type, (type(obj), obj.__qualname__, obj.__bases__), *state)
+        if reduced is NotImplemented:
+            self._note_if_only_named(obj)
+        elif isinstance(obj, type):
+            make, arguments, *state = reduced
+            lasting = [each for each in arguments if not (isinstance(each, str) and _CLASS_ID.fullmatch(each))]
+            return (make, tuple(lasting), *state)
         return reduced
+
+    def _note_if_only_named(self, obj: Any) -> None:
+        if isinstance(obj, ModuleType):
+            if obj.__name__ not in cloudpickle.list_registry_pickle_by_value() and not self._is_library(obj.__name__):
+                self.only_named.add(obj.__name__)
+            return
+        module = getattr(obj, "__module__", None)
+        if not isinstance(module, str) or self._is_library(module) or type(obj) in self.dispatch_table:
+            return
+        if isinstance(obj, type | FunctionType):
+            self.only_named.add(f"{module}.{obj.__qualname__}")
+        elif isinstance(name := obj.__reduce_ex__(self.proto), str):  # such as a function under functools.cache
+            self.only_named.add(f"{module}.{name}")
 
     def persistent_id(self, obj: Any) -> bytes | None:
         if type(obj) in (set, frozenset) and all(type(each) is str for each in obj):  # their order is random
             return repr((type(obj), sorted(obj))).encode()
         return None
+
+
+def _imports(code: CodeType) -> list[str]:
+    """The modules that ``code`` imports as it runs. A relative import keeps its dots."""
+    steps = [step for step in dis.get_instructions(code) if step.opname != "EXTENDED_ARG"]
+    levels = (step.argval for step in steps)  # an import loads its level two steps before its name
+    pairs = zip(levels, steps[2:], strict=False)
+    named = ["." * level + step.argval for level, step in pairs if step.opname == "IMPORT_NAME"]
+    return [*named, "__import__"] if "__import__" in code.co_names else named
 
 
 def _is_users_own(module: ModuleType) -> bool:

@@ -7,6 +7,7 @@ import os
 import tempfile
 import threading
 import time
+from collections import Counter
 from collections.abc import Callable, Generator, Iterable, Mapping
 from contextlib import closing
 from functools import cached_property
@@ -142,10 +143,13 @@ def sweep(
     runs, blobs = _packed_runs(grid(traces, named, nodes, loads, seeds))
 
     store = _Cache(cache)
-    results = {run.key: result for run in runs if (result := store.read(run.key)) is not None}
+    results = {run.key: result for run in runs if (result := store.read(run)) is not None}
     reused = sum(run.key in results for run in runs)
     missing = list({run.key: run for run in runs if run.key not in results}.values())  # equal runs are replayed once
     options.note(f"runs: {len(runs):,}" + (f", of which {reused:,} are already in {cache}" if cache else ""))
+    uncached = store.warnings(runs)
+    for warning in uncached:
+        options.note(warning)
     progress = _Progress(len(missing), options.note)
     for result in results.values():
         progress.tell_notes(result)
@@ -153,13 +157,13 @@ def sweep(
     with closing(_replay_all(missing, blobs, processes, scheduler, options.note)) as finished:
         for run, result in finished:
             results[run.key] = result
-            if result["row"]["error"] is None and not run.packed.instances:
-                store.write(run.key, result)
+            if result["row"]["error"] is None:
+                store.write(run, result)
             progress.ended(run.labels, result)
 
     rows = [run.labels | results[run.key]["row"] for run in runs]
     notes = (Note.from_line(line) for run in runs for line in results[run.key]["notes"])
-    return Sweep(rows, reused, warnings_in(notes))
+    return Sweep(rows, reused, warnings_in([*uncached, *notes]))
 
 
 @frozen
@@ -229,7 +233,10 @@ def _run(packed: Packed, *blobs: bytes) -> Row:
 
 
 class _Cache:
-    """A folder with one JSON file for each finished run. If a file cannot be read, the run is repeated."""
+    """A folder with one JSON file for each finished run whose key covers it.
+
+    If a file cannot be read, the run is repeated.
+    """
 
     def __init__(self, path: File | None) -> None:
         self._folder = None if path is None else Path(path)
@@ -240,18 +247,28 @@ class _Cache:
             except OSError as problem:
                 raise invalid(f"cannot write to {path}: {problem.strerror}", "--cache") from None
 
-    def read(self, key: str) -> Row | None:
+    def warnings(self, runs: Iterable[_Run]) -> list[Note]:
+        """Why some of the runs are not kept."""
         if self._folder is None:
+            return []
+        counts = Counter("; ".join(run.packed.uncovered) for run in runs if run.packed.uncovered)
+        return [
+            as_warning(f"runs that are not cached: {count:,}, because the cache would miss a change to {causes}")
+            for causes, count in counts.items()
+        ]
+
+    def read(self, run: _Run) -> Row | None:
+        if self._folder is None or run.packed.uncovered:
             return None
         try:
-            result: Row = json.loads((self._folder / f"{key}.json").read_bytes())
+            result: Row = json.loads((self._folder / f"{run.key}.json").read_bytes())
             return result if {"error", *METRICS} <= {*result["row"], *OPTIONAL} and "notes" in result else None
         except (OSError, ValueError, LookupError, TypeError):
             return None
 
-    def write(self, key: str, result: Row) -> None:
-        if self._folder is not None:
-            write_whole(str(self._folder / f"{key}.json"), json.dumps(result).encode())
+    def write(self, run: _Run, result: Row) -> None:
+        if self._folder is not None and not run.packed.uncovered:
+            write_whole(str(self._folder / f"{run.key}.json"), json.dumps(result).encode())
 
 
 class _Progress:

@@ -1,12 +1,14 @@
 """Sweeps of what no file holds: DataFrames, rows, and the plugin classes of a notebook."""
 
 import json
+import multiprocessing
 import os
 import subprocess
 import sys
 import threading
 from collections import namedtuple
 from pathlib import Path
+from types import ModuleType
 
 import pandas as pd
 import pytest
@@ -72,6 +74,78 @@ def test_the_cache_follows_a_class_that_is_defined_again():
 
     runs = [run("==", "node-9"), run("==", "node-9"), run("!=", "node-9"), run("==", "node-1")]
     assert runs == [(0, 0), (1, 0), (0, 4), (0, 1)]
+
+
+FILTER = """
+from gangsched_framework.status import unresolvable
+class Closes:
+    def filter(self, state, pod, node):
+        return unresolvable("no") if node.name == closed() else None
+"""
+
+
+def closing(plugin):
+    """The runs that were reused, the jobs that were never placed, and the warnings about the cache."""
+    swept = sweep("jobs.csv", "2x8gpu", policies="fifo", plugins=[plugin], cache="cache", quiet=True)
+    assert not swept.failures
+    return swept.reused, swept.runs[0]["never_placed"], [text for text in swept.warnings if "not cached" in text]
+
+
+@pytest.fixture
+def run_cell(monkeypatch):
+    """Runs code as a notebook does, with the working folder on the path, and returns its class ``Closes``."""
+    main, modules = ModuleType("__main__"), set(sys.modules)
+    monkeypatch.setitem(sys.modules, "__main__", main)
+    monkeypatch.setattr(sys, "dont_write_bytecode", True)
+    monkeypatch.syspath_prepend(Path.cwd())
+
+    def run(code):
+        exec(code, vars(main))
+        return main.Closes
+
+    yield run
+    for name in sys.modules.keys() - modules:
+        if name.startswith("own_"):
+            del sys.modules[name]
+
+
+def test_the_cache_follows_an_enum(run_cell):
+    cell = "import enum\nclass Node(enum.Enum): CLOSED = {!r}\ndef closed(): return Node.CLOSED.value" + FILTER
+    runs = [closing(run_cell(cell.format(node))) for node in ("node-9", "node-9", "node-1")]
+    assert runs == [(0, 0, []), (1, 0, []), (0, 1, [])]
+
+
+@pytest.mark.skipif(multiprocessing.get_all_start_methods()[0] != "fork", reason="workers need the notebook's memory")
+@pytest.mark.parametrize(
+    "cell, cause",
+    [
+        ("import functools\n@functools.cache\ndef closed(): return NODE", "__main__.closed, which class Closes uses"),
+        ("def closed():\n    import __main__\n    return __main__.NODE", "__main__, which class Closes uses"),
+        ("from importlib import import_module\ndef closed(): return import_module('__main__').NODE", "import_module"),
+    ],
+)
+def test_code_that_a_pickle_only_names_is_not_cached(run_cell, cell, cause):
+    before, after = (closing(run_cell(f"NODE = {node!r}\n{cell}{FILTER}")) for node in ("node-9", "node-1"))
+    assert (before[:2], after[:2], os.listdir("cache")) == ((0, 0), (0, 1), [])
+    assert cause in after[2][0]
+
+
+@pytest.mark.parametrize(
+    "plugin_file, cell, cause",
+    [
+        ("own_plugin.py", "from own_plugin import Closes", "own_helper, which this process has imported already"),
+        ("below/own_plugin.py", "Closes = 'below/own_plugin.py:Closes'", "own_helper, which own_plugin.py imports"),
+        ("own_package/plugin.py", "from own_package.plugin import Closes", "the package of own_package.plugin:Closes"),
+        ("own_plugin.py", "import own_plugin; Closes = own_plugin.Closes()", "the state of an instance of Closes"),
+    ],
+)
+def test_a_plugin_whose_files_do_not_show_its_code_is_not_cached(run_cell, plugin_file, cell, cause):
+    Path("own_helper.py").write_text("def closed(): return 'node-1'")
+    Path(plugin_file).parent.mkdir(exist_ok=True)
+    Path(plugin_file).write_text(f"from own_helper import closed{FILTER}")
+    _, never_placed, (warning,) = closing(run_cell(cell))
+    assert (never_placed, os.listdir("cache")) == (1, [])
+    assert cause in warning
 
 
 def test_the_cache_follows_the_content_of_a_dataframe():
