@@ -5,6 +5,9 @@ returns to the queue, unless its gang is already partly bound.
 
 In a partly bound gang, each unbound pod keeps its node. It moves only if that node can no longer take it, or if the
 server refuses that node and accepts another.
+
+The engine counts assumed pods towards a minimum, although their bindings may still fail. So a batch that needs an
+earlier batch to reach the minimum waits until that has bound a pod.
 """
 
 from __future__ import annotations
@@ -27,11 +30,13 @@ from gangsched.live.resources import Key, Ref
 from gangsched.live.setbacks import Reason, Setbacks
 from gangsched.live.writer import Lane, Request, Withdrawn, Writer
 from gangsched.notes import Tell, as_warning
-from gangsched_framework.objects import EntityKey
+from gangsched_framework.objects import EntityKey, Pod
 
 _ROUNDS = 6
 _PAUSE_AFTER_REFUSAL = 2
 """Seconds to wait after a refused binding. The queue would retry a gang at once, and flood the server."""
+_PAUSE_BEHIND_BATCH = 0.1
+"""Seconds between two looks at the earlier batches that a batch waits for."""
 
 
 class _Outcome(Enum):
@@ -86,6 +91,8 @@ class _Batch:
 
     entity: EntityKey
     has_evicted: bool
+    earlier: list[_Batch]
+    """The entity's batches that were open in this one's cycle. It is emptied when this one is first sent."""
     bindings: dict[str, _Binding] = field(factory=dict)
     rounds: int = 0
     unanswered: int = 0
@@ -108,13 +115,17 @@ class Binder:
     _answer: Callable[[Ref, Bind, str | None], None]
     _open: dict[str, _Binding] = field(init=False, factory=dict)
     _by_node: dict[str, dict[str, _Binding]] = field(init=False, factory=dict)
+    _batches: dict[EntityKey, list[_Batch]] = field(init=False, factory=dict)
+    """The open batches of each entity, oldest first."""
 
     @property
     def busy(self) -> bool:
         return any(binding.batch.rounds for binding in self._open.values())
 
     def bind(self, entity: EntityKey, binds: Sequence[Bind], has_evicted: bool) -> None:
-        batch = _Batch(entity, has_evicted)
+        batches = self._batches.setdefault(entity, [])
+        batch = _Batch(entity, has_evicted, earlier=list(batches))
+        batches.append(batch)
         for bind in binds:
             binding = _Binding(self._cache.refs[Key("Pod", bind.pod)], bind, batch)
             batch.bindings[bind.uid] = self._open[bind.uid] = binding
@@ -131,26 +142,44 @@ class Binder:
     def withdraw(self, uid: str, reason: str) -> None:
         """Stop sending the pod's binding. If no member of its gang is bound yet, the whole batch is withdrawn."""
         if (binding := self._open.get(uid)) is not None:
-            binding.withdrawn = reason
-            if not self._cache.gangs.is_incomplete(binding.batch.entity):
-                binding.batch.failure = reason
+            self._withdraw_all(binding.batch.entity, [uid], reason)
+
+    def _withdraw_all(self, entity: EntityKey, uids: Sequence[str], reason: str) -> None:
+        is_partly_bound = bool(uids) and self._cache.gangs.is_incomplete(entity)
+        for uid in uids:
+            self._open[uid].withdrawn = reason
+            if not is_partly_bound:
+                self._open[uid].batch.failure = reason
 
     def withdraw_if_too_few(self, group: EntityKey) -> None:
-        """Withdraw the tree's open bindings if none of its pods runs and they would no longer reach its minimum.
+        """Withdraw the open bindings that would leave a group of this tree bound in part, and those of lost members.
 
         Call this when the group loses a member, is deleted, or raises its minimum.
         """
-        gangs = self._cache.gangs
-        root = gangs.root(group)
-        bindings = [self._open[pod.uid] for pod in gangs.waiting(root) if pod.uid in self._open] if self._open else []
-        batches = {each.batch for each in bindings if each.batch.entity == root and not each.batch.failure}
-        if batches and not gangs.running(root) and not gangs.would_be_met(root, self._open):
-            for batch in batches:
-                batch.failure = f"{root} would no longer reach its minimum"
+        cache = self._cache
+        root = cache.gangs.root(group)
+        batches = self._batches.get(root, ())
+        bindings = {uid: each for batch in batches for uid, each in batch.bindings.items() if not each.objection}
+        self._withdraw_all(root, [uid for uid in bindings if uid in cache.gangs.lost], f"{root} has lost a member")
+        if still_wanted := {uid for uid, each in bindings.items() if not each.objection}:
+            self._withdraw_stranded(root, cache.gangs.stranded(root, still_wanted))
+
+    def _withdraw_stranded(self, root: EntityKey, pods: Sequence[Pod]) -> None:
+        self._withdraw_all(root, [pod.uid for pod in pods], f"{root} would no longer reach its minimum")
+
+    def _send_in_turn(self, batch: _Batch) -> None:
+        """Send the first round, unless the batch would leave a gang bound in part without its earlier batches."""
+        stranded = self._cache.gangs.stranded(batch.entity, batch.bindings) if batch.earlier else []
+        if stranded and not batch.failure and any(each.bindings for each in batch.earlier):
+            self._timers.after(_PAUSE_BEHIND_BATCH, partial(self._send_in_turn, batch))
+            return
+        batch.earlier.clear()
+        self._withdraw_stranded(batch.entity, stranded)
+        self._send(batch)
 
     def _start(self, batch: _Batch, failure: str | None) -> None:
         if failure is None:
-            self._send(batch)
+            self._send_in_turn(batch)
         else:
             for binding in batch.bindings.values():
                 binding.withdrawn = failure
@@ -233,6 +262,11 @@ class Binder:
         del binding.batch.bindings[uid], self._open[uid], self._by_node[node][uid]
         if not self._by_node[node]:
             del self._by_node[node]
+        if not binding.batch.bindings:
+            entity = binding.batch.entity
+            self._batches[entity].remove(binding.batch)
+            if not self._batches[entity]:
+                del self._batches[entity]
         self._cache.end_binding(binding.pod, failure is None)
         self._answer(binding.pod, binding.bind, failure)
 

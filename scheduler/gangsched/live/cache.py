@@ -11,6 +11,7 @@ from attrs import evolve
 
 from gangsched.api import Engine
 from gangsched.host.updates import sharing_equal_parts
+from gangsched.live.client import Manifest
 from gangsched.live.gangs import Gangs
 from gangsched.live.nodes import kept_off
 from gangsched.live.reflector import Change
@@ -19,8 +20,9 @@ from gangsched.manifests import Decoder, InputError
 from gangsched.manifests.pods import UNREADABLE_GROUP
 from gangsched.notes import Tell, as_warning
 from gangsched_framework.errors import GangschedError, GangschedWarning, PluginError
-from gangsched_framework.job_rules import follows_its_pods, priority_with_pods
+from gangsched_framework.job_rules import follows_its_pods, priority_with_pods, queue_of
 from gangsched_framework.objects import (
+    QUEUE_NAME,
     ClusterObject,
     CompositePodGroup,
     Condition,
@@ -60,10 +62,16 @@ def _held_if_gang_is_unreadable(pod: Pod, scheduler_name: str) -> Pod:
     return evolve(pod, group_name=UNREADABLE_GROUP) if asks_for_gang else pod
 
 
+def _controller_uid(manifest: Manifest) -> str:
+    owners = manifest["metadata"].get("ownerReferences") or ()
+    return next((owner.get("uid", "") for owner in owners if owner.get("controller")), "")
+
+
 class Cache:
     """Passes the watched objects to the engine. ``refs`` and ``objects`` hold their latest state on the server.
 
     The engine never sees a pending pod of another scheduler, nor a pending pod or a group whose uid is in ``skipped``.
+    It sees a lost member in a form that counts towards no minimum, so its own rules can stay upstream's.
     """
 
     def __init__(self, engine: Engine, decoder: Decoder, name: str, skipped: set[str], tell: Tell) -> None:
@@ -85,8 +93,18 @@ class Cache:
         """By namespace: for each disruption budget, the names of the victims that its status may not count yet."""
         self._priorities: dict[EntityKey, int] = {}
         """The highest priority that a pod of each group has had. It lasts while the group has pods."""
+        self._rejudged: list[Pod] = []
+        """The pods that the current change of another object has made lost, or no longer lost."""
 
-    def apply(self, change: Change) -> None:
+    def apply(self, change: Change) -> list[EntityKey]:
+        """Returns the groups that have lost a member by this change of another object, such as its node."""
+        self._apply(change)
+        rejudged, self._rejudged = self._rejudged, []
+        for pod in rejudged:
+            self._deliver(pod)
+        return list({pod.group_key: None for pod in rejudged if pod.group_key and pod.uid in self.gangs.lost})
+
+    def _apply(self, change: Change) -> None:
         ref = change.ref
         if change.manifest is not None:
             obj = self._decoded(change)
@@ -255,15 +273,15 @@ class Cache:
             return None
         if isinstance(decoded[0], Pod):
             decoded = [_held_if_gang_is_unreadable(decoded[0], self._name)]
-        self._replaced(self.objects.get(ref.key), decoded[0])
+        self._replaced(self.objects.get(ref.key), decoded[0], _controller_uid(manifest))
         self.objects[ref.key] = decoded[0]
         if isinstance(decoded[0], PodDisruptionBudget):
             charged = self._budgets.setdefault(ref.namespace, {})
             charged[ref.key] = self._still_running(ref.namespace, charged.get(ref.key, set()))
         return decoded[0]
 
-    def _replaced(self, old: object, new: object) -> None:
-        self.gangs.update(old, new)
+    def _replaced(self, old: object, new: object, controller_uid: str = "") -> None:
+        self._rejudged += self.gangs.update(old, new, controller_uid)
         if isinstance(old, Pod) and old.group_key and old.group_key not in self.gangs.members:
             self._priorities.pop(old.group_key, None)
 
@@ -302,16 +320,11 @@ class Cache:
             pod = pod.with_status(evolve(pod.status, nominated_node_name=self._nominations[pod.uid]))
         if self._avoided and not pod.node_name:
             pod = self._off_avoided_nodes(pod)
-        if (condition := self._victims.get(pod.uid)) is not None and not pod.deleting:
-            status = evolve(pod.status, conditions=replace_condition(pod.status.conditions, condition))
-            pod = evolve(pod, deletion_timestamp=condition.last_transition_time, status=status)
+        pod = self._terminating_if_victim(pod)
+        if pod.group_key and (pod.deleting or pod.uid in self.gangs.lost):
+            pod = self._uncounted(pod)
         if (known := self.engine.core.pod(pod.key)) is not None:
-            pod = sharing_equal_parts(known, pod)
-            if known.group_name != pod.group_name:  # a label or an annotation can change
-                if pod.uid in self.assumed:
-                    pod = evolve(pod, group_name=known.group_name)
-                else:
-                    self.engine.core.delete(known)
+            pod = self._as_update_of(known, pod)
         if pod.group_key and pod.priority > self._priorities.get(pod.group_key, pod.priority - 1):
             self._priorities[pod.group_key] = pod.priority
             if (group := self.objects.get(key_of(pod.group_key))) and follows_its_pods(group):
@@ -322,3 +335,34 @@ class Cache:
             if not pod.node_name:
                 self.skip(pod.entity_key)
             raise
+
+    def _terminating_if_victim(self, pod: Pod) -> Pod:
+        if (condition := self._victims.get(pod.uid)) is None or pod.deleting:
+            return pod
+        status = evolve(pod.status, conditions=replace_condition(pod.status.conditions, condition))
+        return evolve(pod, deletion_timestamp=condition.last_transition_time, status=status)
+
+    def _uncounted(self, pod: Pod) -> Pod:
+        """A lost member or a victim, in a form that the engine does not count as placed.
+
+        A waiting one is shown as terminating, so cycles skip it. Any other leaves its group. It keeps its room, and the
+        group's priority and queue. It no longer ties the new members to its topology domain, priority or scheduler.
+        """
+        if not pod.node_name and not pod.terminal:
+            return pod if pod.deleting else evolve(pod, deletion_timestamp=self.engine.core.now)
+        if (root := self.gangs.groups.get(self.entity_of(pod))) is None:
+            return evolve(pod, group_name="")
+        priority = max(pod.priority, root.effective_priority)
+        return evolve(
+            pod, group_name="", priority=priority, annotations={**pod.annotations, QUEUE_NAME: queue_of(root)}
+        )
+
+    def _as_update_of(self, known: Pod, pod: Pod) -> Pod:
+        """The pod to deliver in place of ``known``, which is deleted first if its group or priority differs."""
+        pod = sharing_equal_parts(known, pod)
+        if (known.group_name, known.priority) == (pod.group_name, pod.priority):
+            return pod
+        if pod.uid in self.assumed:  # its group's label or annotation has changed
+            return evolve(pod, group_name=known.group_name)
+        self.engine.core.delete(known)
+        return pod

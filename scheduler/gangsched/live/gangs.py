@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Container, Iterator
 
+from gangsched.live.members import LostMembers
 from gangsched.manifests.groups import VOLCANO_API
 from gangsched_framework.job_rules import count_with_tasks, has_minimum
 from gangsched_framework.objects import CompositePodGroup, EntityKey, Group, Pod, PodGroup
@@ -13,20 +14,29 @@ class Gangs:
     """Finds the incomplete trees.
 
     A tree is incomplete if one of its groups has bound pods but is below its minimum, and a pod of the tree waits for
-    this scheduler.
+    this scheduler. A lost member is neither bound nor waiting here.
     """
 
     def __init__(self, scheduler_name: str) -> None:
         self._name = scheduler_name
         self.groups: dict[EntityKey, Group] = {}
         self.members: dict[EntityKey, dict[str, Pod]] = {}
+        self.lost = LostMembers(self.groups)
         self._children: dict[EntityKey, dict[EntityKey, Group]] = {}
         self._bound: set[str] = set()
         """Uids of the pods whose binding has succeeded. The watch may show that later."""
         self._changed: dict[EntityKey, None] = {}
         self._incomplete: dict[EntityKey, None] = {}
 
-    def update(self, old: object, new: object) -> None:
+    def update(self, old: object, new: object, controller_uid: str = "") -> list[Pod]:
+        """Follow a change of any object. Returns the other pods that it makes lost, or no longer lost."""
+        self._index(old, new)
+        others = self.lost.update(old, new, controller_uid)
+        for key in {pod.group_key: None for pod in others if pod.group_key}:
+            self._touch(key)
+        return others
+
+    def _index(self, old: object, new: object) -> None:
         if isinstance(old, Pod) and old.group_key:
             del self.members[old.group_key][old.uid]
             if not self.members[old.group_key]:
@@ -76,13 +86,25 @@ class Gangs:
             return False
         return any(not self._is_met(self.groups[key]) and self.running(key) for key in self._tree(root))
 
-    def would_be_met(self, root: EntityKey, placed: Container[str]) -> bool:
-        """Whether the root reaches its minimum once the pods with these uids are bound too."""
-        return root in self.groups and not self.groups[root].parent_key and self._is_met(self.groups[root], placed)
+    def stranded(self, root: EntityKey, placed: Container[str]) -> list[Pod]:
+        """Those of the pods with these uids that would leave a group of the tree bound in part.
+
+        Such a group has no running pod, and stays below its minimum even if all these pods are bound.
+        """
+        found: dict[str, Pod] = {}
+        for key in self._tree(root):
+            starting = {pod.uid: pod for pod in self.waiting(key) if pod.uid in placed}
+            if (
+                starting
+                and not self.running(key)
+                and not (key in self.groups and self._is_met(self.groups[key], placed))
+            ):
+                found |= starting
+        return list(found.values())
 
     def running(self, key: EntityKey) -> list[Pod]:
-        """The pods below a group that have a node and are not leaving it."""
-        return [pod for pod in self._pods(key) if self._has_node(pod) and not pod.deleting and not pod.terminal]
+        """The pods below a group that have a node, and are neither lost nor finished."""
+        return [pod for pod in self._pods(key) if self._has_node(pod) and not (pod.uid in self.lost or pod.terminal)]
 
     def root(self, key: EntityKey) -> EntityKey:
         return self._chain(key)[-1]
@@ -90,7 +112,7 @@ class Gangs:
     def waiting(self, key: EntityKey) -> list[Pod]:
         """This scheduler's pending pods below a root, or below a PodGroup that is absent."""
         own = (pod for pod in self._pods(key) if pod.scheduler_name == self._name)
-        return [pod for pod in own if not (self._has_node(pod) or pod.deleting or pod.terminal)]
+        return [pod for pod in own if not (self._has_node(pod) or pod.uid in self.lost or pod.terminal)]
 
     def _has_node(self, pod: Pod) -> bool:
         return bool(pod.node_name) or pod.uid in self._bound
@@ -98,9 +120,9 @@ class Gangs:
     def _is_met(self, group: Group, placed: Container[str] = ()) -> bool:
         def count(leaf: Group) -> int:
             bound = (pod for pod in self._pods(leaf.key) if self._has_node(pod) or pod.uid in placed)
-            if leaf.api_group == VOLCANO_API:
-                return count_with_tasks(leaf, [pod for pod in bound if pod.terminal or not pod.deleting])
-            return count_with_tasks(leaf, [pod for pod in bound if not pod.terminal])
+            counts_succeeded = leaf.api_group == VOLCANO_API
+            kept = (pod for pod in bound if pod.uid not in self.lost)
+            return count_with_tasks(leaf, [pod for pod in kept if counts_succeeded or not pod.terminal])
 
         return has_minimum(group, lambda parent: self._children.get(parent.key, {}).values(), count)
 

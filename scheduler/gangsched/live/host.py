@@ -106,7 +106,7 @@ class LiveHost:
         if self._claims.defers(ref.key, deleted, partial(self.apply, change)):
             return
         old, assumed_on = cache.objects.get(ref.key), cache.assumed.get(ref.uid)
-        cache.apply(change)
+        diminished_groups = cache.apply(change)
         new = cache.objects.get(ref.key)
         self._guard_if_returning(new)
         if isinstance(old, Node):
@@ -123,6 +123,8 @@ class LiveHost:
                 self._contested.add(new.node_name)
             self._evictor.note_arrival(new)
         self._recheck_minimum(old, new)
+        for group in diminished_groups:
+            self._binder.withdraw_if_too_few(group)
         if deleted:
             self._status.forget(ref.uid)
             self._evictor.forget(ref.uid)
@@ -139,8 +141,11 @@ class LiveHost:
         if isinstance(old, PodGroup | CompositePodGroup) and (new is None or new.required > old.required):
             self._binder.withdraw_if_too_few(old.parent_key or old.key)
             self._evictor.withdraw(key_of(self._cache.gangs.root(old.parent_key or old.key)), f"{old.key} has changed")
-        elif isinstance(old, Pod) and old.group_key and (new is None or new.deleting or new.terminal):
+        elif isinstance(old, Pod) and old.group_key and not self._is_still_member(new, old.group_key):
             self._binder.withdraw_if_too_few(old.group_key)
+
+    def _is_still_member(self, pod: Pod | None, group: EntityKey) -> bool:
+        return pod is not None and pod.group_key == group and not pod.terminal and pod.uid not in self._cache.gangs.lost
 
     def finish_writes(self) -> bool:
         """Retry open bindings without running a cycle. Returns True while writes are still open."""

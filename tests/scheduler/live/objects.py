@@ -26,6 +26,13 @@ def job(name, size, api=COSCHEDULING, **more):
     return gang(name, [pod(f"{name}-{index}", **more) for index in range(size)], api)
 
 
+def owned(member, kind, name, uid):
+    """The pod with a controller."""
+    api = "batch/v1" if kind == "Job" else "apps/v1"
+    owner = {"apiVersion": api, "kind": kind, "name": name, "uid": uid, "controller": True}
+    return member | {"metadata": member["metadata"] | {"ownerReferences": [owner]}}
+
+
 def crd(api, kind):
     group, version = api.split("/")
     schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
