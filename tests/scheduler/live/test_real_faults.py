@@ -1,6 +1,7 @@
 """Gangs and preemption under kills, 429s, 5xx, lost answers, hung watches, DaemonSets and lost nodes.
 
-A node is lost by being deleted, by becoming unreachable, or by refusing every binding.
+A node is lost by being deleted, by becoming unreachable, or by refusing every binding. Pods have grace periods,
+and gangs are submitted again while their old pods still hold nodes.
 
 A seed fixes the jobs and the order of the faults, but not their timing. ``GANGSCHED_FAULT_SEEDS=50`` runs more.
 """
@@ -27,6 +28,9 @@ def test_once_the_faults_stop_every_gang_that_fits_is_whole(servers, seed):
             for _ in range(4):
                 run.tend()  # also asserts that no node is overcommitted
         run.outage = run.kill_at = None
+        for _ in range(3):  # no later fault can hide what these leave behind
+            run.resubmit()
+            run.tend()
         deadline, calm = time.monotonic() + 90, 0
         while calm < 5:
             run.tend()
@@ -36,4 +40,4 @@ def test_once_the_faults_stop_every_gang_that_fits_is_whole(servers, seed):
     assert "Traceback" not in run.log.read_text()
     assert run.most_preemptions_in_a_row() <= MAX_PREEMPTIONS
     assert run.counts["evictions"] <= MAX_PREEMPTIONS * run.victims_of_one_round_each
-    assert not run.in_part()
+    assert not run.in_part(), f"see {run.log}"
