@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 from attrs import evolve
 
 from gangsched.documents import strict_yaml
-from gangsched.documents.errors import found
+from gangsched.documents.errors import found, not_one_of
 from gangsched.manifests import Decoder, Defaults
 from gangsched.manifests.facts import dig, items_at, text_at
 from gangsched.manifests.fields import Raw
@@ -37,6 +37,7 @@ from gangsched.traces.unlisted import without_unlisted
 from gangsched_framework.durations import SECOND
 from gangsched_framework.errors import GangschedError, InputError
 from gangsched_framework.objects import Pod
+from gangsched_framework.words import PHASES
 
 _BEGINNINGS = ("{", "#", "---", "apiVersion:", "items:", "kind:", "metadata:")
 _ITEMS = re.compile(r'^items:|"items"\s*:\s*\[', re.MULTILINE)
@@ -148,6 +149,7 @@ class JobList:
         return _Step(_created(job or manifest), {**manifest, "status": {}})
 
     def _pod_steps(self, pod: Raw) -> list[_Step]:
+        _check_phase(pod)
         arrived, bound = max(self._zero, self._arrivals[_uid(pod)]), _bound(pod)
         ended = _ended(pod) if _has_ended(pod) else None
         if self._is_left_out(pod) or (ended is not None and ended < self._zero):
@@ -275,6 +277,14 @@ def _bound(pod: Raw) -> int | None:
 
 def _has_ended(pod: Raw) -> bool:
     return text_at(pod, "status", "phase") in ("Succeeded", "Failed")
+
+
+def _check_phase(pod: Raw) -> None:
+    """The decoder never sees a listed pod's status, and a misspelt phase would make the pod run for ever."""
+    if (phase := dig(pod, "status", "phase")) and phase not in PHASES:
+        problem = not_one_of(phase, PHASES, "status", "phase")
+        problem.label = _label(pod)
+        raise problem
 
 
 def _lacks_times(pod: Raw) -> bool:

@@ -6,6 +6,7 @@ from itertools import permutations
 import pytest
 import yaml
 
+from gangsched import GangschedError
 from gangsched.manifests import read_files
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.formats import open_trace
@@ -41,3 +42,10 @@ def test_the_fields_of_a_list_may_follow_its_items(tmp_path, write, kind, items)
 def test_a_job_with_a_column_named_items_is_no_list(tmp_path):
     (tmp_path / "jobs").write_text(json.dumps({"submit": 0, "duration": 1, "gpus": 1, "items": [{"kind": "a"}]}))
     assert len(open_trace(Complaints(str(tmp_path / "jobs"))).jobs()) == 1
+
+
+def test_a_misspelt_phase_in_a_list_is_refused(tmp_path):
+    items = [pod("a") | TYPE | {"status": {"phase": "SUCCEEDED"}}]
+    (tmp_path / "list").write_text(json.dumps({"items": items, "kind": "List", "apiVersion": "v1"}))
+    with pytest.raises(GangschedError, match=r"status\.phase.*SUCCEEDED"):
+        list(open_trace(Complaints(str(tmp_path / "list"))).events())
