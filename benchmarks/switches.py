@@ -97,10 +97,7 @@ OFF: dict[str, Switch] = {
         (FastSearch, "worth_trying", Search.worth_trying), (FastSearch, "foreseen_scores", Search.foreseen_scores)
     ),
     "reclaim bound": _replacing((Backlog, "reachable", _always(None))),
-    "preempt bound": _replacing(
-        (fast_search, "PreemptBound", _always(None)), (fast_search, "Preemptors", _always(None))
-    ),
-    "held-back preemptors": _replacing((fast_search, "Preemptors", _always(None))),
+    "preempt bound": _replacing((fast_search, "PreemptBound", _always(None))),
     "hierarchical turns": _replacing(
         (fast_search, "order_matters", _always(True)),
         (HierarchicalTurns, "jobs", lambda _turns, queue: queue.waiting.values()),

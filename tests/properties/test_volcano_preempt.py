@@ -1,4 +1,4 @@
-"""preempt with its bound and its held-back jobs, against the plain action that tries every job on every node."""
+"""preempt with its bound, against the plain action that tries every job on every node."""
 
 from collections import Counter
 
@@ -6,7 +6,7 @@ import pytest
 from attrs import evolve
 
 from gangsched.engine.accel.sessions import backlog
-from gangsched.engine.accel.sessions.preemptors import Preemptors
+from gangsched.engine.accel.sessions.preempt_bound import PreemptBound
 from gangsched_framework.objects import QUEUE_NAME, Queue
 from gangsched_framework.quantity import UNIT
 from gangsched_framework.testing import make_pod_group
@@ -43,7 +43,7 @@ class Ranked(Story):
                 self.apply(evolve(template, group_name=name, name=f"{name}-t-{at}", uid=f"{name}-{at}"))
 
     def copy(self):
-        """A copy would start with every job changed, and so hold none back."""
+        """A copy would start with every job changed, and the bound rules out no changed job."""
 
     discard = copy
 
@@ -53,14 +53,12 @@ class Ranked(Story):
 
 @pytest.mark.parametrize("few_groups", [0, 16], ids=["rounded", "exact"])
 @pytest.mark.parametrize("seeds", [range(4), pytest.param(range(4, 80), marks=pytest.mark.slow)], ids=["few", "many"])
-def test_holding_jobs_back_changes_no_decision(seeds, few_groups, tmp_path, monkeypatch):
+def test_the_bound_changes_no_decision(seeds, few_groups, tmp_path, monkeypatch):
     monkeypatch.setattr(backlog, "FEW_GROUPS", few_groups)
-    handed_out, first_held = [], Preemptors._first_held_after
-    monkeypatch.setattr(
-        Preemptors, "_first_held_after", lambda *args: handed_out.append(first_held(*args)) or handed_out[-1]
-    )
+    verdicts, rules_out = [], PreemptBound.rules_out
+    monkeypatch.setattr(PreemptBound, "rules_out", lambda *args: verdicts.append(rules_out(*args)) or verdicts[-1])
 
     seen = sum((Ranked(seed, tmp_path).play(40) for seed in seeds), Counter())
 
     assert seen["Evict"] > 10
-    assert any(handed_out)
+    assert set(verdicts) == {True, False}

@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 
 from gangsched_framework.placement import Placement
 from gangsched_framework.status import Code, Status, unschedulable
@@ -64,31 +64,13 @@ class Search:
     def jobs(self, queue: QueueInfo) -> Iterable[JobInfo]:
         """The queue's jobs that the running action may be able to serve, in any order.
 
-        A subclass may hold jobs back. allocate gets them from ``next_job``, and preempt from ``preemptors`` and
-        ``jobs_with_idle_room``.
+        A subclass may hold jobs back. allocate gets them from ``next_job``.
         """
         return queue.waiting.values()
 
     def next_job(self, job: JobInfo) -> JobInfo | None:
         """The action has popped and handled ``job``. Returns a job that was held back behind it, if any."""
         return None
-
-    def held_back_queues(self) -> Iterable[QueueInfo]:
-        """For preempt: the queues that may have jobs beyond those that ``jobs`` returned."""
-        return ()
-
-    def preemptors(
-        self, queue: QueueInfo, listed: list[JobInfo], wanted: Callable[[JobInfo], bool]
-    ) -> Iterable[JobInfo] | None:
-        """The ``listed`` jobs and the wanted ones that were held back, in job order. None if none was held back.
-
-        A held-back job joins ``listed`` when its turn comes. One that would certainly fail then is left out.
-        """
-        return None
-
-    def jobs_with_idle_room(self, queue: QueueInfo) -> Iterable[JobInfo]:
-        """After ``preemptors``: the held-back jobs for which preempt might still pipeline a task without a victim."""
-        return ()
 
     def will_fail(self, job: JobInfo) -> bool:
         """True only if trying the job now would certainly leave everything as it is."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from bisect import bisect_left, bisect_right, insort
+from bisect import bisect_left, insort
 from collections.abc import Iterator
 
 from gangsched_framework.accounting.vectors import Vector
@@ -37,15 +37,6 @@ class SortedJobs:
         """The valid jobs in order, without those in ``session.changed``, whose keys may be out of date."""
         self._sort(session)
         return (job for job in self._sorted if job not in session.changed)
-
-    def first_after(self, session: Session, key: Key) -> tuple[Key, JobInfo] | None:
-        """The first of ``unchanged`` whose key is greater than ``key``, with its own key."""
-        self._sort(session)
-        for at in range(bisect_right(self._sorted, key, key=self._keys.__getitem__), len(self._sorted)):
-            job = self._sorted[at]
-            if job not in session.changed:
-                return self._keys[job], job
-        return None
 
     def _sort(self, session: Session) -> None:
         if session.total != self._total:

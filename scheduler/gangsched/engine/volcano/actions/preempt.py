@@ -13,17 +13,11 @@ _TOPOLOGY = Refusal("NetworkTopology", "preempt evicts nobody for a job that has
 
 
 def preempt(session: Session, search: Search) -> None:
-    def wanted(job: JobInfo) -> bool:
-        return is_starving(session, job) and not _passed_over(session, job)
-
-    starving = by_queue(search, wanted)
-    for queue in search.held_back_queues():
-        starving.setdefault(queue, [])
+    starving = by_queue(search, lambda job: is_starving(session, job) and not _passed_over(session, job))
     for queue in in_order(session, starving, session.queue_key):
         jobs = starving[queue]
-        for job in search.preemptors(queue, jobs, wanted) or in_order(session, jobs, session.job_key):
+        for job in in_order(session, jobs, session.job_key):
             evict_for_job(session, search, job, _preempt)
-        jobs += filter(wanted, search.jobs_with_idle_room(queue))
         for job in sorted(jobs, key=lambda job: (job.uid, job.key)):
             _preempt_inside(session, search, job)
 
