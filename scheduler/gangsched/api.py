@@ -365,7 +365,7 @@ class Engine:
         if due is None:
             return False
         self.core.advance(due - self.now)
-        if self.lifecycle.kueue is not None:
+        if self.lifecycle.next_timer() is not None:
             self.api_server.end_due_work()
         return True
 
@@ -457,7 +457,7 @@ class Engine:
             "host": self.host.export_state(),
             "workloads": self.api_server.workloads.export_state(),
             "lifecycle": self.lifecycle.export_state(),
-            **({} if self.lifecycle.kueue is None else {"kueue": self.lifecycle.kueue.export_state()}),
+            **self.api_server.export_controllers(),
             "decoder": export_context(self.decoder.context),
         }
 
@@ -469,7 +469,7 @@ class Engine:
         self.api_server.workloads.restore_state(state.get("workloads"))
         self.lifecycle.restore_state(state.get("lifecycle"))
         restore_context(self.decoder.context, state["decoder"])
-        self.api_server.update_kueue(state.get("kueue"))
+        self.api_server.restore_controllers(state)
 
     # --- views --------------------------------------------------------------------------------------------------------
 

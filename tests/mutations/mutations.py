@@ -960,5 +960,10 @@ MUTATIONS: tuple[Mutation, ...] = (
         "gang.placed is None and self.has_minimum(gang)",
         "gang.placed is None",
     ),
-    _product("replay/ledger", "a job ends with its first pod", "gang.succeeded + gang.unneeded < gang.pods or ", ""),
+    _product(
+        "replay/ledger",
+        "a job ends with its first pod",
+        "gang.succeeded + gang.unneeded + done_by_others < gang.pods or ",
+        "",
+    ),
 )

@@ -8,7 +8,8 @@ from gangsched.builder.board import Board, Item
 from gangsched.engine.inspection import Inspector
 from gangsched.engine.model.settings import SECOND
 from gangsched.engine.scheduler import Scheduler
-from gangsched.host.lifecycle import Observer
+from gangsched.host.observer import Observer
+from gangsched.host.owners import belongs_to_node
 from gangsched.why.documents import amounts_of
 from gangsched.why.wording import per_unit
 from gangsched_framework.objects import ClusterObject, CompositePodGroup, Node, Pod, PodGroup
@@ -42,11 +43,13 @@ class ControllerChanges(Observer):
     def __init__(self, board: Board) -> None:
         self._board = board
 
-    def created(self, pod: Pod) -> None:
-        show_objects(self._board, [pod])
+    def applied(self, obj: ClusterObject) -> None:
+        if isinstance(obj, Pod) and belongs_to_node(obj):
+            show_objects(self._board, [obj])
 
-    def deleted(self, pod: Pod) -> None:
-        self._board.update(pod.entity_key, state="finished", node="")
+    def deleted(self, obj: ClusterObject) -> None:
+        if isinstance(obj, Pod) and belongs_to_node(obj):
+            self._board.update(obj.entity_key, state="finished", node="")
 
     def replaced(self, old: Pod, new: Pod) -> None:
         self._board.update(old.entity_key, state="pending", node="")

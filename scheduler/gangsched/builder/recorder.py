@@ -48,7 +48,7 @@ class Recorder(Observer):
     def __init__(self, engine: Simulation) -> None:
         self.board, self._core = Board(), engine.core
         self._held = engine.lifecycle.admission.held
-        engine.lifecycle.observers.append(ControllerChanges(self.board))
+        engine.api_server.watch(ControllerChanges(self.board))
         self._cycles = 0
         self._arrivals: tuple[Sequence[ClusterObject], QueueState] | None = None
 

@@ -95,8 +95,8 @@ STATE = _keys(
     ),
     workloads=_keys("applied held first_pods succeeded"),
     lifecycle=_keys(
-        "quotas",
-        victims=_keys("returning count failed leaving gone suspended evictions"),
+        "quotas routing",
+        victims=_keys("returning jobs_may_fail count failed leaving gone suspended evictions"),
         clock=_keys(
             "enabled resumes restart_cost checkpoint slowdowns due",
             works=[_keys("root duration members running succeeded done setup since rate end slowdown")],

@@ -54,7 +54,7 @@ def top(what: str, no_run: bool, output: str, **given: Any) -> None:
         return
     order = Inspector(engine.fork().core).activate_in_order() if what == "jobs" else []
     view, places = engine.shares(), {str(key): place for place, key in enumerate(order, 1)}
-    kueue = engine.lifecycle.kueue if what == "queues" else None
+    kueue = engine.api_server.kueue if what == "queues" else None
     cluster_queues = [] if kueue is None else list(kueue.queues.all.values())
     if output in ("json", "yaml"):
         of_kueue = {"clusterQueues": quotas_document(cluster_queues)} if cluster_queues else {}

@@ -45,14 +45,15 @@ METRICS = {
     "gpu_idle": Metric("GPU time idle", "part", None),
     "gpu_held": Metric("GPU time held", "part"),
     "gpu_lost": Metric("GPU time lost", "part"),
+    "failed": Metric("failed", "count"),
 }
 GPU_TIME = {"goodput": "useful", "gpu_idle": "idle", "gpu_held": "held", "gpu_lost": "lost"}
 """Each of these metrics is a part of the summary's ``gpu_seconds``, divided by the capacity."""
-OPTIONAL = ("cpu_utilisation_until_last_arrival", "memory_utilisation_until_last_arrival", *GPU_TIME)
+OPTIONAL = ("cpu_utilisation_until_last_arrival", "memory_utilisation_until_last_arrival", *GPU_TIME, "failed")
 """Metrics that only some runs have.
 
 A run has the utilisation of CPU or memory if that is its main resource. It has the ``GPU_TIME`` metrics if its nodes
-have GPUs.
+have GPUs. It has ``failed`` unless it is a run folder of 0.3.0 or earlier.
 """
 
 SIZE_UNITS = {"gpus": "GPU", "cpus": "CPU", "pods": "pod"}
@@ -64,6 +65,7 @@ DEFINITIONS = {
     "completion": "From a job's arrival to the end of its last pod, for jobs that finished.",
     "placed, not finished": "Jobs that still ran when the replay ended, or were evicted or deleted for good. "
     "Completion and slowdown leave them out.",
+    "failed": "Jobs that an eviction or a node's failure ended for good. They lighten the load for all others.",
     "p50, p90, p99": "The smallest value that this percentage of the jobs does not exceed.",
     "bounded slowdown": f"max(1, completion / max(duration, {SLOWDOWN_BOUND} s)), for jobs that finished.",
     "utilisation": "What running pods request, divided by what the nodes offer, over the whole run. The figure to the "
@@ -115,6 +117,8 @@ def optional_metrics(summary: Mapping[str, Any], jobs: Sequence[Row], unit: str)
         values["recorded_wait_mean"] = summary["recorded"]["waiting_seconds"]["mean"]
     if (time := summary.get("gpu_seconds")) and time["capacity"]:
         values |= {name: round(time[part] / time["capacity"], 6) for name, part in GPU_TIME.items()}
+    if "failed" in summary:
+        values["failed"] = summary["failed"]
     return values
 
 

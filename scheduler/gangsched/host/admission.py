@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import count
-from typing import Literal, Protocol
 
-from attrs import frozen
-
+from gangsched.host.controller import Gate, Obstacle
 from gangsched.host.default import Host
 from gangsched.manifests.context import Context
 from gangsched.manifests.facts import ORDERED, SUSPENDED, Facts, has_server_uid, workload_key
@@ -22,30 +20,6 @@ from gangsched_framework.volcano.tiers import VOLCANO
 
 _MUST_BE_SET = ("cpu", "memory", "requests.cpu", "requests.memory", "limits.cpu", "limits.memory")
 """If a quota limits one of these, every container must set it (podEvaluator.Constraints)."""
-
-
-@frozen
-class Obstacle:
-    """Why a pod is not created. ``quota`` and ``resource`` are set for the kind ``quota``."""
-
-    kind: Literal["suspended", "ordered", "enqueue", "invalid", "quota", "refused", "kueue"]
-    text: str
-    quota: ResourceQuota | None = None
-    resource: str = ""
-    waits_for: str = ""
-    """The key of the pod, group or Kueue Workload that must change to end this obstacle.
-
-    '' means that any change in the cluster may end the obstacle.
-    """
-
-
-class Kueue(Protocol):
-    """The part of ``host.kueue.controller`` that admission uses."""
-
-    def manages(self, pod: Pod) -> bool: ...
-    def has_resumed(self, pod: Pod) -> bool: ...
-    def obstacle(self, pod: Pod) -> Obstacle | None: ...
-    def as_admitted(self, pod: Pod) -> Pod: ...
 
 
 class Admission:
@@ -63,9 +37,9 @@ class Admission:
 
         ``start_over`` checks them again.
         """
-        self.judges_quotas = True
-        """Whether ResourceQuotas hold pods. False in a replay, whose trace says when each pod exists."""
-        self.kueue: Kueue | None = None
+        self.is_exempt: Callable[[Pod], bool] | None = None
+        """If set, it says which pods no ResourceQuota or LimitRange holds."""
+        self.gates: list[Gate] = []
         self.on_change: list[Callable[[str], object]] = [self._core.world.note_change]
         """Callbacks that get a pod's key when it is added to ``held``, changed there, or removed."""
         self._age: dict[str, int] = {}
@@ -77,9 +51,7 @@ class Admission:
 
     def rules(self) -> Rules:
         facts = Facts(self._context.facts)
-        return Rules(
-            self.held, self._host, facts, self._ready_below, judges_quotas=self.judges_quotas, kueue=self.kueue
-        )
+        return Rules(self.held, self._host, facts, self._ready_below, self.gates, self.is_exempt)
 
     def known(self, obj: ClusterObject) -> ClusterObject | None:
         """The core's copy of the object, or the held pod of its name."""
@@ -97,14 +69,15 @@ class Admission:
         if self._ready_below:
             self._ready_below.pop(pod.key.rpartition("-")[0], None)
         quotas = self._core.world.resource_quotas
-        if not (self.held or quotas or self._context.facts or self.kueue or pod.scheduler_name == VOLCANO):
+        if not (self.held or quotas or self._context.facts or self.gates or pod.scheduler_name == VOLCANO):
             return False
         if pod.node_name or pod.terminal or has_server_uid(pod) or self._core.pod(pod.key) is not None:
             self.drop(pod.key)
             return False
         needs_admission = pod.scheduler_name == VOLCANO and is_created_on_admission(pod)
-        covered = self.judges_quotas and any(covers(quota, pod) for quota in quotas.values())
-        queued = self.kueue is not None and self.kueue.manages(pod)
+        is_exempt = self.is_exempt is not None and self.is_exempt(pod)
+        covered = not is_exempt and any(covers(quota, pod) for quota in quotas.values())
+        queued = any(gate.manages(pod) for gate in self.gates)
         if not (needs_admission or covered or queued or pod.key in self.held or self.rules().obstacle(pod)):
             return False
         if pod.scheduler_name == VOLCANO and self._core.volcano is None:
@@ -134,7 +107,9 @@ class Admission:
         """Pass held pods to the core, ignoring their obstacles."""
         for pod in pods:
             self.drop(pod.key)
-            self._core.add(pod if self.kueue is None else self.kueue.as_admitted(pod))
+            for gate in self.gates:
+                pod = gate.as_admitted(pod)
+            self._core.add(pod)
 
     def restore(self, held: Mapping[str, Pod], first_pods: Mapping[str, None]) -> None:
         for pod in held.values():
@@ -215,15 +190,14 @@ class Rules:
         host: Host,
         facts: Facts,
         ready_below: dict[str, int],
-        *,
-        judges_quotas: bool,
-        kueue: Kueue | None = None,
+        gates: Sequence[Gate],
+        is_exempt: Callable[[Pod], bool] | None,
     ) -> None:
-        self._kueue = kueue
+        self._gates, self._is_exempt = gates, is_exempt
         self._ready_below = ready_below
         self._held, self._core, self._facts = held, host.core, facts
         self._has_controllers = host.controllers.enabled
-        self._quotas = host.core.world.resource_quotas if judges_quotas else {}
+        self._quotas = host.core.world.resource_quotas
         self._claims = host.core.world.store.lister(PersistentVolumeClaim)
         self._used: dict[tuple[str, str], Counter[str]] = {}
         self._violations: dict[tuple[str, PodSpec], str] = {}
@@ -266,14 +240,17 @@ class Rules:
         return self._of_workload(pod) or self._of_order(pod) or self._of_enqueue(pod) or self.of_api_server(pod)
 
     def of_api_server(self, pod: Pod) -> Obstacle | None:
+        if self._is_exempt is not None and self._is_exempt(pod):
+            return None
         return self._of_limit_range(pod) or self._of_quota(pod)
 
     def _of_workload(self, pod: Pod) -> Obstacle | None:
-        kueue = self._kueue
-        if self._facts.holds.get(workload_key(pod)) == SUSPENDED and not (kueue and kueue.has_resumed(pod)):
+        is_suspended = self._facts.holds.get(workload_key(pod)) == SUSPENDED
+        if is_suspended and not any(gate.has_resumed(pod) for gate in self._gates):
             return Obstacle("suspended", "its workload is suspended")
-        if kueue is not None and (obstacle := kueue.obstacle(pod)):
-            return obstacle
+        for gate in self._gates:
+            if obstacle := gate.obstacle(pod):
+                return obstacle
         if workload_key(pod) in self._facts.refused:
             return Obstacle("refused", "the cluster has refused to create it")
         return None

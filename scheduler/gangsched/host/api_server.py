@@ -1,50 +1,50 @@
-"""Takes a user's requests to apply, delete and finish objects, and turns them into the core's events."""
+"""The only way into the model: it takes the requests of users, readers and controllers, and carries them out.
+
+readers -> requests -> ApiServer -> Lifecycle -> the core -> the host
+                          ^            |
+                          +- controllers and observers
+"""
 
 from __future__ import annotations
 
 import os
-from collections import ChainMap, Counter
-from collections.abc import Callable, Iterable, Iterator, KeysView, Mapping, Sequence, ValuesView
+from collections import Counter
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from functools import cache
 from itertools import groupby, islice
-from types import GeneratorType
-from typing import Any, get_args
+from typing import TYPE_CHECKING, Any
 
-from attrs import Factory, define, evolve, frozen
+from attrs import Factory, define, evolve
 
 from gangsched.documents.errors import invalid
 from gangsched.documents.kueue_configuration import KueueConfig
-from gangsched.engine.model.group_gate import refuse_group
+from gangsched.engine.model.decisions import Evict
+from gangsched.host.daemon_sets import DaemonSets
 from gangsched.host.default import Host
 from gangsched.host.lifecycle import Lifecycle
-from gangsched.host.lookup import Found, find, suggestion
-from gangsched.host.owners import expansion_key, owner_keys
+from gangsched.host.lookup import Found, find, suggestion, with_dependents
+from gangsched.host.observer import Observer
+from gangsched.host.options import HostOptions
+from gangsched.host.owners import belongs_to_node, expansion_key, owner_keys
 from gangsched.host.rollout import Plan
+from gangsched.host.sources import Source as Source
+from gangsched.host.sources import flat, form_of, read_sources
 from gangsched.host.updates import merged, sharing_equal_parts, with_creation_time
-from gangsched.manifests import Decoder, read_files
-from gangsched.manifests.context import GROUPS
-from gangsched.manifests.expansion import Earlier, Expansion, Expansions, identity_of
+from gangsched.manifests import Decoder
+from gangsched.manifests.expansion import Earlier, Expansion, Expansions, expansion_key_of, identity_of
 from gangsched.manifests.facts import Facts, has_server_uid
-from gangsched.manifests.json_documents import Piece
-from gangsched.manifests.marks import has_kueue
+from gangsched.manifests.marks import has_kueue, note_kueue
 from gangsched.manifests.observations import observe
 from gangsched.manifests.server import is_from_server
-from gangsched.manifests.sources import Source as Text
 from gangsched.manifests.workloads.job import has_later_completions
-from gangsched_framework.claims.devices import DeviceObject
-from gangsched_framework.claims.volumes import VolumeObject
 from gangsched_framework.errors import GangschedError, InputError
-from gangsched_framework.objects import POD_GROUP, ClusterObject, Group, Node, Pod, ResourceQuota
-from gangsched_framework.plain import plain_document
+from gangsched_framework.objects import ClusterObject, EntityKey, Group, Node, Pod, ResourceQuota
 from gangsched_framework.resources import NOTHING
 from gangsched_framework.saved_state import State
 
-Source = str | os.PathLike[str] | Mapping[str, Any] | ClusterObject
-"""A file or directory name, a manifest as a dict, or a framework object."""
-_MANY = (list, tuple, GeneratorType, map, filter, KeysView, ValuesView)
-_READ_ALONE = ("Pod", "Node", "PodGroup", "CompositePodGroup", "Queue", "HyperNode")
-"""If a call passes one dict of such a kind, its references are not checked: an earlier call may have added them."""
+if TYPE_CHECKING:
+    from gangsched.host.kueue.controller import Kueue
 
 
 @define
@@ -58,7 +58,7 @@ class Batch:
 
 
 class ApiServer:
-    """Applies, deletes and finishes objects for an engine.
+    """Applies, deletes, evicts and finishes objects for an engine. After each request, the controllers act.
 
     ``idle`` is True if the core may skip retries that are sure to fail. ``settle`` writes the pod and group conditions
     that those retries would have written.
@@ -67,44 +67,141 @@ class ApiServer:
     def __init__(self, host: Host, decoder: Decoder, settle: Callable[[], object], *, idle: bool) -> None:
         self._host, self._core, self._decoder, self._settle, self._idle = host, host.core, decoder, settle, idle
         self.lifecycle = Lifecycle(host, decoder, settle)
-        self.admission, self.workloads = self.lifecycle.admission, self.lifecycle.workloads
+        self.admission, self.workloads, self.jobs = (
+            self.lifecycle.admission,
+            self.lifecycle.workloads,
+            self.lifecycle.jobs,
+        )
+        self.daemon_sets = DaemonSets(self)
+        self.lifecycle.add_controller(self.daemon_sets)
+        self.kueue: Kueue | None = None
+        """Set once the input has Kueue's objects."""
         self.kueue_config: KueueConfig | None = None
         self.queues_in_kueue = False
         """Whether Kueue admits every job, with or without its label."""
+        self.requests = 0
+        """Grows with each request, so that a caller can tell whether there was one."""
 
-    def update_kueue(self, state: State | None = None) -> None:
-        """Start Kueue when it is first needed, or restore it from ``state``.
+    # --- options, observers and controllers ---------------------------------------------------------------------------
 
-        Then pass it the changes to its objects.
-        """
-        lifecycle, context = self.lifecycle, self._decoder.context
-        is_needed = state is not None or self.queues_in_kueue or has_kueue(context)
-        if lifecycle.kueue is None and is_needed and self._host.controllers.enabled:
+    def configure(self, options: HostOptions) -> None:
+        """Follow a replay's options from now on, with the clock on."""
+        self.lifecycle.configure(options)
+        if options.start:
+            context = self._decoder.context
+            context.defaults = evolve(context.defaults, start=options.start)
+
+    def watch(self, observer: Observer) -> None:
+        self.lifecycle.observers.append(observer)
+
+    def objects(self) -> list[ClusterObject]:
+        """The nodes, queues, groups and pods that exist, with the pods that admission holds."""
+        world = self._core.world
+        pods = (*world.pods.values(), *self.admission.held.values())
+        return [*world.nodes.values(), *world.queues.values(), *world.forest.groups(), *pods]
+
+    @property
+    def has_controllers(self) -> bool:
+        """False if somebody else's controllers act, and ours must not."""
+        return self._host.controllers.enabled
+
+    def update_kueue(self, *, start: bool = False) -> None:
+        """Start Kueue when it is first needed, and pass it the changes to its objects."""
+        context = self._decoder.context
+        if self.kueue is None and (start or self.queues_in_kueue or has_kueue(context)) and self.has_controllers:
             from gangsched.host.kueue.controller import Kueue  # most inputs never need it
 
-            kueue = Kueue(lifecycle, context, self.kueue_config, takes_all=self.queues_in_kueue)
-            lifecycle.kueue = self.admission.kueue = kueue
-            if state is not None:
-                kueue.restore_state(state)
-        if lifecycle.kueue is not None:
-            lifecycle.kueue.take_changes()
+            note_kueue(context)
+            self.kueue = Kueue(self, context, self.kueue_config, takes_all=self.queues_in_kueue)
+            self.lifecycle.add_controller(self.kueue)
+        if self.kueue is not None and not start:
+            self.kueue.take_changes()
+
+    def export_controllers(self) -> State:
+        """The state of each controller that has any, by its name."""
+        states = {controller.name: controller.export_state() for controller in self.lifecycle.controllers}
+        return {name: state for name, state in states.items() if state is not None}
+
+    def restore_controllers(self, states: State) -> None:
+        if "kueue" in states:
+            self.update_kueue(start=True)
+        for controller in self.lifecycle.controllers:
+            controller.restore_state(states.get(controller.name))
+        self.update_kueue()
+
+    # --- requests for one object --------------------------------------------------------------------------------------
+
+    def request(self, changes: Callable[[], object]) -> None:
+        """Call ``changes``, and treat all that it asks for as one request: the controllers act once, at its end."""
+        lifecycle = self.lifecycle
+        was_busy, lifecycle.is_busy = lifecycle.is_busy, True
+        try:
+            changes()
+        finally:
+            lifecycle.is_busy = was_busy
+        self._end_request()
+
+    def put(self, obj: ClusterObject) -> None:
+        """Create the object, or replace the one of its name whole."""
+        self._put(obj, replace=True)
+        self._end_request()
+
+    def update(self, obj: ClusterObject) -> None:
+        """Update an object or a held pod, which keeps its uid, node and status. Raises InputError."""
+        self._catch_up_on(obj)
+        known = self.admission.known(obj)
+        self.put(obj if known is None else merged(known, obj))
+
+    def remove(self, obj: ClusterObject) -> None:
+        """Delete the object. A pod is not replaced, even if it is a victim that has not left yet."""
+        self._remove([obj])
+        self._end_request()
+
+    # --- evictions ----------------------------------------------------------------------------------------------------
+
+    def evict(self, pods: Iterable[Pod], by: EntityKey) -> None:
+        """Evict bound pods, as the Eviction API does. Their workloads' rules decide what follows."""
+        self._host.carry_out([Evict(pod.key, pod.uid, by, "", pod.node_name) for pod in pods])
+        self._end_request()
+
+    def drain(self, node: Node) -> list[Pod]:
+        """Cordon the node and evict its pods, as ``kubectl drain --force --ignore-daemonsets`` does. Returns those."""
+        self._put(evolve(node, unschedulable=True), replace=True)
+        pods = [pod for pod in self.jobs.by_node().pods(node.name) if not belongs_to_node(pod)]
+        self.evict(pods, EntityKey(f"node/{node.name}"))
+        return pods
+
+    def fail_node(self, node: Node) -> None:
+        """Delete the node, and stop each job that has a pod on it."""
+        self.request(lambda: self.lifecycle.fail_node(node))
+
+    def suspend(self, pods: Sequence[Pod], by: EntityKey) -> None:
+        """Evict a job's running pods and replace all its pods. That uses none of its retries."""
+        self.request(lambda: self.lifecycle.suspend(pods, by))
+
+    def drop_unneeded(self, pods: Sequence[Pod]) -> None:
+        """Remove waiting pods that their job will never start."""
+        self.request(lambda: self.lifecycle.drop_unneeded(pods))
+
+    # --- manifests ----------------------------------------------------------------------------------------------------
 
     def apply(self, sources: Iterable[Source | Iterable[Source]]) -> None:
-        given = _flat(sources)
+        given = flat(sources)
         if all(isinstance(source, ClusterObject) for source in given):
             for obj in self._read("apply", given):
                 self._put(obj, replace=True)
             self._end_request()
             return
         with self.applying() as batch:
-            for form, alike in groupby(given, _form):
+            for form, alike in groupby(given, form_of):
                 batch.add(self._read("apply", list(alike), batch), replace=form == "object")
 
     @contextmanager
-    def applying(self, *, resubmit: bool = False) -> Iterator[Batch]:
+    def applying(self, *, resubmit: bool = False, spared: Container[object] = ()) -> Iterator[Batch]:
         """Yield a batch, and apply it when the block ends. Inside the block, read objects with the engine's decoder.
 
         With ``resubmit``, a workload that exists is deleted and created again. If one update is rejected, none is made.
+        An object whose identity is in ``spared`` is not deleted, and stays without its workload.
         """
         workloads, batch, plan = self.workloads, Batch(), Plan()
         adopted, context = cache(workloads.adopted), self._decoder.context
@@ -131,13 +228,14 @@ class ApiServer:
             entries = _without_superseded(batch.entries, read)
             self._check_updates(entries, plan, read)
         plan.warnings += _also_dumped(entries, read)
-        self._remove(plan.deleted)
+        self._remove([obj for obj in plan.deleted if identity_of(obj) not in spared])
         for key in read.latest if resubmit else ():
             self._forget_workload(key)
         workloads.applied.update(plan.records)
         self.update_kueue()
-        if self.lifecycle.kueue is not None:
-            self.lifecycle.kueue.members.read_marks_again((*plan.records, *read.dumped))
+        for key in (*plan.records, *read.dumped):
+            for observer in self.lifecycle.observers:
+                observer.workload_applied(key)
         workloads.note_dump(read.dumped, (obj for obj, _ in entries if isinstance(obj, Pod) and has_server_uid(obj)))
         for obj, replace in sorted(entries, key=lambda entry: not isinstance(entry[0], ResourceQuota)):
             if not _is_kept(obj, plan):
@@ -151,8 +249,7 @@ class ApiServer:
     def record_edit(self, manifest: Mapping[str, Any], objects: Iterable[ClusterObject]) -> None:
         """Remember a workload's edited manifest. The caller applies ``objects``, which hold the effect of the edit."""
         observe(self._decoder.context, manifest, workload=True)
-        kind = "VolcanoJob" if manifest["apiVersion"].startswith("batch.volcano.sh/") else manifest["kind"]
-        key = f"{kind}/{manifest['metadata'].get('namespace') or 'default'}/{manifest['metadata']['name']}"
+        key = expansion_key_of(manifest)
         if (old := self.workloads.applied.get(key)) is not None and not is_from_server(manifest):
             own = (obj for obj in objects if isinstance(obj, Pod | Group) and expansion_key(obj) == key)
             latest = {identity_of(obj): obj for obj in (*old.objects, *own)}
@@ -175,10 +272,14 @@ class ApiServer:
             self._core.retries.catch_up_pods()
             self._settle()
 
+    def _catch_up_on(self, obj: ClusterObject) -> None:
+        """Write the conditions that skipped retries owe the object, before an update reads its status."""
+        if self._idle and (late := self._core.before_update(obj)):
+            self._host.carry_out(late)
+
     def _put(self, obj: ClusterObject, *, replace: bool) -> None:
         core = self._core
-        if self._idle and (late := core.before_update(obj)):
-            self._host.carry_out(late)
+        self._catch_up_on(obj)
         known = core.known(obj)
         if isinstance(known, Pod) and isinstance(obj, Pod):
             obj = sharing_equal_parts(known, obj)
@@ -189,13 +290,15 @@ class ApiServer:
         obj = with_creation_time(known, obj, core.now) if replace or known is None else merged(known, obj)
         self.lifecycle.put(obj)
 
-    def delete(self, sources: Sequence[Source | Iterable[Source]]) -> None:
+    def delete(self, sources: Sequence[Source | Iterable[Source]], *, spared: Container[object] = ()) -> None:
+        """Delete the objects with their dependents, except those whose identity is in ``spared``."""
         if len(sources) == 1 and isinstance(sources[0], ClusterObject):  # there is nothing to decode
             self.lifecycle.delete(*self._read("delete", sources))
             self._end_request()
             return
         with self._decoder.reverting_classes():
             objects, keys = self._to_delete(sources)
+        objects = [obj for obj in objects if identity_of(obj) not in spared]
         groups = {obj.key for obj in objects if isinstance(obj, Group)}
         for obj in objects:
             if isinstance(obj, Pod) and (obj.group_key in groups or any(key in keys for key in owner_keys(obj))):
@@ -211,14 +314,14 @@ class ApiServer:
     def _forget_workload(self, key: str) -> None:
         self.workloads.forget(key)
         self.lifecycle.victims.forget_workload(key)
-        if self.lifecycle.kueue is not None:
-            self.lifecycle.kueue.forget(key)
+        for observer in self.lifecycle.observers:
+            observer.workload_deleted(key)
 
     def _to_delete(self, sources: Iterable[Source | Iterable[Source]]) -> tuple[list[ClusterObject], list[str]]:
         """Resolve ``sources`` to the objects to delete, and to the keys of the workloads to forget."""
         objects: list[ClusterObject] = []
         keys: list[str] = []
-        for source in _flat(sources):
+        for source in flat(sources):
             if isinstance(source, ClusterObject):
                 objects += self._read("delete", [source])
             elif isinstance(source, str) and source != "-" and not os.path.exists(source):
@@ -255,17 +358,26 @@ class ApiServer:
 
     def end_due_work(self) -> None:
         """End the work whose duration has passed. A Job then starts its next completion, as after ``finish``."""
-        if self.lifecycle.end_due_work():
+        lifecycle = self.lifecycle
+        was_busy, lifecycle.is_busy = lifecycle.is_busy, True  # an observer may answer an end with a request
+        try:
+            was_due = lifecycle.end_due_work()
+        finally:
+            lifecycle.is_busy = was_busy
+        if was_due:
             self._end_request()
 
     def _end_request(self) -> None:
+        if self.lifecycle.is_busy:
+            return
+        self.requests += 1
         self.admission.retry_refused()  # a manifest may have changed a rule without changing an object
         self.lifecycle.has_work = True
         self.lifecycle.reconcile()
         while ended := self.workloads.with_ended_pods:
             del ended[key := next(iter(ended))]
             self._start_next_completion(key)
-            if self.lifecycle.kueue is not None and not ended:  # Kueue was skipped while completions were due
+            if self.admission.gates and not ended:  # they waited while completions were due
                 self.lifecycle.has_work = True
                 self.lifecycle.reconcile()
 
@@ -273,7 +385,8 @@ class ApiServer:
         job = self.workloads.applied.get(key)
         if job and job.manifest and job.kind in ("Job", "JobSet") and has_later_completions(job.manifest):
             try:
-                self.apply([job.manifest])
+                with self.applying() as batch:
+                    batch.add(self._decoder.decode(job.manifest, now=self._core.now))
             except InputError as error:  # for example, the Job's PriorityClass has been deleted
                 self._decoder.tell(f"{key}: its next pod cannot be created: {error}")
 
@@ -284,27 +397,7 @@ class ApiServer:
         return found
 
     def _with_dependents(self, found: Found) -> list[ClusterObject]:
-        """The objects to delete with ``found``: its pods first, then its groups from the leaves up."""
-        world = self._core.world
-        if isinstance(found, Expansion):
-            return self.workloads.existing(found.objects)[::-1]
-        if not isinstance(found, Group):
-            return [found]
-        if found.kind == POD_GROUP:
-            # The forest leaves out the pods that wait for another scheduler.
-            members = world.forest.pods(found.key) or world.pods
-            pods = (*(world.pods[pod.key] for pod in members.values()), *self.admission.held.values())
-            return [*(pod for pod in pods if pod.group_key == found.key), found]
-        groups = [found]
-        for group in groups:
-            groups += [
-                each
-                for key in world.forest.children(group.key)
-                if (each := world.forest.group(key)) and each is not found
-            ]
-        return [
-            obj for each in groups[::-1] for obj in (self._with_dependents(each) if each.kind == POD_GROUP else [each])
-        ]
+        return with_dependents(self._core, self.workloads, self.admission.held, found)
 
     def _remove(self, objects: Sequence[ClusterObject]) -> None:
         for obj in sorted(objects, key=lambda obj: not isinstance(obj, Pod)):
@@ -321,56 +414,8 @@ class ApiServer:
             self._decoder.expansions = None
 
     def _read(self, call: str, sources: Sequence[Any], batch: Batch | None = None) -> Sequence[ClusterObject]:
-        """Read ``sources``, which are all files, all dicts or all objects.
-
-        They are read together, since the meaning of one object can depend on the others.
-        """
-        form, now = _form(sources[0]) if sources else "object", self._core.now
-        if form == "object":
-            for obj in () if self._decoder.groups else sources:
-                refuse_group(call, obj, GROUPS)
-            return sources
-        if not form:
-            allowed = "file names, manifests as dicts, and framework objects (of a builder: its .obj())"
-            raise GangschedError(f"{call}: found a {type(sources[0]).__name__}, but expected {allowed}")
-        if form == "dict" and len(sources) == 1 and sources[0].get("kind") in _READ_ALONE:
-            return self._decoder.decode(plain_document(sources[0]), now=now)
-        # The decoder has not seen the objects that were applied as framework objects, so tell it which volume and
-        # device kinds exist.
-        if store := self._core.world.store:
-            kinds = (kind for kind in get_args(VolumeObject | DeviceObject) if store.lister(kind).all())
-            self._decoder.context.claim_kinds.update((kind.__name__, None) for kind in kinds)
-        added = {obj.name: obj for obj, _ in (batch.entries if batch else ()) if isinstance(obj, Node)}
-        nodes = ChainMap(added, self._core.world.nodes)
-        paths = list(map(os.fspath, sources)) if form == "file" else []
-        dicts = [] if paths else [_Dicts("", "", False, list(map(plain_document, sources)))]
-        queues = self._core.world.queues
-        return read_files(
-            paths, first=dicts, decoder=self._decoder, now=now, known_nodes=nodes, known_queues=queues
-        ).objects
-
-
-@frozen
-class _Dicts(Text):
-    """Manifests in memory, which have no file and no line."""
-
-    manifests: Sequence[object]
-
-    def pieces(self, repeated: object) -> Iterator[Piece]:
-        return (Piece(index, manifest, 0) for index, manifest in enumerate(self.manifests))
-
-    def place(self, index: int, path: object) -> str:
-        return ""
-
-
-def _form(source: object) -> str:
-    if isinstance(source, ClusterObject):
-        return "object"
-    return "file" if isinstance(source, str | os.PathLike) else "dict" if isinstance(source, Mapping) else ""
-
-
-def _flat(sources: Iterable[Any]) -> list[Source]:
-    return [each for source in sources for each in (source if isinstance(source, _MANY) else (source,))]
+        beside = (obj for obj, _ in batch.entries) if batch else ()
+        return read_sources(self._decoder, self._core, call, sources, beside)
 
 
 def _is_kept(obj: ClusterObject, plan: Plan) -> bool:

@@ -76,13 +76,10 @@ class Clock:
         self._core, self._forest = core, core.world.forest
         self.enabled = False
         self.resumes = False
-        """Whether interrupted work keeps its progress. Otherwise it starts again from the beginning."""
+        """This and the next three are described in ``HostOptions``."""
         self.restart_cost = 0
-        """The nanoseconds that resumed work loses each time."""
         self.checkpoint = 0
-        """If it is not 0, resumed work keeps its progress only up to the last multiple of this many nanoseconds."""
         self.slowdowns: dict[str, tuple[int, int]] = {}
-        """Node label -> the factor on the run time of a job whose nodes differ in that label, as a fraction."""
         self.on_settled: list[Callable[[Work, int], None]] = []
         """Callbacks that get each changed or ended ``Work``, and the nanoseconds of progress that it just lost."""
         self._works: dict[str, Work] = {}  # by the key of the root group or of the pod

@@ -6,25 +6,28 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from attrs import evolve
 
-from gangsched.engine.scheduler import Scheduler
-from gangsched.host.admission import Admission, Rules
-from gangsched.host.jobs import JobIndex
+from gangsched.host.admission import Rules
+from gangsched.host.controller import Controller
+from gangsched.host.requests import Requests
 from gangsched.host.rollout import same_template
 from gangsched.manifests.facts import has_server_uid
-from gangsched_framework.objects import Node, Pod, PodStatus, SelectorOwner, Taint
+from gangsched_framework.objects import ClusterObject, Node, Pod, PodStatus, SelectorOwner, Taint
 from gangsched_framework.pod_spec import NodeAffinity, NodeSelectorTerm, Requirement
 from gangsched_framework.resources import Resources
+from gangsched_framework.saved_state import State
 from gangsched_plugins.common.selectors import compile_node_terms, matches_any
 from gangsched_plugins.common.tolerations import HARD_EFFECTS, tolerated
 
 _LONGEST_NAME = 253
 
 
-class DaemonSets:
-    """Collects changes to nodes and DaemonSets. At the end of a request, it lists the pods to delete and create."""
+class DaemonSets(Controller):
+    """Collects changes to nodes and DaemonSets. At the end of a request, it deletes and creates pods to match."""
 
-    def __init__(self, core: Scheduler, admission: Admission, jobs: JobIndex) -> None:
-        self._core, self._admission, self._jobs = core, admission, jobs
+    name = "daemon_sets"
+
+    def __init__(self, api: Requests) -> None:
+        self._api, self._core, self._admission, self._jobs = api, api.jobs.core, api.admission, api.jobs
         self._templates: dict[str, Pod] = {}  # `kind/namespace/name` of a DaemonSet -> its pod template
         self._changed: dict[str, Pod] = {}
         self._changed_nodes: dict[str, None] = {}
@@ -33,32 +36,36 @@ class DaemonSets:
     def templates(self) -> list[Pod]:
         return list(self._templates.values())
 
-    @property
-    def has_work(self) -> bool:
-        return bool(self._changed or self._changed_nodes)
-
-    def restore(self) -> None:
+    def restore_state(self, state: State | None) -> None:
         """Find the DaemonSets of a restored core, whose pods exist already."""
         for owner in self._core.world.selector_owners.values():
             if owner.template is not None:
                 self._templates[_name_of(owner)] = owner.template
 
-    def applied(self, owner: SelectorOwner) -> None:
-        if owner.template is not None:
-            self._templates[_name_of(owner)] = self._changed[_name_of(owner)] = owner.template
+    def applied(self, obj: ClusterObject) -> None:
+        if isinstance(obj, SelectorOwner) and obj.template is not None:
+            self._templates[_name_of(obj)] = self._changed[_name_of(obj)] = obj.template
+        elif self._templates and isinstance(obj, Node):
+            self._changed_nodes[obj.name] = None
 
-    def deleted(self, owner: SelectorOwner) -> list[Pod]:
-        """Forget the DaemonSet, and return its pods, which must be deleted too."""
-        self._changed.pop(_name_of(owner), None)
-        if self._templates.pop(_name_of(owner), None) is None:
-            return []
-        return self._jobs.by_workload().pods(_name_of(owner))
+    def deleted(self, obj: ClusterObject) -> None:
+        if isinstance(obj, SelectorOwner) and self._templates.pop(_name_of(obj), None) is not None:
+            self._changed.pop(_name_of(obj), None)
+            for pod in self._jobs.by_workload().pods(_name_of(obj)):
+                self._api.remove(pod)
+        elif self._templates and isinstance(obj, Node):
+            self._changed_nodes[obj.name] = None
 
-    def node_changed(self, name: str) -> None:
-        if self._templates:
-            self._changed_nodes[name] = None
+    def reconcile(self) -> None:
+        if not (self._changed or self._changed_nodes) or not self._api.has_controllers:
+            return
+        for old, new in self._take_changes():
+            if old is not None:
+                self._api.remove(old)
+            if new is not None and self._admission.pod(new.key) is None:
+                self._api.put(new)
 
-    def take_changes(self) -> Iterator[tuple[Pod | None, Pod | None]]:
+    def _take_changes(self) -> Iterator[tuple[Pod | None, Pod | None]]:
         """Pairs of a pod to delete and a pod to create. Carry out each pair before you take the next."""
         changed, self._changed = self._changed, {}
         changed_nodes, self._changed_nodes = self._changed_nodes, {}

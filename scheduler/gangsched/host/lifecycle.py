@@ -4,14 +4,13 @@
                ^                                      |
                +---- a pod is evicted, or ends  <-----+
 
-``Engine``, replays and forecasts all change the cluster through this class. It hears of a change at once, and acts in
-``reconcile``, when no cycle is being carried out.
+Every request to the ``ApiServer`` ends up here. Controllers and observers hear of a change at once. The controllers act
+in ``reconcile``, when no cycle is being carried out.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING
 
 from attrs import evolve
 
@@ -19,55 +18,27 @@ from gangsched.engine.model.decisions import Bind, Decision, Evict, SetGroupPhas
 from gangsched.engine.model.report import CycleReport
 from gangsched.host.admission import Admission
 from gangsched.host.clock import Clock, Departure
-from gangsched.host.daemon_sets import DaemonSets
+from gangsched.host.controller import Controller, Gate
 from gangsched.host.default import Host
 from gangsched.host.jobs import JobIndex
 from gangsched.host.loops import Loops
+from gangsched.host.observer import Observer
+from gangsched.host.options import HostOptions, Routing
+from gangsched.host.owners import belongs_to_node
 from gangsched.host.victims import Outcome, Victims
 from gangsched.host.workloads import Workloads
 from gangsched.manifests import Decoder
 from gangsched_framework.durations import DURATION
 from gangsched_framework.job_rules import follows_its_pods, priority_with_pods
-from gangsched_framework.objects import ClusterObject, EntityKey, Group, Node, Pod, PodGroup, PodStatus, SelectorOwner
+from gangsched_framework.objects import ClusterObject, EntityKey, Group, Node, Pod, PodGroup, PodStatus
 from gangsched_framework.saved_state import State
 from gangsched_framework.volcano.infos import PENDING
-
-if TYPE_CHECKING:
-    from gangsched.host.kueue.controller import Kueue
 
 _SUCCEEDED = PodStatus("Succeeded")
 
 
-class Observer:
-    """Is notified of the actions of the controllers and the clock. This base class ignores them."""
-
-    def cycle_ended(self, report: CycleReport) -> None:
-        """The cycle's decisions are carried out, and no controller has reacted yet."""
-
-    def created(self, pod: Pod) -> None:
-        """A DaemonSet has created the pod."""
-
-    def deleted(self, pod: Pod) -> None:
-        """A DaemonSet has deleted the pod."""
-
-    def replaced(self, old: Pod, new: Pod) -> None:
-        """``old`` was evicted, or restarted along with a victim. ``new`` is the pending pod that replaces it."""
-
-    def suspended(self, victims: Sequence[Pod]) -> None:
-        """Kueue has evicted a job. No cycle of the scheduler reports this."""
-
-    def lost(self, pod: Pod) -> None:
-        """The pod is gone and is not replaced. It was evicted, or its job failed because of an eviction."""
-
-    def unneeded(self, pod: Pod) -> None:
-        """The pod was still waiting when its job ended."""
-
-    def succeeded(self, pod: Pod) -> None:
-        """The pod has run for its duration."""
-
-
 class Lifecycle:
-    """The controllers of one engine.
+    """The pods and groups of one engine, and its controllers.
 
     ``settle`` writes the pod and group conditions of the retries that the core has skipped as sure to fail.
     """
@@ -79,33 +50,55 @@ class Lifecycle:
         self.jobs = JobIndex(host.core, self.admission.held)
         self.workloads = Workloads(host.core, self.admission, decoder.context)
         self.victims = Victims(self.jobs, self.workloads)
-        self.daemon_sets = DaemonSets(host.core, self.admission, self.jobs)
         self.clock = Clock(host.core)
         self.loops = Loops()
-        self.kueue: Kueue | None = None
-        """Set once the input has Kueue's objects."""
+        self.controllers: list[Controller] = []
         self.observers: list[Observer] = []
+        """The controllers are among them."""
         self.has_work = False
         """Whether ``reconcile`` has anything to look at."""
+        self.is_busy = False
+        """True inside a request and inside ``reconcile``. The controllers act when the outermost of these ends."""
+        self._routing: Routing | None = None
+        self._grace = 0
         host.on_victim = self._note_victim
         host.on_carried_out = self._note_decisions
         host.core.world.on_pod_left.append(self._note_pod_left)
 
-    # --- changes from outside -----------------------------------------------------------------------------------------
+    def add_controller(self, controller: Controller) -> None:
+        """Controllers act in the order in which they were added."""
+        self.controllers.append(controller)
+        self.observers.append(controller)
+        if isinstance(controller, Gate):
+            self.admission.gates.append(controller)
+
+    def configure(self, options: HostOptions) -> None:
+        """Follow these options from now on, with the clock on."""
+        victims, clock = self.victims, self.clock
+        victims.returning, victims.jobs_may_fail = options.returning, options.jobs_may_fail
+        clock.resumes, clock.restart_cost = options.resumes, options.restart_cost
+        clock.checkpoint, clock.slowdowns = options.checkpoint, dict(options.slowdowns)
+        self.admission.is_exempt = self.workloads.is_listed if options.listed_pods_exist else None
+        self._routing, self._grace = options.routing, options.grace
+        if options.grace:
+            self._host.evict = self._terminate
+        clock.switch_on([*self._core.world.pods.values(), *self.admission.held.values()])
+
+    # --- requests -----------------------------------------------------------------------------------------------------
 
     def put(self, obj: ClusterObject) -> None:
         """Create the object, or replace the one of its name."""
         self._note_request(obj)
         if isinstance(obj, Pod):
+            if self._routing is not None:
+                obj = self._routing.routed(obj)
             self._put_pod(obj)
         elif isinstance(obj, Group):
             self._put_group(obj)
         else:
             self._core.add(obj)
-            if isinstance(obj, Node):
-                self.daemon_sets.node_changed(obj.name)
-            elif isinstance(obj, SelectorOwner):
-                self.daemon_sets.applied(obj)
+        for observer in self.observers:
+            observer.applied(obj)
 
     def _put_pod(self, pod: Pod) -> None:
         known = self.admission.pod(pod.key)
@@ -142,8 +135,8 @@ class Lifecycle:
         return self.clock.as_resumed(updated)
 
     def _create(self, pod: Pod) -> None:
-        if self.kueue is not None:
-            pod = self.kueue.note_pod(pod)
+        for gate in self.admission.gates:
+            pod = gate.submitted(pod)
         if not self.admission.takes(pod):
             self._core.add(pod)
 
@@ -178,21 +171,22 @@ class Lifecycle:
     def delete(self, obj: ClusterObject) -> None:
         """Delete the object. A pod stays gone, unless it is a victim whose eviction this completes."""
         self._note_request(obj)
-        if isinstance(obj, Pod) and obj.key not in self.victims:
+        is_victim = isinstance(obj, Pod) and obj.key in self.victims
+        observers = () if is_victim else self.observers  # they hear of a victim as replaced or lost
+        for observer in observers:
+            observer.deleting(obj)
+        if isinstance(obj, Pod) and not is_victim:
             self.clock.forget(obj.key)
             self.clock.recount_job_of(obj)
-        elif isinstance(obj, SelectorOwner):
-            for pod in self.daemon_sets.deleted(obj):
-                self._delete_daemon(pod)
-        elif isinstance(obj, Node):
-            self.daemon_sets.node_changed(obj.name)
         self._remove(obj)
+        for observer in observers:
+            observer.deleted(obj)
 
     def _remove(self, obj: ClusterObject) -> None:
         if isinstance(obj, Pod):
             self.admission.drop(obj.key)
-            if self.kueue is not None:
-                self.kueue.note_gone(obj.key)
+            for gate in self.admission.gates:
+                gate.pod_gone(obj.key)
         self._core.delete(obj)
         self._settle()
         self._decoder.forget(type(obj).__name__, obj.name, getattr(obj, "namespace", ""))
@@ -200,8 +194,6 @@ class Lifecycle:
     def _note_request(self, obj: ClusterObject) -> None:
         self.has_work = True
         self.admission.note_change(obj)
-        if self.kueue is not None:
-            self.kueue.note_change(obj)
         # A custom ``evict`` may update its victim. That must not reset the count that detects eviction loops.
         if not (isinstance(obj, Pod) and obj.key in self.victims):
             self.loops.progressed()
@@ -210,10 +202,15 @@ class Lifecycle:
 
     def _note_victim(self, evict: Evict) -> None:
         if (pod := self._core.pod(evict.pod)) is not None:
-            self.victims.add(pod, evict.by)
+            self._add_victim(pod, evict.by)
+
+    def _add_victim(self, pod: Pod, by: EntityKey, *, is_suspended: bool = False) -> None:
+        self.victims.add(pod, by, is_suspended=is_suspended)
+        for observer in self.observers:
+            observer.evicting(pod)
 
     def _note_decisions(self, decisions: Sequence[Decision]) -> None:
-        if not (self.clock.enabled or self.admission.held or self.victims.count or self.kueue):
+        if not (self.clock.enabled or self.admission.held or self.victims.count or self.admission.gates):
             return
         for decision in decisions:
             if isinstance(decision, Bind):
@@ -221,8 +218,8 @@ class Lifecycle:
                     self.has_work = True
                     self.admission.wake(pod.key)
                     self.loops.bound(pod.key)
-                    if self.kueue is not None:
-                        self.kueue.note_bound(pod.key)
+                    for gate in self.admission.gates:
+                        gate.pod_bound(pod.key)
                     self.clock.started(pod)
             elif isinstance(decision, SetGroupPhase):
                 self.has_work = True
@@ -240,22 +237,23 @@ class Lifecycle:
             observer.cycle_ended(report)
         self.reconcile()
 
-    def terminate(self, victim: Pod, grace: int) -> None:
-        """Mark the victim as being deleted. It runs on for ``grace`` nanoseconds, which needs the clock."""
-        end = self._core.now + grace  # the API server shows the end of the grace period
-        self._core.update(evolve(victim, deletion_timestamp=end))
-        self.clock.end_grace_at(victim, end)
+    def _terminate(self, evict: Evict) -> None:
+        """Mark the victim as being deleted. It runs on for the grace period."""
+        if (victim := self._core.pod(evict.pod)) is not None:
+            end = self._core.now + self._grace  # the API server shows the end of the grace period
+            self._core.update(evolve(victim, deletion_timestamp=end))
+            self.clock.end_grace_at(victim, end)
 
-    def fail_node(self, node: Node, on_stop: Callable[[Outcome], None]) -> None:
-        """Delete the node, and stop each job that has a pod on it. ``on_stop`` is called before each job is stopped."""
+    def fail_node(self, node: Node) -> None:
+        """Delete the node, and stop each job that has a pod on it."""
         self.delete(node)
         for pod in self.jobs.by_node().pods(node.name):
             current = self._core.pod(pod.key)
             has_stopped = current is None or current.node_name != node.name
-            is_daemon = pod.owner is not None and pod.owner[0] == "DaemonSet"  # its controller deletes it
-            if not has_stopped and not is_daemon:
+            if not has_stopped and not belongs_to_node(pod):
                 outcome = self.victims.outcome_of_node_failure(pod)
-                on_stop(outcome)
+                for observer in self.observers:
+                    observer.stopping([*outcome.replaced, *outcome.lost])
                 self._carry_out(outcome)
 
     # --- controllers --------------------------------------------------------------------------------------------------
@@ -266,16 +264,17 @@ class Lifecycle:
         This does nothing while a cycle is being carried out. A replacement has its victim's name, and would get the
         writes that are meant for the victim.
         """
-        if not self.has_work or self._host.is_carrying_out:
+        if not self.has_work or self.is_busy or self._host.is_carrying_out:
             return
-        self._replace_victims()
-        if self.daemon_sets.has_work and self._host.controllers.enabled:
-            self._sync_daemon_sets()
-        # Kueue waits while a Job is about to start its next completion, so that the Job keeps its quota.
-        if self.kueue is not None and not self.workloads.with_ended_pods:
-            self.kueue.reconcile()
-        self.admission.release()
-        self.clock.settle()
+        self.is_busy = True
+        try:
+            self._replace_victims()
+            for controller in self.controllers:
+                controller.reconcile()
+            self.admission.release()
+            self.clock.settle()
+        finally:
+            self.is_busy = False
         self.has_work = False
 
     def _replace_victims(self) -> None:
@@ -309,6 +308,8 @@ class Lifecycle:
                 self.clock.forget(pod.key)
             for observer in self.observers:
                 observer.lost(pod)
+        for observer in self.observers if outcome.ends_job else ():
+            observer.failed(outcome.lost)
         for root in outcome.ended_roots:
             self._remove_groups(root)
 
@@ -322,7 +323,7 @@ class Lifecycle:
         self._host.is_carrying_out = True  # a custom ``evict`` may call the engine
         try:
             for pod in running:
-                self.victims.add(pod, by, is_suspended=True)
+                self._add_victim(pod, by, is_suspended=True)
                 self._host.evict(Evict(pod.key, pod.uid, by, "", pod.node_name))
         finally:
             self._host.is_carrying_out = False
@@ -342,34 +343,26 @@ class Lifecycle:
             for observer in self.observers:
                 observer.unneeded(pod)
 
-    def _sync_daemon_sets(self) -> None:
-        for old, new in self.daemon_sets.take_changes():
-            if old is not None:
-                self._delete_daemon(old)
-            if new is not None and self.admission.pod(new.key) is None:
-                self._put_pod(new)
-                for observer in self.observers:
-                    observer.created(new)
-
-    def _delete_daemon(self, pod: Pod) -> None:
-        self.victims.forget(pod.key)
-        self.clock.forget(pod.key)
-        self._remove(pod)
-        for observer in self.observers:
-            observer.deleted(pod)
-
     # --- the clock ----------------------------------------------------------------------------------------------------
 
     def next_due(self) -> int | None:
-        """The time of the next end of work, or of Kueue's next timer."""
-        end = self.clock.next_due()
-        timer = None if self.kueue is None else self.kueue.next_due()
+        """The time of the next end of work, or of a controller's next timer."""
+        end, timer = self.clock.next_due(), self.next_timer()
         return end if timer is None else timer if end is None else min(end, timer)
+
+    def next_timer(self) -> int | None:
+        """The time of a controller's next timer."""
+        first = None
+        for controller in self.controllers:
+            time = controller.next_due()
+            if time is not None and (first is None or time < first):
+                first = time
+        return first
 
     def end_due_work(self) -> bool:
         """End the work whose time is up, and remove the victims whose grace period is over.
 
-        Returns True if anything was due, including a timer of Kueue.
+        Returns True if anything was due, including a controller's timer.
         """
         departures = self.clock.take_due()
         for departure in departures:
@@ -379,7 +372,7 @@ class Lifecycle:
             elif (victim := self._core.pod(departure.keys[0])) is not None and victim.uid == departure.victim_uid:
                 self._remove(victim)
                 self._replace_victims()
-        timer = None if self.kueue is None else self.kueue.next_due()
+        timer = self.next_timer()
         return bool(departures) or (timer is not None and timer <= self._core.now)
 
     def _end_work(self, departure: Departure) -> None:
@@ -411,7 +404,8 @@ class Lifecycle:
 
     def export_state(self) -> State:
         return {
-            "quotas": self.admission.judges_quotas,
+            "quotas": self.admission.is_exempt is None,
+            "routing": None if self._routing is None else tuple(self._routing),
             "victims": self.victims.export_state(),
             "clock": self.clock.export_state(),
             "loops": self.loops.export_state(),
@@ -419,14 +413,14 @@ class Lifecycle:
 
     def restore_state(self, state: State | None) -> None:
         """``state`` is None in a checkpoint of 0.2.0 or earlier."""
-        self.daemon_sets.restore()
         self.has_work = True
         if state is None:
             for pod in list(self._core.world.pods.values()):
                 if pod.group_key is not None:  # old releases let a group's priority be below its pods'
                     self._raise_group_priority(pod.group_key, pod)
         else:
-            self.admission.judges_quotas = state["quotas"]
+            self.admission.is_exempt = None if state["quotas"] else self.workloads.is_listed
+            self._routing = Routing(*state["routing"]) if state.get("routing") else None
             self.victims.restore_state(state["victims"])
             self.clock.restore_state(state["clock"])
             self.loops.restore_state(state["loops"])

@@ -41,6 +41,31 @@ def find(core: Scheduler, workloads: Workloads, held: Mapping[str, Pod], text: s
     return found[0] if found else None
 
 
+def with_dependents(
+    core: Scheduler, workloads: Workloads, held: Mapping[str, Pod], found: Found
+) -> list[ClusterObject]:
+    """The objects to delete with ``found``: its pods first, then its groups from the leaves up."""
+    world = core.world
+    if isinstance(found, Expansion):
+        return workloads.existing(found.objects)[::-1]
+    if not isinstance(found, Group):
+        return [found]
+    if found.kind == POD_GROUP:
+        # The forest leaves out the pods that wait for another scheduler.
+        members = world.forest.pods(found.key) or world.pods
+        pods = (*(world.pods[pod.key] for pod in members.values()), *held.values())
+        return [*(pod for pod in pods if pod.group_key == found.key), found]
+    groups = [found]
+    for group in groups:
+        groups += [
+            each for key in world.forest.children(group.key) if (each := world.forest.group(key)) and each is not found
+        ]
+    objects: list[ClusterObject] = []
+    for group in reversed(groups):
+        objects += with_dependents(core, workloads, held, group) if group.kind == POD_GROUP else [group]
+    return objects
+
+
 def named_pod(core: Scheduler, held: Mapping[str, Pod], name: str) -> Pod:
     """The created or held pod ``[pod/][NAMESPACE/]NAME``. Raises GangschedError if there is none."""
     keys = [f"{each.namespace or 'default'}/{each.name}" for each in readings(name) if allows_kind(each, "pod")]

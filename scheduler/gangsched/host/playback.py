@@ -10,7 +10,8 @@ from typing import Protocol
 
 from gangsched.engine.model.report import CycleReport, SkippedRetries
 from gangsched.engine.scheduler import Scheduler
-from gangsched.host.lifecycle import Lifecycle, Observer
+from gangsched.host.lifecycle import Lifecycle
+from gangsched.host.observer import Observer
 from gangsched_framework.objects import EntityKey, Pod
 
 LOOP_EVICTIONS_PLAYED = 1000
@@ -69,7 +70,7 @@ class Playback(Observer):
             return min(coming, default=None)
         # A job that never gets ready times out again and again. So in a loop, Kueue's timers alone must not keep the
         # simulation running.
-        timer = None if self._lifecycle.kueue is None else self._lifecycle.kueue.next_due()
+        timer = self._lifecycle.next_timer()
         if timer is not None and (coming or self._lifecycle.loops.current is None):
             coming.append(max(timer, self._core.now))
         # Call `_has_untried` before `next_due`: it may catch up on skipped retries, which changes `next_due`.
@@ -110,7 +111,8 @@ class Playback(Observer):
             self._tried[report.entity] = None
 
     def replaced(self, old: Pod, new: Pod) -> None:
-        self.changed()
+        # Requeueing a pod that never ran changes nothing for any other, so it does not make the simulation longer.
+        self.changed() if old.node_name else self.try_again()
         if self._lifecycle.loops.current is not None:
             self._loop_evictions += 1
             self._has_just_looped = True

@@ -3,20 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from typing import Literal
 
 from attrs import evolve, frozen
 
 from gangsched.host.daemon_sets import pinned
 from gangsched.host.jobs import JobIndex
+from gangsched.host.options import Returning
 from gangsched.host.owners import expansion_key
 from gangsched.host.restart_policy import Reaction, reaction_to
 from gangsched.host.workloads import Workloads
 from gangsched_framework.job_rules import has_minimum
 from gangsched_framework.objects import EntityKey, Pod, PodStatus
 from gangsched_framework.saved_state import State
-
-Returning = Literal["controlled", "all", "none"]
 
 
 @frozen
@@ -40,10 +38,7 @@ class Victims:
     def __init__(self, jobs: JobIndex, workloads: Workloads) -> None:
         self._jobs, self._workloads = jobs, workloads
         self.returning: Returning = "controlled"
-        """Which victims are replaced: "all", "none", or those with a controller ("controlled").
-
-        A cluster behaves like "controlled". A trace often names no controllers, and so needs another value.
-        """
+        self.jobs_may_fail = True
         self.count = 0
         self.failed: dict[str, str] = {}
         """The workloads that an eviction has ended, each with a sentence that says why."""
@@ -96,16 +91,25 @@ class Victims:
             return Outcome(lost=[victim])
         if is_suspended:
             return Outcome(replaced=[victim])
-        key = expansion_key(victim)
-        reaction = reaction_to(victim, self._workloads.manifest(key) if key else None)
-        if reaction.retries is not None:
-            self._evictions[key] = self._evictions.get(key, 0) + 1
-            if self._evictions[key] > reaction.retries:
-                return self._failure(victim, key, reaction)
+        reaction = self._reaction_to(victim)
+        if self._uses_last_retry(victim, reaction):
+            return self._failure(victim, reaction)
         if reaction.same_labels is None:
             return Outcome(replaced=[victim])
         pods = [pod for pod in self._pods_of_workload(victim) if reaction.takes_along(victim, pod)]
         return Outcome(replaced=pods, readmitted=None if reaction.same_labels else victim.group_key)
+
+    def _reaction_to(self, victim: Pod) -> Reaction:
+        key = expansion_key(victim)
+        return reaction_to(victim, self._workloads.manifest(key) if key else None)
+
+    def _uses_last_retry(self, victim: Pod, reaction: Reaction) -> bool:
+        """Count the loss of this pod against its workload's retries. Returns True if that ends the workload."""
+        if reaction.retries is None or not self.jobs_may_fail:
+            return False
+        key = expansion_key(victim)
+        self._evictions[key] = self._evictions.get(key, 0) + 1
+        return self._evictions[key] > reaction.retries
 
     def outcome_of_node_failure(self, pod: Pod) -> Outcome:
         """The outcome when the pod's node fails. Its whole gang stops, or only the pod if it has no group."""
@@ -114,6 +118,9 @@ class Victims:
         pods = [pod] if root is None else self._jobs.by_job().pods(str(root))
         if self.returning == "none" or (self.returning == "controlled" and not has_controller(pod)):
             return Outcome(lost=pods, ends_job=True, ended_roots=[] if root is None else [root])
+        reaction = self._reaction_to(pod)
+        if self._uses_last_retry(pod, reaction):
+            return self._failure(pod, reaction)
         return Outcome(replaced=[each for each in pods if each.node_name])
 
     def _without_return(self, victim: Pod, timed_root: EntityKey | None) -> Outcome:
@@ -124,11 +131,11 @@ class Victims:
         forest = self._jobs.core.world.forest
         root = None if timed_root is None else forest.group(timed_root)
         if root is None or has_minimum(root, forest.child_groups, lambda leaf: len(forest.pods(leaf.key))):
-            return Outcome(lost=[victim])
+            return Outcome(lost=[victim], ends_job=victim.group_key is None and victim.workload is None)
         return Outcome(lost=self._pods_of_workload(victim), ends_job=True, ended_roots=[root.key])
 
-    def _failure(self, victim: Pod, key: str, reaction: Reaction) -> Outcome:
-        pods = self._pods_of_workload(victim)
+    def _failure(self, victim: Pod, reaction: Reaction) -> Outcome:
+        key, pods = expansion_key(victim), self._pods_of_workload(victim)
         self._workloads.finished(key)
         self.failed[key] = f"{key}: the eviction of {victim.name} ends it ({reaction.limit}), so no pod of it returns"
         roots = dict.fromkeys(root for root in map(self._jobs.root_of, pods) if root is not None)
@@ -139,7 +146,8 @@ class Victims:
         name = self._jobs.workload_name_of(victim)
         gone = (self._leaving[key][0] for key in sorted(self._gone))
         others = [pod for pod in gone if self._jobs.workload_name_of(pod) == name]
-        return [victim, *others, *self._jobs.by_workload().pods(name)]
+        remaining = (pod for pod in self._jobs.by_workload().pods(name) if pod.key != victim.key)
+        return [victim, *others, *remaining]
 
     def replacement(self, old: Pod) -> Pod:
         """A pending copy of ``old`` with a new uid. It keeps the name, so that users can follow it."""
@@ -158,6 +166,7 @@ class Victims:
     def export_state(self) -> State:
         return {
             "returning": self.returning,
+            "jobs_may_fail": self.jobs_may_fail,
             "count": self.count,
             "failed": self.failed.copy(),
             "leaving": self._leaving.copy(),
@@ -170,7 +179,7 @@ class Victims:
         self.returning, self.count = state["returning"], state["count"]
         self.failed, self._evictions = dict(state["failed"]), dict(state["evictions"])
         self._leaving, self._gone = dict(state["leaving"]), dict(state["gone"])
-        self._suspended = dict(state.get("suspended", {}))
+        self._suspended, self.jobs_may_fail = dict(state.get("suspended", {})), state.get("jobs_may_fail", True)
 
 
 def has_controller(pod: Pod) -> bool:

@@ -43,6 +43,10 @@ class Workloads:
             return known.manifest
         return Facts(self._context.facts).manifest(key.removeprefix("Volcano"))
 
+    def is_listed(self, pod: Pod) -> bool:
+        """Whether the input lists the pod itself, and no applied workload that creates it."""
+        return expansion_key(pod) not in self.applied
+
     def adopted(self) -> dict[str, Expansion]:
         """The workloads that are known only from a dump or from their pods and groups. This reads every pod."""
         world = self._core.world

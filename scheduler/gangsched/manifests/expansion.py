@@ -8,6 +8,7 @@ from typing import Any
 
 from attrs import Factory, define, evolve, frozen
 
+from gangsched.manifests.facts import key_of_manifest
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import DEFAULT_SCHEDULER, ClusterObject, Pod, PodGroup, SelectorOwner
 
@@ -20,6 +21,12 @@ MAX_PREFIX = 58
 
 def identity_of(obj: ClusterObject) -> Identity:
     return obj.kind if isinstance(obj, SelectorOwner) else type(obj).__name__, getattr(obj, "namespace", ""), obj.name
+
+
+def expansion_key_of(manifest: Mapping[str, Any]) -> str:
+    """The ``Expansion.key`` of a workload's manifest."""
+    key = key_of_manifest(manifest)
+    return f"Volcano{key}" if manifest["apiVersion"].startswith("batch.volcano.sh/") else key
 
 
 @frozen(eq=False)

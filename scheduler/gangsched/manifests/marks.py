@@ -87,6 +87,11 @@ def has_kueue(context: Context) -> bool:
     return KUEUE_IN_USE in context.facts
 
 
+def note_kueue(context: Context) -> None:
+    """Kueue is simulated, so its labels and annotations get no warning."""
+    context.facts.setdefault(KUEUE_IN_USE, {})
+
+
 def is_queued_in_kueue(context: Context, namespace: str, labels: Container[str]) -> bool:
     """Whether a new job names a LocalQueue, or gets the default one of its namespace."""
     default_queue = f"LocalQueue/{namespace}/{KUEUE_DEFAULT_QUEUE}"

@@ -115,13 +115,6 @@ def note_order(context: Context, manifest: Raw) -> None:
         Facts(context.facts).note_hold(key_of_manifest(manifest), "" if parallel else ORDERED)
 
 
-def note_controller(context: Context, manifest: Raw) -> None:
-    """For a replay: note how a workload of the trace orders its pods, and what a Volcano Job does after an eviction."""
-    note_order(context, manifest)
-    if text_at(manifest, "apiVersion").startswith("batch.volcano.sh/"):
-        Facts(context.facts).keep(_trimmed(manifest))
-
-
 def warn_of_edit(context: Context, manifest: Raw, old: Raw | None = None) -> None:
     """Warn if a dumped workload has a new spec but the same resourceVersion.
 

@@ -47,6 +47,7 @@ def records_of(result: ReplayResult, extra_columns: Sequence[str] = ()) -> Recor
         decisions_hash=result.decisions_hash,
         gpu_time=result.gpu_time,
         deadlock=() if result.work_left else tuple(_stuck(result)),
+        failed=ledger.failed_jobs,
     )
 
 
@@ -85,6 +86,7 @@ def _gang(gang: GangRecord, columns: Sequence[str], reasons: Reasons) -> JobReco
         deleted=gang.gone,
         why=reasons.of_gang(gang) if gang.placed is None else None,
         root=gang.root,
+        failed=gang.failed is not None,
     )
 
 
@@ -110,6 +112,7 @@ def _pod(first: PodRecord, last: PodRecord, columns: Sequence[str], reasons: Rea
         finished=last.finished,
         deleted=last.gone,
         why=reasons.of_pod(first) if first.bound is None else None,
+        failed=last.failed,
     )
 
 

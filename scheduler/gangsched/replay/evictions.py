@@ -1,13 +1,16 @@
-"""Applies a replay's eviction options to an engine, and records the victims."""
+"""Records the victims of a replay, and what their evictions cost."""
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Literal
 
 from attrs import define, field, frozen
 
 from gangsched.api import Engine
 from gangsched.engine.model.decisions import Evict
+from gangsched.engine.model.report import CycleReport
+from gangsched.host.observer import Observer
 from gangsched.replay.gpu_time import GpuMeter, Loss
 from gangsched.replay.ledger import Ledger, PodRecord
 from gangsched_framework.gpus import WHOLE_GPU
@@ -48,7 +51,7 @@ class Victim:
 
 
 @define(eq=False)
-class Evictions:
+class Evictions(Observer):
     """The evictions of one replay.
 
     A victim keeps running as a terminating pod for ``grace`` nanoseconds. ``count`` is the number of cycles that
@@ -65,25 +68,19 @@ class Evictions:
     meter: GpuMeter = field(init=False)
 
     def __attrs_post_init__(self) -> None:
-        lifecycle = self.engine.lifecycle
-        # A trace seldom names its pods' controllers, so `fate` applies to every victim.
-        lifecycle.victims.returning = "none" if self.fate == "lost" else "all"
-        lifecycle.clock.resumes = self.fate == "resume"
-        lifecycle.clock.restart_cost = self.restart_cost
         self.meter = GpuMeter(self.engine, self.ledger)
-        self.engine.host.evict = self._evict
 
-    def _evict(self, evict: Evict) -> None:
-        core, lifecycle = self.engine.core, self.engine.lifecycle
-        pod = core.pod(evict.pod)
-        assert pod is not None  # the eviction was decided at this instant, so the pod exists
-        victim = Victim(self.ledger.pods[pod.key], _priority(pod, core.world.forest), core.now)
-        self.victims.append(victim)
-        self.meter.blame(pod.key, victim.loss)
-        if self.grace:
-            lifecycle.terminate(pod, self.grace)
-        else:
-            self.engine.host.delete_victim(evict)
+    def evicting(self, victim: Pod) -> None:
+        core = self.engine.core
+        record = Victim(self.ledger.pods[victim.key], _priority(victim, core.world.forest), core.now)
+        self.victims.append(record)
+        self.meter.blame(victim.key, record.loss)
+
+    def cycle_ended(self, report: CycleReport) -> None:
+        self.count += any(isinstance(decision, Evict) for decision in report.decisions)
+
+    def suspended(self, victims: Sequence[Pod]) -> None:
+        self.count += 1
 
 
 def _priority(pod: Pod, forest: Forest) -> int:

@@ -27,6 +27,7 @@ class Failures:
         self._in_vain = 0
         self.down: Counter[str] = Counter()
         """The nodes that are down, each with its number of overlapping outages."""
+        self._for_good_since: dict[str, int] = {}  # the nodes with an outage that never ends
         self.unknown_nodes: dict[str, None] = {}
         self.jobs_stopped = 0
         self.loss = Loss()
@@ -42,6 +43,8 @@ class Failures:
         heappush(self._ahead, (outage.down, _DOWN, outage.node, is_drawn))
         if outage.up is not None:
             heappush(self._ahead, (outage.up, _UP, outage.node, is_drawn))
+        else:
+            self._for_good_since[outage.node] = min(outage.down, self._for_good_since.get(outage.node, outage.down))
 
     def progressed(self) -> None:
         """Note that a job has arrived or ended, which restarts the count towards ``MOST_IN_VAIN``."""
@@ -50,6 +53,10 @@ class Failures:
     @property
     def is_hopeless(self) -> bool:
         return self._in_vain > MOST_IN_VAIN + 20 * len(self._draws)
+
+    def awaits_repair(self, now: int) -> bool:
+        """Whether a node that is down will come back."""
+        return any(self._for_good_since.get(node, now + 1) > now for node in self.down)
 
     def next_time(self) -> int | None:
         return self._ahead[0][0] if self._ahead else None

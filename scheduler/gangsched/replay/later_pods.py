@@ -25,6 +25,10 @@ class LaterPods:
         if self._waiting and (waiting := self._waiting.get(controller_key(pod))):
             self._due.append(waiting.popleft())
 
+    @property
+    def has_due(self) -> bool:
+        return bool(self._due)
+
     def take_due(self, now: int) -> list[TraceEvent]:
         due, self._due = self._due, []
         return [evolve(event, time=now, obj=_created_at(event, now), after_pod_of="") for event in due]

@@ -1,6 +1,7 @@
 """The ledger of a replay: what happened to every pod and gang, and the resource usage over time.
 
-It gets only decisions and events, and never reads the engine's state. So check.py can use it to verify the engine.
+It gets only what the host tells its observers, and never reads the engine's state. So check.py can use it to verify
+the engine.
 """
 
 from __future__ import annotations
@@ -12,7 +13,8 @@ from functools import lru_cache
 from attrs import define, field, frozen
 
 from gangsched.host.needs import NEEDS, meets_needs, needs_of
-from gangsched.traces.annotations import recorded_wait_of, source_of
+from gangsched.traces.annotations import recorded_wait_of, source_of, tidied
+from gangsched_framework.durations import DURATION
 from gangsched_framework.gpus import GPU_MILLI, WHOLE_GPU
 from gangsched_framework.job_columns import columns_of
 from gangsched_framework.objects import QUEUE_NAME, EntityKey, Group, Node, Pod, PodGroup
@@ -42,6 +44,9 @@ class PodRecord:
     arrived: int = field(init=False)
     timed: int | None = field(init=False, default=None)
     """The time since which the host's clock has counted the pod's progress."""
+    lost: bool = field(init=False, default=False)
+    failed: bool = field(init=False, default=False)
+    """Whether its job failed while this run was the pod's last."""
 
     def __attrs_post_init__(self) -> None:
         self.arrived = self.created
@@ -66,8 +71,8 @@ class GangRecord:
     ``placed`` is when its minimum of pods first ran, and ``finished`` is when all its pods had succeeded. ``why`` is
     the reason of the last rejection.
 
-    ``pods`` counts its pods, except those that the trace deleted before their end. A pod lost to an eviction still
-    counts, so its gang never finishes. ``running`` and ``succeeded`` count the pods in those states.
+    ``pods`` counts its pods, except those that were deleted before their end. A pod lost to an eviction still counts.
+    ``running`` and ``succeeded`` count the pods in those states.
 
     ``gpus`` is the request of all its pods together, and ``duration`` is that of the longest pod.
     """
@@ -95,6 +100,9 @@ class GangRecord:
     row: int | None = field(init=False)
     unneeded: int = field(init=False, default=0)
     """The pods that were still waiting when the job ended."""
+    lost: int = field(init=False, default=0)
+    """The pods that were evicted and not replaced."""
+    failed: int | None = field(init=False, default=None)
     milli_cpu: int = field(init=False, default=0)
     recorded_wait: int | None = field(init=False)
     columns: Mapping[str, str] = field(init=False)
@@ -117,6 +125,8 @@ class GangRecord:
         """A pod joins the gang."""
         record.gang = self
         self.pods += 1
+        if record.finished is None:  # such as a Job's next completion
+            self.finished = None
         self.first_pod = self.first_pod or record.pod
         if not record.restarts:
             self.gpus = round(self.gpus + record.gpus, 3)
@@ -165,6 +175,7 @@ class Ledger:
     served: dict[str, int] = field(factory=dict)
     arrived: Integrals = Integrals()
     now: int = 0
+    failed_jobs: int = field(default=0, kw_only=True)
     _before_outages: Integrals = Integrals()
     _trees_named: Counter[EntityKey] = field(factory=Counter)
 
@@ -241,8 +252,17 @@ class Ledger:
         parent = self.groups.pop(key).parent_key
         if parent:
             del self.children[parent][key]
-        if key in self.gangs:
-            self.gangs[key].gone = self.now
+        if (gang := self.gangs.get(key)) is not None:
+            gang.gone = self.now
+            ended = [
+                each
+                for each in self.members.get(key, {}).values()
+                if each.finished is not None or each.gone is not None
+            ]
+            for record in ended:  # a later group of this name is another job
+                del self.members[key][record.pod.key]
+            if gang.finished is not None and tidied(gang.group):
+                gang.shrink(ended)
         if not self.members.get(key):
             self.members.pop(key, None)
 
@@ -285,7 +305,7 @@ class Ledger:
         return record
 
     def pod_finished(self, key: str) -> GangRecord | None:
-        """Record that a pod has succeeded. Returns its gang if all the gang's pods have now succeeded."""
+        """Record that a pod has succeeded. Returns its gang if that has now done all its work."""
         record = self.pods[key]
         self._stop(record)
         record.finished = self.now
@@ -293,10 +313,18 @@ class Ledger:
         if gang is None:
             return None
         gang.succeeded += 1
-        if gang.succeeded + gang.unneeded < gang.pods or gang.placed is None:
+        done_by_others = gang.lost if gang.lost and self._runs_as_a_whole(gang.group) else 0
+        if gang.succeeded + gang.unneeded + done_by_others < gang.pods or gang.placed is None:
             return None
         gang.finished = self.now
         return gang
+
+    def _runs_as_a_whole(self, group: Group) -> bool:
+        """Whether the job has one duration, so that its other pods do the work of a lost one."""
+        chain = {group.key: group}
+        while group.parent_key and group.parent_key in self.groups and group.parent_key not in chain:
+            group = chain[group.parent_key] = self.groups[group.parent_key]
+        return DURATION in group.annotations
 
     def pod_unneeded(self, key: str) -> None:
         """Record that a waiting pod is removed, because its job has finished without it."""
@@ -306,8 +334,11 @@ class Ledger:
             gang.unneeded += 1
 
     def pod_restarted(self, new: Pod) -> None:
-        """Record that an evicted pod is gone, and that ``new`` waits in its place under the same name."""
+        """Record that a pod is gone, and that ``new`` waits in its place under the same name."""
         old = self.pods[new.key]
+        if old.bound is None:  # it was only requeued, so its wait goes on
+            old.pod = new
+            return
         self.pod_deleted(new.key)
         self.pod_added(new, old.duration, old.restarts + 1).arrived = old.arrived
 
@@ -315,18 +346,29 @@ class Ledger:
         """Record that an evicted pod is not replaced. It stays a member of its group until the trace deletes it."""
         record = self.pods[key]
         self._stop(record)
-        record.gone = self.now
+        record.gone, record.lost = self.now, True
+        if gang := self.gang_of(record.pod):
+            gang.lost += 1
+
+    def job_failed(self, keys: Iterable[str]) -> None:
+        """Record that a job has failed. ``keys`` are its last pods."""
+        self.failed_jobs += 1
+        for record in map(self.pods.__getitem__, keys):
+            record.failed = True
+            if record.gang is not None:
+                record.gang.failed = self.now
 
     def pod_deleted(self, key: str) -> None:
         """Record the deletion of a pod. The record of a pod that has succeeded does not change."""
         record = self.pods[key]
-        if record.pod.group_key:
-            del self.members[record.pod.group_key][key]
+        if record.pod.group_key and self.members.get(record.pod.group_key, {}).pop(key, None) is None:
+            return  # it had ended, and was deleted before or with its group
         if record.finished is None and not record.unneeded:
             self._stop(record)
             record.gone = self.now if record.gone is None else record.gone
             if gang := self.gang_of(record.pod):
                 gang.pods -= 1
+                gang.lost -= record.lost
 
     def _stop(self, record: PodRecord) -> None:
         if record.running:

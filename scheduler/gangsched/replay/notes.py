@@ -9,11 +9,11 @@ from gangsched.api import Engine
 from gangsched.engine.inspection import Inspector
 from gangsched.engine.model.report import CycleReport
 from gangsched.engine.slow_paths import unrepeatable
+from gangsched.host.observer import Observer
 from gangsched.manifests import Decoder
 from gangsched.manifests.facts import Facts, has_server_uid
 from gangsched.manifests.limit_range import limit_violations
 from gangsched.notes import Note, Tell, as_advice, as_warning
-from gangsched.traces.events import TraceEvent
 from gangsched.why.input_notes import unheeded_by_volcano, unheeded_queues
 from gangsched_framework.objects import ClusterObject, EntityKey, Pod, PodGroup, Queue, ResourceQuota
 
@@ -22,8 +22,8 @@ _MOST_CHECKED = 20_000
 """The most pods and groups that are kept for the warnings, so that memory does not grow with the trace."""
 
 
-class Notes:
-    """Watches the events of a replay, and then gives the lines for stderr."""
+class Notes(Observer):
+    """Watches the objects of a replay, and then gives the lines for stderr."""
 
     def __init__(self, engine: Engine, decoder: Decoder, present: Sequence[ClusterObject]) -> None:
         self._engine, self._decoder = engine, decoder
@@ -53,18 +53,15 @@ class Notes:
         if names and engine.config.retry == "backoff":
             engine.on_report.append(on_report)
 
-    def watching(self, events: Iterator[TraceEvent]) -> Iterator[TraceEvent]:
-        for event in events:
-            obj = event.obj
-            if isinstance(obj, Pod):
-                self._schedulers.setdefault(obj.scheduler_name, obj)
-            elif isinstance(obj, Queue):
-                self._queues[obj.name] = obj
-            elif isinstance(obj, ResourceQuota):
-                self._quota_namespaces.add(obj.namespace)
-            if len(self._work) < _MOST_CHECKED and isinstance(obj, Pod | PodGroup):
-                self._work.append(obj)
-            yield event
+    def applied(self, obj: ClusterObject) -> None:
+        if isinstance(obj, Pod):
+            self._schedulers.setdefault(obj.scheduler_name, obj)
+        elif isinstance(obj, Queue):
+            self._queues[obj.name] = obj
+        elif isinstance(obj, ResourceQuota):
+            self._quota_namespaces.add(obj.namespace)
+        if len(self._work) < _MOST_CHECKED and isinstance(obj, Pod | PodGroup):
+            self._work.append(obj)
 
     def lines(self) -> Iterator[Note | str]:
         engine, decoder = self._engine, self._decoder
@@ -73,12 +70,15 @@ class Notes:
         # Weights get no warning. Under every policy, the reported shares are measured against them.
         limited = [queue for queue in self._queues.values() if queue.capability or queue.guarantee or queue.deserved]
         objects = [*limited, *self._work, *self._schedulers.values()]
-        for warning in (*decoder.warnings, *unheeded_queues(engine, objects), *unheeded_by_volcano(engine, objects)):
+        of_input = dict.fromkeys((*decoder.warnings, *engine.decoder.warnings))  # both decoders read the classes
+        for warning in (*of_input, *unheeded_queues(engine, objects), *unheeded_by_volcano(engine, objects)):
             yield as_warning(warning)
         yield from (as_warning(text) for text in engine.surprises)
-        yield from (as_warning(f"a replay creates every pod on arrival, despite {rule}") for rule in self._admission())
-        if decoder.skipped:
-            kinds = ", ".join(f"{kind} ({count})" for kind, count in sorted(decoder.skipped.items()))
+        yield from (
+            as_warning(f"a replay creates the pods that the trace lists, despite {rule}") for rule in self._admission()
+        )
+        if skipped := engine.decoder.skipped | decoder.skipped:
+            kinds = ", ".join(f"{kind} ({count})" for kind, count in sorted(skipped.items()))
             yield f"skipped objects of other kinds: {kinds}"
 
     def _admission(self) -> Iterator[str]:
@@ -87,7 +87,8 @@ class Notes:
         Pods from a real cluster are not checked, because they have passed admission already.
         """
         facts = Facts(self._decoder.context.facts)
-        pods = [obj for obj in self._work if isinstance(obj, Pod) and not has_server_uid(obj)]
+        is_listed = self._engine.api_server.workloads.is_listed
+        pods = [obj for obj in self._work if isinstance(obj, Pod) and not has_server_uid(obj) and is_listed(obj)]
         if any(pod.namespace in self._quota_namespaces for pod in pods):
             yield "a ResourceQuota"
         if facts.keys("LimitRange") and any(any(limit_violations(facts, pod.namespace, pod.spec)) for pod in pods):

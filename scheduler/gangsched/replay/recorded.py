@@ -8,6 +8,7 @@ from attrs import evolve
 
 from gangsched.api import Engine
 from gangsched.engine.inspection import Inspector
+from gangsched.host.options import Routing
 from gangsched.manifests.groups import VOLCANO_API
 from gangsched.manifests.workloads.gangs import total_requests
 from gangsched.traces.annotations import JOB_NAME, RECORDED_WAIT, recorded_wait_of
@@ -21,26 +22,28 @@ _INHERITED = (QUEUE_NAME, "volcano.sh/preemptable")
 """Volcano copies these annotations from a pod to the PodGroup that it creates. Only modelled ones are listed."""
 
 
-def for_engine(source: EventSource, engine: Engine, policy: str | None) -> Iterator[TraceEvent]:
-    """The events to replay. A recording is always adapted, and another native trace only if a policy is named."""
-    if source.header.recorded:
-        return _with_group_waits(list(_grouped_for_volcano(_routed(source.events(), engine, policy))))
-    return _routed(source.events(), engine, policy) if policy and source.header.format == "native" else source.events()
-
-
-def _routed(events: Iterator[TraceEvent], engine: Engine, policy: str | None) -> Iterator[TraceEvent]:
-    """Set each pod's schedulerName.
+def routing_of(source: EventSource, engine: Engine, policy: str | None) -> Routing | None:
+    """Which scheduler gets the pods. A recording is always adapted, and another native trace only if a policy is named.
 
     With a policy or a Volcano configuration, all pods go to that scheduler. Otherwise a pod keeps its schedulerName if
     the engine serves it, and the other pods go to the first profile.
     """
-    sessions = engine.config.volcano is not None and policy in (None, VOLCANO)
-    scheduler = VOLCANO if sessions else engine.config.profiles[0].scheduler_name
-    served = {scheduler} if sessions else {*Inspector(engine.core).profiles, *(() if policy else (VOLCANO,))}
-    for event in events:
-        if isinstance(event.obj, Pod) and event.obj.scheduler_name not in served:
-            event = evolve(event, obj=evolve(event.obj, scheduler_name=scheduler))
-        yield event
+    if not (source.header.recorded or (policy and source.header.format == "native")):
+        return None
+    if engine.config.volcano is not None and policy in (None, VOLCANO):
+        return Routing(VOLCANO, (VOLCANO,))
+    served = (*Inspector(engine.core).profiles, *(() if policy else (VOLCANO,)))
+    return Routing(engine.config.profiles[0].scheduler_name, served)
+
+
+def for_engine(source: EventSource, routing: Routing | None) -> Iterator[TraceEvent]:
+    """The events to replay."""
+    if not source.header.recorded or routing is None:
+        return source.events()
+    events = (
+        evolve(each, obj=routing.routed(each.obj)) if isinstance(each.obj, Pod) else each for each in source.events()
+    )
+    return _with_group_waits(list(_grouped_for_volcano(events)))
 
 
 def _grouped_for_volcano(events: Iterator[TraceEvent]) -> Iterator[TraceEvent]:

@@ -45,6 +45,8 @@ class JobRecord:
     why: str | None = None
     root: str = ""
     """The CompositePodGroup at the top of its tree, if there is one."""
+    failed: bool = False
+    """Whether an eviction or a node's failure has ended it for good."""
 
 
 class PodRun(NamedTuple):
@@ -123,3 +125,5 @@ class Records:
     decisions_hash: str
     gpu_time: GpuTime
     deadlock: Sequence[Stuck] = ()
+    failed: int = 0
+    """The number of jobs that failed. A workload or a tree counts once."""

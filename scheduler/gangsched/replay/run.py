@@ -17,6 +17,7 @@ from gangsched.config.plugin_loading import plugin_sources
 from gangsched.documents.errors import invalid
 from gangsched.engine.inspection import Inspector
 from gangsched.host.playback import LOOP_EVICTIONS_PLAYED
+from gangsched.manifests.marks import note_kueue
 from gangsched.notes import Tell, as_advice, as_warning
 from gangsched.replay import result_tables as tables
 from gangsched.replay import studies
@@ -36,7 +37,7 @@ from gangsched.replay.options import (
 )
 from gangsched.replay.options import nanoseconds as nanoseconds
 from gangsched.replay.player import Player
-from gangsched.replay.recorded import for_engine
+from gangsched.replay.recorded import for_engine, routing_of
 from gangsched.replay.share_log import ShareLog
 from gangsched.replay.share_series import ShareSeries
 from gangsched.replay.summary import ReplaySummary, summarise, summarise_records
@@ -217,10 +218,13 @@ def _play_events(
     def watch(player: Player) -> None:
         if options.on_progress is not None:
             options.on_progress(player.ledger.now, player.events, player.tries)
-        for watcher in (options.on_instant, series):
-            if watcher is not None:
-                watcher(player)
+        if options.on_instant is not None:
+            options.on_instant(player)
+            player.catch_up()
+        if series is not None:
+            series(player)
 
+    routing = routing_of(source, engine, options.policy)
     player = Player(
         engine,
         source.header,
@@ -234,20 +238,20 @@ def _play_events(
         grace=nanoseconds(options.grace, "grace"),
         declare_queues=series is not None and isinstance(source, TableTrace),
         failures=studies.failures_of(options, source, present),
+        host_options=evolve(studies.host_options(options), routing=routing),
+        takes_kueue_objects=options.queues is None,
     )
-    studies.set_clock(engine, options)
     if options.on_start is None:  # no listener of `on_report` expects a report whenever a gang fails at another pod
         engine.core.skip_below_minimum()
         if log is not None:
             engine.core.report_new_outcomes(log.add_skipped)
     notes.watch_retries(complaints.tell)
-    result = player.play(
-        notes.watching(for_engine(source, engine, options.policy)), [*present, *studies.hypernodes(source)]
-    )
+    engine.api_server.watch(notes)
+    result = player.play(for_engine(source, routing), [*present, *studies.hypernodes(source)])
     if result.skipped_loops:
         complaints.tell(as_warning(_SKIPPED_LOOPS))
     of_table = (source.reader.left_out, source.extra_columns) if isinstance(source, TableTrace) else (None, ())
-    skipped = tuple(source.decoder.context.skipped_workloads.values())
+    skipped = tuple((source.decoder.context.skipped_workloads | engine.decoder.context.skipped_workloads).values())
     figures = evolve(summarise(result, series, *of_table), skipped=skipped)
     for text in studies.warnings(result, figures.records):
         complaints.tell(as_warning(text))
@@ -277,6 +281,7 @@ def _engine(options: ReplayOptions, header: TraceHeader, complaints: Complaints)
         raise complaints.at(1, invalid(str(problem))) from None
     warn = None if options.on_note is None else lambda text: options.note(as_warning(text))
     keywords: dict[str, Any] = {name: getattr(options, name) for name in _ENGINE_OPTIONS}
+    keywords["operator_gangs"] = options.operator_gangs
     keywords["retry"] = studies.retry_of(options)
     return Engine(config, feature_gates=gates, on_warning=warn, **keywords)
 
@@ -287,6 +292,8 @@ def _cluster(
     """The queues and nodes that are there at time 0."""
     decoder = source.decoder
     decoder.heed_gates(engine.gates)
+    if engine.config.queues_in_kueue:
+        note_kueue(decoder.context)
     cluster = cluster_nodes(nodes, source, tell)
     if isinstance(source, TableTrace):
         kube = engine.config.volcano is None or policy not in (None, VOLCANO)
@@ -296,8 +303,6 @@ def _cluster(
             source.shares_gpus, cluster = True, list(map(with_shared_gpus, cluster))
     if engine.config.queues_in_kueue and queues is not None:  # only the engine's own reader keeps Kueue's objects
         engine.apply(queues if isinstance(queues, str | os.PathLike | Mapping) else list(queues))
-        for warning in engine.decoder.warnings:
-            tell(as_warning(warning))
         return [*engine.core.world.queues.values(), *cluster]
     return [*cluster_queues(queues, decoder), *cluster]
 

@@ -12,6 +12,7 @@ from gangsched.api import Engine
 from gangsched.config import SchedulerConfig
 from gangsched.documents.columns import listed
 from gangsched.documents.errors import invalid, printable
+from gangsched.host.options import HostOptions
 from gangsched.replay.failures import Failures
 from gangsched.replay.options import ReplayOptions, Time, nanoseconds, slowdowns
 from gangsched.replay.player import ReplayResult
@@ -63,9 +64,13 @@ def hypernodes(source: EventSource) -> list[HyperNode]:
     return source.topology.hypernodes() if isinstance(source, TableTrace) and source.scheduler == VOLCANO else []
 
 
-def set_clock(engine: Engine, options: ReplayOptions) -> None:
-    engine.lifecycle.clock.slowdowns = slowdowns(options.slowdown)
-    engine.lifecycle.clock.checkpoint = _time(options.checkpoint, "checkpoint")
+def host_options(options: ReplayOptions) -> HostOptions:
+    # An option on victims says that they come back, whatever their workloads' own rules are.
+    return HostOptions(
+        jobs_may_fail=options.evicted is None,
+        checkpoint=_time(options.checkpoint, "checkpoint"),
+        slowdowns=slowdowns(options.slowdown),
+    )
 
 
 def failures_of(options: ReplayOptions, source: EventSource, present: Sequence[Node | Queue]) -> Failures | None:

@@ -30,6 +30,7 @@ DEFINITIONS = {
     "finished: all its pods succeeded. never_placed: not placed when the replay ended, or deleted before",
     "pods": "pods of the trace, members and plain pods, however often they restart. placed: bound to a node. "
     "finished: succeeded",
+    "failed": "jobs that an eviction or a node's failure ended for good. A workload or a tree counts once",
     "never_placed_pods": "pods that were left without a node, apart from those of the gangs in never_placed",
     "waiting": "of placed gangs, from the arrival of the group to the moment it is placed; "
     "of placed plain pods, from arrival to the first binding. A tree of groups counts once, here and in completion",
@@ -55,7 +56,8 @@ DEFINITIONS = {
     "preemption": "cycles: those that evicted somebody. victims: evictions of pods, by priority of what was evicted "
     "(the group that decided, else the pod). finished: victims that succeeded within the grace period. "
     "lost_gpu_seconds: the part of gpu_seconds.lost that evictions caused, on all pods of the victims' jobs. "
-    "A gang keeps its time of placement; one that lost a pod for good never finishes",
+    "A gang keeps its time of placement; one that lost a pod for good never finishes, unless it runs as a whole "
+    "and keeps its minimum",
     "decisions_hash": "SHA-256 chain over bindings, nominations, evictions and condition transitions with their "
     "time, in the order of decision; equal for equal inputs on every machine and Python",
 }
@@ -168,6 +170,7 @@ class ReplaySummary:
                 "placed": self.pods_placed,
                 "finished": self.pods_finished,
             },
+            "failed": result.failed,
             "waiting_seconds": self.waiting.document(),
             "completion_seconds": self.completion.document(),
             "bounded_slowdown": dict(self.bounded_slowdown),

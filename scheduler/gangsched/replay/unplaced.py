@@ -29,12 +29,17 @@ class Reasons:
                 self._held.update(dict.fromkeys((entity.key, *entity.members), text))
         for leaf in result.waiting.incomplete:
             self._held[leaf] = "incomplete: the group or one of its parents is not there"
-        lifecycle = result.evictions.engine.lifecycle
-        if lifecycle.kueue is not None:
+        api_server = result.evictions.engine.api_server
+        rules = api_server.admission.rules()
+        for pod in api_server.admission.held.values():
+            # Volcano's own diagnosis says more than "not admitted".
+            if (obstacle := rules.obstacle(pod)) is not None and obstacle.kind != "enqueue":
+                self._held[pod.group_key or pod.entity_key] = f"not created: {obstacle.text}"
+        if api_server.kueue is not None:
             from gangsched.why.evidence.kueue_quota import Waits  # most replays have no Kueue
 
-            waits = Waits(lifecycle.kueue)
-            for pod in lifecycle.admission.held.values():
+            waits = Waits(api_server.kueue)
+            for pod in api_server.admission.held.values():
                 if text := waits.text_for(pod):
                     self._held[pod.group_key or pod.entity_key] = f"not admitted by Kueue: {text}"
 

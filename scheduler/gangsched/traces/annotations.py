@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+from attrs import evolve
+
 from gangsched.documents.errors import describe, found
 from gangsched.manifests.own_annotations import DELETE_WHEN_FINISHED, DURATION, PREFIX
 from gangsched.manifests.own_annotations import RECORDED_WAIT as RECORDED_WAIT
+from gangsched.traces.complaints import Complaints
 from gangsched.traces.events import Identity
 from gangsched.traces.times import parse_duration
 from gangsched_framework.durations import TIME_LIMIT
@@ -57,6 +60,16 @@ def duration_of(identity: Identity, pod: Pod) -> int | None:
 def time_limit_of(identity: Identity, pod: Pod) -> int | None:
     """The user's estimate of the duration. Raises InputError."""
     return _annotated(identity, pod, TIME_LIMIT)
+
+
+def with_valid_time_limit(identity: Identity, pod: Pod, complaints: Complaints, line: int) -> Pod:
+    """The pod, without its time limit if that is invalid. 0.1.0 did not read it, so the fault is only a warning."""
+    try:
+        time_limit_of(identity, pod)
+    except InputError as problem:
+        complaints.warn(line, problem, "the time limit is ignored")
+        return evolve(pod, annotations={key: text for key, text in pod.annotations.items() if key != TIME_LIMIT})
+    return pod
 
 
 def _annotated(identity: Identity, pod: Pod, annotation: str) -> int | None:

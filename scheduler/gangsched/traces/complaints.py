@@ -37,9 +37,13 @@ class Complaints:
         """The trace's name in error messages."""
         return shown(self.path)
 
+    def place(self, line: int) -> str:
+        """``FILE:LINE``, or the file alone for line 0."""
+        return f"{self.name}:{line}" if line else self.name
+
     def at(self, line: int, problem: InputError) -> InputError:
         """Return ``problem``, with this trace's name and the line as its place unless it has one already."""
-        problem.where = problem.where or (f"{self.name}:{line}" if line else self.name)
+        problem.where = problem.where or self.place(line)
         return problem
 
     def warn(self, line: int, problem: InputError, consequence: str) -> None:

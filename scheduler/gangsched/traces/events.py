@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Container, Iterator, Mapping
 from typing import Any, Literal, NamedTuple, Protocol
 
 from attrs import frozen
 
+from gangsched.documents.errors import Step
 from gangsched.manifests import Decoder
 from gangsched.manifests.kinds import KINDS
+from gangsched.manifests.kueue.store import CLUSTER_WIDE_KINDS
 from gangsched_framework.objects import ClusterObject, SelectorOwner
 from gangsched_framework.values import value
 
-CLUSTER_WIDE = frozenset(kind.scope.kind for kind in KINDS if not kind.scope.namespaced)
+CLUSTER_WIDE = frozenset(kind.scope.kind for kind in KINDS if not kind.scope.namespaced) | CLUSTER_WIDE_KINDS
 """Kinds without a namespace."""
 
 
@@ -32,9 +34,24 @@ class Identity(NamedTuple):
         return f"{self.kind}/{self.namespace}/{self.name}" if self.namespace else f"{self.kind}/{self.name}"
 
 
+@frozen
+class Manifest:
+    """A manifest that the engine reads itself: a workload, a class that workloads refer to, or an object of Kueue."""
+
+    content: Mapping[str, Any]
+    path: tuple[Step, ...] = ()
+    """Where it is in its line."""
+    is_class: bool = False
+    spared: Container[object] = ()
+    """The identities of the objects that this change to a workload must not delete."""
+
+
 @value
 class TraceEvent:
-    """One event. ``time`` is in engine nanoseconds, and ``line`` is its line in the trace. A deletion has no object."""
+    """One request. ``time`` is in engine nanoseconds, and ``line`` is its line in the trace.
+
+    It has an object or a manifest. The deletion of an object has neither.
+    """
 
     time: int
     line: int
@@ -43,8 +60,7 @@ class TraceEvent:
     obj: ClusterObject | None = None
     optional: bool = False
     """Whether the replay warns and goes on if the event cannot be applied."""
-    workload: Mapping[str, Any] | None = None
-    """The workload's manifest, which configures its controller. Only the workload's first object carries it."""
+    manifest: Manifest | None = None
     after_pod_of: str = ""
     """If set, the pod does not arrive at ``time``, but when the next pod of this controller has ended."""
 

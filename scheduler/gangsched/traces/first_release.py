@@ -50,6 +50,11 @@ def was_created(obj: ClusterObject, manifest: Raw) -> bool:
     return manifest["kind"] == "PodGroup" or (manifest["kind"] == "Job" and ("tasks" in spec or "scheduling" in spec))
 
 
+def took_any_update(manifest: Raw) -> bool:
+    """True if 0.1.0 accepted updates of this workload that its webhook refuses."""
+    return str(manifest.get("apiVersion")).startswith("batch.volcano.sh/")
+
+
 def as_read(manifest: Raw) -> Raw:
     """The manifest without the parts that 0.1.0 ignored and that are checked today."""
     reduced = manifest

@@ -3,8 +3,12 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator, Mapping
+from collections.abc import Container, Iterator, Mapping
+from contextlib import suppress
+from itertools import tee
 from typing import Any, NoReturn
+
+from attrs import frozen
 
 from gangsched.documents.errors import describe, found, invalid, missing, printable, unknown_field
 from gangsched.manifests import Decoder, Defaults
@@ -12,7 +16,7 @@ from gangsched.notes import as_warning
 from gangsched.traces.annotations import duration_of
 from gangsched.traces.events import CLUSTER_WIDE, Identity, TraceEvent, TraceHeader
 from gangsched.traces.history import as_submitted, with_submission
-from gangsched.traces.native_objects import NativeObjects
+from gangsched.traces.native_objects import NativeObjects, identity_in
 from gangsched.traces.reading import TraceText
 from gangsched.traces.times import parse_seconds
 from gangsched_framework.errors import GangschedError, InputError
@@ -52,7 +56,9 @@ class NativeTrace:
             self._decoder.context.has_cluster_pods = self._header.recorded
         except InputError as problem:
             raise self._complaints.at(line, problem) from None
-        self._objects = NativeObjects(self._decoder, self._complaints)
+        self._objects = NativeObjects(self._decoder, self._complaints, self._named_after)
+        self._lines: Iterator[tuple[int, str]] = iter(())
+        self._last_named: dict[object, int] | None = None
 
     @property
     def header(self) -> TraceHeader:
@@ -73,7 +79,9 @@ class NativeTrace:
 
     def _events_as_written(self) -> Iterator[TraceEvent]:
         last = 0
-        for line, text in self._whole_lines() if self._header.recorded else self._text.rest():
+        self._lines = self._whole_lines() if self._header.recorded else self._text.rest()
+        while (numbered := next(self._lines, None)) is not None:  # `_named_after` may replace the iterator
+            line, text = numbered
             try:
                 time, verb, body = _event(parse_line(text))
                 if time < last:
@@ -87,6 +95,16 @@ class NativeTrace:
                 continue
             last = time
             yield from events
+
+    def _named_after(self, line: int) -> Container[object]:
+        """The pods and groups that a line after ``line`` updates or deletes.
+
+        The first call reads ahead to the end of the trace, and so keeps the rest of its text in memory.
+        """
+        if self._last_named is None:
+            self._lines, ahead = tee(self._lines)
+            self._last_named = {named: number for number, text in ahead if (named := _pod_or_group_changed_by(text))}
+        return _NamedAfter(self._last_named, line)
 
     def _whole_lines(self) -> Iterator[tuple[int, str]]:
         """The lines of a recording. The last one is dropped if it is incomplete, as after the recorder was killed."""
@@ -115,6 +133,25 @@ class NativeTrace:
                 yield with_submission(event, body) if self._header.recorded else event
         except InputError as problem:
             raise problem.under(verb) from None
+
+
+@frozen
+class _NamedAfter:
+    last_named: Mapping[object, int]
+    line: int
+
+    def __contains__(self, identity: object) -> bool:
+        return self.last_named.get(identity, 0) > self.line
+
+
+def _pod_or_group_changed_by(text: str) -> Identity | None:
+    """A bad line gives None. It is reported when its turn comes."""
+    if '"Pod"' in text or '"PodGroup"' in text:
+        with suppress(InputError):
+            _, verb, body = _event(parse_line(text))
+            if verb != "add" and isinstance(body, Mapping):
+                return _identity(body) if verb == "delete" else identity_in(body)
+    return None
 
 
 def parse_line(text: str) -> Any:

@@ -1,5 +1,8 @@
 """Turns the manifests and deletions of a native trace into events.
 
+Pods, groups, nodes and their like become objects. A workload or an object of Kueue stays a manifest, because the
+engine's controllers decide what it means.
+
 Traces that gangsched 0.1.0 replayed must keep opening. So a fault in a part that 0.1.0 did not read is only a warning.
 An object that 0.1.0 did not create is optional: its events may fail, and the trace may replace it by adding an object
 of the same name.
@@ -7,40 +10,55 @@ of the same name.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Container, Iterator, Mapping
+from typing import Literal
 
 from attrs import evolve
 
-from gangsched.documents.errors import found, invalid, not_one_of
+from gangsched.documents.errors import Step, found, invalid, not_one_of
 from gangsched.manifests import Decoder
 from gangsched.manifests.fields import Raw
-from gangsched.manifests.kinds import KIND_NAMES, WORKLOAD_KINDS
+from gangsched.manifests.kinds import CLASS_KINDS, KIND_NAMES, WORKLOAD_KINDS
+from gangsched.manifests.kueue.store import is_of_kueue
 from gangsched.manifests.lists import is_list, list_items, warn_of_partial_page
+from gangsched.manifests.server import is_from_server
 from gangsched.manifests.skipped import skip
-from gangsched.traces.annotations import at, time_limit_of
+from gangsched.traces.annotations import at, with_valid_time_limit
 from gangsched.traces.complaints import Complaints
-from gangsched.traces.events import CLUSTER_WIDE, Identity, TraceEvent
+from gangsched.traces.events import CLUSTER_WIDE, Identity, Manifest, TraceEvent
 from gangsched.traces.first_release import as_read, was_created, was_skipped
-from gangsched_framework.durations import TIME_LIMIT
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import ClusterObject, Pod
 
+Verb = Literal["add", "update"]
+
 
 class NativeObjects:
-    """Remembers the objects of one trace. Its methods raise InputError."""
+    """Remembers the objects of one trace. Its methods raise InputError.
 
-    def __init__(self, decoder: Decoder, complaints: Complaints) -> None:
-        self._decoder, self._complaints = decoder, complaints
+    ``named_after(line)`` returns the objects that a later line of the trace updates or deletes by name.
+    """
+
+    def __init__(
+        self, decoder: Decoder, complaints: Complaints, named_after: Callable[[int], Container[object]] = lambda _: ()
+    ) -> None:
+        self._decoder, self._complaints, self._named_after = decoder, complaints, named_after
         self._newest: dict[Identity, ClusterObject] = {}
         self._optional: set[Identity] = set()
-        # For each manifest that is not an object itself, the objects that it expanded to. A trace may delete such a
-        # manifest.
+        # For each manifest that is not an object itself, the objects that it gave. A trace may delete such a manifest.
         self._expanded: dict[Identity, dict[Identity, None]] = {}
-        self._pods_of: dict[Identity, list[Identity]] = {}
+        self._api_versions: dict[Identity, str] = {}  # of the manifests that the engine reads
 
     def delete(self, time: int, line: int, identity: Identity) -> Iterator[TraceEvent]:
-        """The events of a deletion. An operator's job takes its pods and groups with it."""
+        """The events of a deletion. A workload takes its pods and groups with it."""
         self._decoder.forget(identity.kind, identity.name, identity.namespace)
+        if (api_version := self._api_versions.pop(identity, None)) is not None:
+            meta = {"name": identity.name, **({"namespace": identity.namespace} if identity.namespace else {})}
+            content = {"apiVersion": api_version, "kind": identity.kind, "metadata": meta}
+            manifest = self._manifest(line, content, ("delete",), is_change=True)
+            yield TraceEvent(time, line, "delete", identity, manifest=manifest)
+            if not manifest.is_class:
+                return
         if self._newest.pop(identity, None) is None and identity in self._expanded:
             for owned in reversed(self._expanded.pop(identity)):
                 if owned in self._optional:
@@ -48,35 +66,35 @@ class NativeObjects:
             return
         if identity.kind not in KIND_NAMES:
             raise not_one_of(identity.kind, KIND_NAMES, "delete", "kind")
-        self._warn_of_kept_pods(line, identity, ())
         yield TraceEvent(time, line, "delete", identity, optional=identity in self._optional)
         self._optional.discard(identity)
 
     def apply(self, time: int, line: int, body: Raw, *, update: bool) -> Iterator[TraceEvent]:
         """The events of an added or updated manifest or list."""
-        for manifest, objects in self._decode_all(time, line, body, update):
-            identities = [Identity.of(obj) for obj in objects]
-            optional = [not was_created(obj, manifest) for obj in objects]
-            if all(optional) and (named := _named(manifest)) not in identities:
-                self._expanded.setdefault(named, {}).update(dict.fromkeys(identities))
-            if manifest.get("kind") != "Pod" and objects and manifest["metadata"].get("name"):
-                self._warn_of_kept_pods(line, _named(manifest), identities)
-                if pods := [each for each in identities if each.kind == "Pod"]:
-                    self._pods_of[_named(manifest)] = pods
-            workload = manifest if (manifest.get("apiVersion"), manifest.get("kind")) in WORKLOAD_KINDS else None
-            for identity, obj, may_fail in zip(identities, objects, optional, strict=True):
-                event = TraceEvent(time, line, "update" if update else "add", identity, obj, may_fail, workload)
-                yield from self._events(event)
-                workload = None
+        verb: Verb = "update" if update else "add"
+        for steps, content, objects in self._decode_all(time, line, body, update):
+            if objects is None or _is_class(content):
+                self._api_versions[named := identity_in(content)] = content["apiVersion"]
+                manifest = self._manifest(line, content, (verb, *steps), is_change=update)
+                yield TraceEvent(time, line, verb, named, optional=was_skipped(content), manifest=manifest)
+            if objects is not None:
+                yield from self._events_of_objects(time, line, verb, content, objects)
 
-    def _warn_of_kept_pods(self, line: int, workload: Identity, wanted: Sequence[Identity]) -> None:
-        """Warn if an update or deletion of a workload leaves some of its earlier pods behind.
+    def _manifest(self, line: int, content: Raw, path: tuple[Step, ...], *, is_change: bool) -> Manifest:
+        if not _is_workload(content):
+            return Manifest(content, path, is_class=not is_of_kueue(content))
+        # Until 0.3.0 no controller removed a workload's pods, so a stored trace does that itself, by name.
+        return Manifest(content, path, spared=self._named_after(line) if is_change else ())
 
-        Those pods are not deleted. A trace lists its pod deletions itself, and stored traces rely on that.
-        """
-        if (set(self._pods_of.pop(workload, ())) - set(wanted)) & self._newest.keys():
-            problem = at(workload, invalid("a trace scales no workload down"))
-            self._complaints.warn(line, problem, "its earlier pods stay until they end or the trace deletes them")
+    def _events_of_objects(
+        self, time: int, line: int, verb: Verb, content: Raw, objects: list[ClusterObject]
+    ) -> Iterator[TraceEvent]:
+        identities = [Identity.of(obj) for obj in objects]
+        optional = [not was_created(obj, content) for obj in objects]
+        if all(optional) and (named := identity_in(content)) not in identities:
+            self._expanded.setdefault(named, {}).update(dict.fromkeys(identities))
+        for identity, obj, may_fail in zip(identities, objects, optional, strict=True):
+            yield from self._events(TraceEvent(time, line, verb, identity, obj, may_fail))
 
     def _events(self, event: TraceEvent) -> Iterator[TraceEvent]:
         identity, obj = event.identity, event.obj
@@ -98,11 +116,7 @@ class NativeObjects:
         yield event if obj is event.obj else evolve(event, obj=obj)
 
     def _checked_pod(self, event: TraceEvent, pod: Pod, current: ClusterObject | None) -> Pod:
-        try:
-            time_limit_of(event.identity, pod)
-        except InputError as problem:
-            self._complaints.warn(event.line, problem, "the time limit is ignored")
-            pod = evolve(pod, annotations={key: text for key, text in pod.annotations.items() if key != TIME_LIMIT})
+        pod = with_valid_time_limit(event.identity, pod, self._complaints, event.line)
         if event.verb == "update" and isinstance(current, Pod) and current.group_name != pod.group_name:
             if self._had_no_group(current) and self._had_no_group(pod):
                 moved = at(event.identity, found("another group", "the same as before"))
@@ -116,33 +130,38 @@ class NativeObjects:
         group = Identity("PodGroup", pod.namespace, pod.group_name)
         return pod.group_name in ("", *labelled) or group in self._optional
 
-    def _decode_all(self, time: int, line: int, body: Raw, update: bool) -> list[tuple[Raw, list[ClusterObject]]]:
+    def _decode_all(
+        self, time: int, line: int, body: Raw, update: bool
+    ) -> list[tuple[tuple[Step, ...], Raw, list[ClusterObject] | None]]:
+        """Each manifest with its path and its objects. The objects are None if the engine reads the manifest."""
         context = self._decoder.context
-        context.where, context.label = f"{self._complaints.name}:{line}" if line else self._complaints.name, ""
+        context.where, context.label = self._complaints.place(line), ""
         if not is_list(body):
-            return [(body, self._decode(time, line, body, self._newest.get(_named(body)) if update else None))]
+            return [((), body, self._decode(time, line, body, self._newest.get(identity_in(body)) if update else None))]
         warn_of_partial_page(context, body)
         try:
             items = list_items(body)
         except InputError as problem:
             problem.label = body["kind"]
             raise
-        decoded = []
+        decoded: list[tuple[tuple[Step, ...], Raw, list[ClusterObject] | None]] = []
         for index, item in enumerate(items):
             try:
-                decoded.append((item, self._decode(time, line, item, None)))
+                decoded.append((("items", index), item, self._decode(time, line, item, None)))
             except InputError as problem:
                 raise problem.under("items", index) from None
         return decoded
 
-    def _decode(self, time: int, line: int, manifest: Raw, current: ClusterObject | None) -> list[ClusterObject]:
-        """Decode the manifest. If it is invalid today, warn and read it as 0.1.0 did."""
+    def _decode(self, time: int, line: int, manifest: Raw, current: ClusterObject | None) -> list[ClusterObject] | None:
+        """Decode the manifest, unless the engine reads it. If it is invalid today, warn and read it as 0.1.0 did."""
         context = self._decoder.context
 
         def decode(raw: Raw) -> list[ClusterObject]:
             return self._decoder.decode(raw, where=context.where, now=time, current=current)
 
-        if manifest.get("kind") == "PodGroup" and (named := _named(manifest)) in self._optional:
+        if _is_workload(manifest) or _is_set_in_kueue(manifest):
+            return None
+        if manifest.get("kind") == "PodGroup" and (named := identity_in(manifest)) in self._optional:
             # Forget the old PodGroup, because the new one may be of another API group.
             self._decoder.forget(named.kind, named.name, named.namespace)
         reduced = None if was_skipped(manifest) else as_read(manifest)
@@ -161,7 +180,28 @@ class NativeObjects:
             return objects
 
 
-def _named(body: Raw) -> Identity:
+def _is_workload(manifest: Raw) -> bool:
+    """Whether this is a workload whose pods no real controller has created."""
+    api, kind, meta = manifest.get("apiVersion"), manifest.get("kind"), manifest.get("metadata")
+    if not (isinstance(api, str) and isinstance(kind, str) and (api, kind) in WORKLOAD_KINDS):
+        return False
+    return not (
+        isinstance(meta, Mapping) and (meta.get("uid") or meta.get("ownerReferences") or is_from_server(manifest))
+    )
+
+
+def _is_class(manifest: Raw) -> bool:
+    """Whether workloads may refer to the object, as they do to a PriorityClass."""
+    kind = manifest.get("kind")
+    return kind in KIND_NAMES and kind in CLASS_KINDS and not is_of_kueue(manifest)
+
+
+def _is_set_in_kueue(manifest: Raw) -> bool:
+    """Whether this is an object that Kueue's administrator writes. A Workload is Kueue's own decision."""
+    return is_of_kueue(manifest) and manifest.get("kind") != "Workload"
+
+
+def identity_in(body: Raw) -> Identity:
     """The kind, namespace and name in a manifest. They are not validated here; the decoder does that."""
     meta = body.get("metadata")
     meta = meta if isinstance(meta, Mapping) else {}

@@ -9,7 +9,7 @@ from attrs import evolve
 from gangsched.engine.inspection import Inspector
 from gangsched.engine.model.decisions import Bind
 from gangsched.engine.model.report import CycleReport
-from gangsched.host.lifecycle import Observer
+from gangsched.host.observer import Observer
 from gangsched.host.owners import belongs_to_node, expansion_key
 from gangsched.host.playback import Playback
 from gangsched.manifests.facts import dig, has_server_uid, items_at, keys_of, text_at, workload_key
@@ -166,7 +166,7 @@ class _Run(Observer):
         self._engine = given.engine.fork()
         self._engine.reconfigure(self._engine.config, idle=True)
         self._clock, self._pods = self._engine.lifecycle.clock, Inspector(self._engine.core).pods
-        self._engine.lifecycle.observers.append(self)
+        self._engine.api_server.watch(self)
         self._ended: list[tuple[int, Pod]] = []
         self._own = {pod.key for pod in goal.pending}
         self._started = False

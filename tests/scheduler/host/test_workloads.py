@@ -6,7 +6,7 @@ import random
 import pytest
 from attrs import evolve
 
-from gangsched import Engine, InputError, replay_trace
+from gangsched import Engine, InputError
 from gangsched.manifests.kinds import WORKLOAD_KINDS
 from gangsched.manifests.workloads.kubeflow import JOBS
 from gangsched_framework.claims.volumes import StorageClass
@@ -163,18 +163,6 @@ def test_a_checkpoint_without_workloads_still_knows_whose_pods_it_holds(tmp_path
     loaded = Engine.load(tmp_path / "saved")
     loaded.apply(job)
     assert uids(loaded) == uids(engine)
-
-
-def test_a_trace_says_that_it_does_not_scale_a_workload_down(tmp_path):
-    events = [{"t": t, verb: workload("apps/v1", "StatefulSet", 3 - t)} for t, verb in enumerate(["add", "update"])]
-    (tmp_path / "t.jsonl").write_text(
-        "\n".join(
-            map(json.dumps, [{"gangsched_trace": 1, "name": "two pods", "start": "2026-01-01T00:00:00Z"}, *events])
-        )
-    )
-    notes = []
-    replay_trace(tmp_path / "t.jsonl", "1x8gpu", on_note=notes.append)
-    assert sum("its earlier pods stay" in note for note in notes) == 1
 
 
 def manifest(kind, name, api="v1", **fields):

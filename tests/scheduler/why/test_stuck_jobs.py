@@ -177,12 +177,8 @@ def test_a_configuration_may_serve_only_the_job_that_whatif_adds(tmp_path):
 
 
 def test_a_replay_names_the_admission_rules_that_it_skips(tmp_path):
-    labels = {"app": "s"}
-    each = {"metadata": {"labels": labels}, "spec": {"containers": template(1, 2)["spec"]["containers"]}}
-    ordered = obj(
-        "apps/v1", "StatefulSet", "s", spec={"replicas": 2, "selector": {"matchLabels": labels}, "template": each}
-    )
+    listed = obj("v1", "Pod", "p", spec=template(1, 2)["spec"])
     bounds = obj("v1", "LimitRange", "l", spec={"limits": [{"type": "Container", "max": {"cpu": 1}}]})
-    lines = [{"gangsched_trace": 1}, *({"t": 0, "add": one} for one in (node("n"), quota(1), bounds, ordered))]
+    lines = [{"gangsched_trace": 1}, *({"t": 0, "add": one} for one in (node("n"), quota(1), bounds, listed))]
     (tmp_path / "trace.jsonl").write_text("".join(json.dumps(line) + "\n" for line in lines))
-    assert stderr(tmp_path, "replay trace.jsonl").count("creates every pod on arrival") == 2
+    assert stderr(tmp_path, "replay trace.jsonl").count("creates the pods that the trace lists") == 2

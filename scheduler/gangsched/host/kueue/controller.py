@@ -11,15 +11,13 @@ from __future__ import annotations
 
 import json
 from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator
 from heapq import heappop, heappush
-from typing import Protocol
 
 from attrs import evolve
 
 from gangsched.documents.kueue_configuration import KueueConfig
-from gangsched.host.admission import Admission, Obstacle
-from gangsched.host.jobs import JobIndex
+from gangsched.host.controller import Gate, Obstacle
 from gangsched.host.kueue import dumps
 from gangsched.host.kueue.by_weight import objects_by_weight
 from gangsched.host.kueue.catalog import Catalog
@@ -31,7 +29,7 @@ from gangsched.host.kueue.queues import Queues
 from gangsched.host.kueue.quota import Queue, QuotaNode
 from gangsched.host.kueue.workload import Usage, Workload
 from gangsched.host.loops import EVICTIONS_IN_A_LOOP
-from gangsched.host.workloads import Workloads
+from gangsched.host.requests import Requests
 from gangsched.manifests.context import Context
 from gangsched.manifests.facts import SUSPENDED, Facts, has_server_uid, workload_key
 from gangsched.manifests.kueue.objects import FlavorResource
@@ -44,27 +42,18 @@ from gangsched_framework.saved_state import State, detached
 _GATE = "kueue.x-k8s.io/admission"
 
 
-class _Lifecycle(Protocol):
-    admission: Admission
-    jobs: JobIndex
-    workloads: Workloads
-
-    def suspend(self, pods: Sequence[Pod], by: EntityKey) -> None: ...
-    def drop_unneeded(self, pods: Sequence[Pod]) -> None: ...
-
-
-class Kueue:
+class Kueue(Gate):
     """Kueue's controller for one engine.
 
     ``config`` overrides a Configuration in the input. With ``takes_all``, jobs without a Kueue label are managed too.
     """
 
-    def __init__(self, lifecycle: _Lifecycle, context: Context, config: KueueConfig | None, *, takes_all: bool) -> None:
-        self._lifecycle, self._admission, self._core = lifecycle, lifecycle.admission, lifecycle.jobs.core
+    name = "kueue"
+
+    def __init__(self, api: Requests, context: Context, config: KueueConfig | None, *, takes_all: bool) -> None:
+        self._api, self._admission, self._core = api, api.admission, api.jobs.core
         self._context, self._given_config, self._takes_all = context, config, takes_all
-        self.members = Members(
-            context, lifecycle.jobs, lifecycle.workloads.manifest, self._admission.pod, takes_all=takes_all
-        )
+        self.members = Members(context, api.jobs, api.workloads.manifest, self._admission.pod, takes_all=takes_all)
         self.elsewhere: dict[str, Usage] = {}
         """By ClusterQueue: the usage that a dump reports for Workloads that are missing from the dump."""
         # The queue names that jobs use. Filled only if `_shares_by_weight`, to make a ClusterQueue for each name.
@@ -136,14 +125,19 @@ class Kueue:
 
     # --- notifications and queries from the host ----------------------------------------------------------------------
 
-    def note_change(self, obj: ClusterObject) -> None:
+    def applied(self, obj: ClusterObject) -> None:
         if isinstance(obj, Namespace) or (self._shares_by_weight and isinstance(obj, Node | objects.Queue)):
             self._is_stale = True
 
-    def note_pod(self, pod: Pod) -> Pod:
-        """Call this before a pod is created or updated. Returns the pod without the flavors of an earlier admission."""
+    deleted = applied
+
+    def workload_applied(self, key: str) -> None:
+        self.members.read_marks_again([key])
+
+    def submitted(self, pod: Pod) -> Pod:
+        """Put a new pod in its Workload. Returns the pod without the flavors of an earlier admission."""
         if pod.terminal:
-            self.note_gone(pod.key)
+            self.pod_gone(pod.key)
             return pod
         if pod.key not in self.members.of_pod:
             if self._core.pod(pod.key) is not None or (joined := self.members.join(pod)) is None:
@@ -153,14 +147,14 @@ class Kueue:
                 self._is_stale = True
         workload, pod_set = self.members.of_pod[pod.key]
         if pod.node_name:
-            self.note_bound(pod.key)
+            self.pod_bound(pod.key)
         elif pod_set.pods[pod.key] and not workload.is_dumped:  # it replaces a victim of the scheduler
             workload.unready[pod.key] = None
             self.members.changed[workload] = None
         is_new = not (pod.node_name or has_server_uid(pod) or self._core.pod(pod.key))
         return self.members.as_submitted(pod) if is_new else pod
 
-    def note_gone(self, key: str) -> None:
+    def pod_gone(self, key: str) -> None:
         """Record that the pod is gone.
 
         ``reconcile`` checks that again before it acts, because a pod of the same name may be created in between.
@@ -168,14 +162,14 @@ class Kueue:
         if key in self.members.of_pod:
             self._gone[key] = None
 
-    def note_bound(self, key: str) -> None:
+    def pod_bound(self, key: str) -> None:
         if key in self.members.of_pod:
             workload = self.members.of_pod[key][0]
             workload.unready.pop(key, None)
             if workload in self._starting:
                 self._watch_readiness(workload)
 
-    def forget(self, key: str) -> None:
+    def workload_deleted(self, key: str) -> None:
         """Drop the Workload of a deleted job."""
         self.members.read_marks_again([key])
         if (workload := self.members.workloads.get(key)) is not None:
@@ -215,6 +209,8 @@ class Kueue:
     # --- reconcile ----------------------------------------------------------------------------------------------------
 
     def reconcile(self) -> None:
+        if self._api.workloads.with_ended_pods:
+            return  # a Job is about to start its next completion, and must keep its quota
         self._evictions.clear()
         is_rebuilt = self._is_stale
         if is_rebuilt:
@@ -384,7 +380,7 @@ class Kueue:
         """
         if workload.min_count and not workload.runs_surplus and workload.count < workload.size:
             surplus = [key for each in workload.pod_sets for key, is_in in each.pods.items() if not is_in]
-            self._lifecycle.drop_unneeded(self._pods(surplus))
+            self._api.drop_unneeded(self._pods(surplus))
             for key in surplus:
                 self.members.leave(key)
 
@@ -414,7 +410,7 @@ class Kueue:
                     workload.unready[pod.key] = None
                 if _GATE in pod.scheduling_gates and pod.key not in self._admission.held:
                     gates = tuple(gate for gate in pod.scheduling_gates if gate != _GATE)
-                    self._core.update(evolve(self.members.as_admitted(pod), scheduling_gates=gates))
+                    self._api.put(evolve(self.members.as_admitted(pod), scheduling_gates=gates))
         self._admission.wake(workload.key)
         self._watch_readiness(workload)
 
@@ -437,7 +433,7 @@ class Kueue:
         for pod_set in workload.pod_sets:
             pod_set.pods, pod_set.admitted, pod_set.flavors = dict.fromkeys(pod_set.pods, False), 0, {}
         self.members.changed[workload] = None
-        self._lifecycle.suspend(self._pods(admitted), by)
+        self._api.suspend(self._pods(admitted), by)
 
     # --- waitForPodsReady ---------------------------------------------------------------------------------------------
 
@@ -533,7 +529,9 @@ class Kueue:
             "to_wake": [name for name, queue in queues.all.items() if queue.root in queues.to_wake],
         }
 
-    def restore_state(self, state: State) -> None:
+    def restore_state(self, state: State | None) -> None:
+        if state is None:
+            return
         self.members.restore_state(state["members"])
         workloads = self.members.workloads
         self.elsewhere, self._named_queues, self._gone = state["elsewhere"], state["named_queues"], state["gone"]

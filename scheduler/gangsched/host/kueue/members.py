@@ -24,7 +24,7 @@ from gangsched.host.kueue.pod_sets import (
 from gangsched.host.kueue.workload import PodSet, Workload
 from gangsched.host.owners import belongs_to_node, expansion_key, owner_keys
 from gangsched.manifests.context import Context
-from gangsched.manifests.facts import has_server_uid, key_of_manifest
+from gangsched.manifests.facts import has_server_uid
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.marks import KUEUE_DEFAULT_QUEUE, KUEUE_QUEUE
 from gangsched_framework.objects import Pod
@@ -185,13 +185,6 @@ class Members:
             manifest = self._manifest_of(key) if key else None
             self._marks[key] = None if manifest is None else marks_of(kind_of(key), manifest)
         return self._marks[key]
-
-    def note_manifest(self, manifest: Raw) -> None:
-        """Read Kueue's labels and annotations from a job's manifest.
-
-        A replay needs this, because it adds the pods without applying the job.
-        """
-        self._marks[key_of_manifest(manifest)] = marks_of(manifest["kind"], manifest)
 
     def read_marks_again(self, keys: Iterable[str]) -> None:
         """Read Kueue's labels and annotations again for jobs that were applied or deleted.

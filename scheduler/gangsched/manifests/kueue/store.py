@@ -40,6 +40,7 @@ _COHORT_FIELDS = ("cohortName", "cohort", "parentName", "parent")
 A named Cohort need not exist, so no other check would catch a bad name.
 """
 _KINDS = (*READERS, "WorkloadPriorityClass", "Workload")
+CLUSTER_WIDE_KINDS = frozenset(_KINDS).difference(_NAMESPACED)
 
 
 def is_of_kueue(manifest: Raw) -> bool:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 
-from gangsched.host.admission import Obstacle
+from gangsched.host.controller import Obstacle
 from gangsched.manifests.facts import text_at, workload_key
 from gangsched.why.evidence.observed import blame_controller
 from gangsched.why.state.attempt import of_session

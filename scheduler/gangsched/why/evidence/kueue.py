@@ -45,7 +45,7 @@ class Queued:
         self._local_queue = self._read_local(keys[0].split("/")[1], self.local) if self.local else None
         self._name = text_at(self._local_queue, "spec", "clusterQueue")
         self._queue = facts.manifest(key_of("ClusterQueue", "", self._name))
-        self._kueue = cluster.engine.lifecycle.kueue
+        self._kueue = cluster.engine.api_server.kueue
         self.simulated = _simulated(self._kueue, keys, pods)
         if self.simulated is not None:
             self.local = self.simulated.local_queue
@@ -158,7 +158,7 @@ def _simulated(kueue: Kueue | None, keys: Sequence[str], pods: Sequence[Pod]) ->
 
 def labels_of_flavors(cluster: Cluster, pod: Pod) -> set[str]:
     """The keys that Kueue has added to the pod's nodeSelector."""
-    kueue = cluster.engine.lifecycle.kueue
+    kueue = cluster.engine.api_server.kueue
     submitted = pod.spec if kueue is None else kueue.members.as_submitted(pod).spec
     return set(pod.spec.node_selector or ()).difference(submitted.node_selector or ())
 

@@ -42,7 +42,7 @@ def late_pods(given: Cluster, job: Job, change: Change) -> list[Pod]:
 
 
 def _keeps_its_place(given: Cluster, held: Pod) -> bool:
-    kueue = given.engine.lifecycle.kueue
+    kueue = given.engine.api_server.kueue
     if kueue is not None and kueue.manages(held):  # whatever the obstacle: in a dump, its job is also suspended
         return True
     obstacle = given.rules.obstacle(held)

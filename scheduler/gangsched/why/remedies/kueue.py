@@ -111,7 +111,7 @@ def _smallest(
 
     The raise may also have to cover the Workloads ahead of the job, since they take the new quota first.
     """
-    kueue, queued = cluster.engine.lifecycle.kueue, Queued.of(cluster, prover.goal.job)
+    kueue, queued = cluster.engine.api_server.kueue, Queued.of(cluster, prover.goal.job)
     workload, queue = queued.simulated, queued.cluster_queue()
     if kueue is None or workload is None or queue is None or workload not in kueue.queues.line_of:
         return None

@@ -1,0 +1,76 @@
+"""The protocol that all controllers share. ``Lifecycle`` runs them in turn, and knows none by name."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from attrs import frozen
+
+from gangsched.host.observer import Observer
+from gangsched_framework.objects import Pod, ResourceQuota
+from gangsched_framework.saved_state import State
+
+
+class Controller(Observer):
+    """Hears of changes as an ``Observer``, and acts on them in ``reconcile``, by requests to the ``ApiServer``."""
+
+    name: str
+    """The key of its state in a fork or a checkpoint."""
+
+    def reconcile(self) -> None:
+        """Act on what has changed, and on the timers that are due. No cycle is being carried out."""
+
+    def next_due(self) -> int | None:
+        """The time of its next timer."""
+        return None
+
+    def export_state(self) -> State | None:
+        """A copy of what it cannot read from the cluster again."""
+        return None
+
+    def restore_state(self, state: State | None) -> None:
+        """Continue from an exported state. The cluster is restored already."""
+
+
+@frozen
+class Obstacle:
+    """Why a pod is not created. ``quota`` and ``resource`` are set for the kind ``quota``."""
+
+    kind: Literal["suspended", "ordered", "enqueue", "invalid", "quota", "refused", "kueue"]
+    text: str
+    quota: ResourceQuota | None = None
+    resource: str = ""
+    waits_for: str = ""
+    """The key of the pod, group or Kueue Workload that must change to end this obstacle.
+
+    '' means that any change in the cluster may end the obstacle.
+    """
+
+
+class Gate(Controller):
+    """A controller that also decides when pods are created. ``Admission`` holds a pod while it has an obstacle."""
+
+    def submitted(self, pod: Pod) -> Pod:
+        """The pod is about to be created, updated or replaced. Returns it as admission should see it."""
+        return pod
+
+    def manages(self, pod: Pod) -> bool:
+        """Whether ``obstacle`` may ever hold this pod."""
+        return False
+
+    def obstacle(self, pod: Pod) -> Obstacle | None:
+        return None
+
+    def has_resumed(self, pod: Pod) -> bool:
+        """Whether this controller has resumed the pod's workload, so that its ``suspend`` no longer applies."""
+        return False
+
+    def as_admitted(self, pod: Pod) -> Pod:
+        """The held pod as it is created."""
+        return pod
+
+    def pod_bound(self, key: str) -> None:
+        """The scheduler has bound the pod ``namespace/name``."""
+
+    def pod_gone(self, key: str) -> None:
+        """The pod is gone, for any reason. One of the same name may follow before ``reconcile``."""

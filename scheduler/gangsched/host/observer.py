@@ -1,0 +1,60 @@
+"""What the host tells those who listen: controllers, a replay's ledger, a forecast, the builder."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from gangsched.engine.model.report import CycleReport
+from gangsched_framework.objects import ClusterObject, Pod
+
+
+class Observer:
+    """Hears of every change to the cluster, whoever made it. This base class ignores them all."""
+
+    # --- requests -----------------------------------------------------------------------------------------------------
+
+    def applied(self, obj: ClusterObject) -> None:
+        """A user or a controller has created or updated the object. Admission may still hold a new pod."""
+
+    def deleting(self, obj: ClusterObject) -> None:
+        """The object is about to be deleted."""
+
+    def deleted(self, obj: ClusterObject) -> None:
+        """A user or a controller has deleted the object. It may have ended before."""
+
+    def workload_applied(self, key: str) -> None:
+        """The manifest of the workload ``Kind/namespace/name`` is new or has changed. Its pods follow."""
+
+    def workload_deleted(self, key: str) -> None:
+        """The workload ``Kind/namespace/name`` is deleted. Its pods have gone before it."""
+
+    # --- decisions ----------------------------------------------------------------------------------------------------
+
+    def cycle_ended(self, report: CycleReport) -> None:
+        """The cycle's decisions are carried out, and no controller has reacted yet."""
+
+    def evicting(self, victim: Pod) -> None:
+        """A scheduler, a controller or a drain evicts the pod. It is still on its node."""
+
+    def suspended(self, victims: Sequence[Pod]) -> None:
+        """A job was suspended, and these running pods were evicted. No cycle of the scheduler reports this."""
+
+    def stopping(self, pods: Sequence[Pod]) -> None:
+        """A node has failed, and these pods of one job are about to stop."""
+
+    # --- what becomes of pods -----------------------------------------------------------------------------------------
+
+    def replaced(self, old: Pod, new: Pod) -> None:
+        """``new`` is the pending pod that does the work of ``old``, which was evicted, restarted or requeued."""
+
+    def lost(self, pod: Pod) -> None:
+        """The pod is gone and is not replaced. It was evicted, or its job failed because of an eviction."""
+
+    def failed(self, pods: Sequence[Pod]) -> None:
+        """A job has failed. ``lost`` was called for each of these, its last pods."""
+
+    def unneeded(self, pod: Pod) -> None:
+        """The pod was still waiting when its job ended."""
+
+    def succeeded(self, pod: Pod) -> None:
+        """The pod has run for its duration."""

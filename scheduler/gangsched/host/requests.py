@@ -1,0 +1,26 @@
+"""The part of the ``ApiServer`` that a controller uses."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Protocol
+
+from gangsched.host.admission import Admission
+from gangsched.host.jobs import JobIndex
+from gangsched.host.workloads import Workloads
+from gangsched_framework.objects import ClusterObject, EntityKey, Pod
+
+
+class Requests(Protocol):
+    """A controller reads the three attributes, and changes the cluster only through the methods."""
+
+    admission: Admission
+    jobs: JobIndex
+    workloads: Workloads
+
+    @property
+    def has_controllers(self) -> bool: ...
+    def put(self, obj: ClusterObject) -> None: ...
+    def remove(self, obj: ClusterObject) -> None: ...
+    def suspend(self, pods: Sequence[Pod], by: EntityKey) -> None: ...
+    def drop_unneeded(self, pods: Sequence[Pod]) -> None: ...

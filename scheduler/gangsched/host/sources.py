@@ -1,0 +1,83 @@
+"""Reads what a user passes to ``apply`` or ``delete``: files, manifests as dicts, and framework objects."""
+
+from __future__ import annotations
+
+import os
+from collections import ChainMap
+from collections.abc import Iterable, Iterator, KeysView, Mapping, Sequence, ValuesView
+from types import GeneratorType
+from typing import Any, get_args
+
+from attrs import frozen
+
+from gangsched.engine.model.group_gate import refuse_group
+from gangsched.engine.scheduler import Scheduler
+from gangsched.manifests import Decoder, read_files
+from gangsched.manifests.context import GROUPS
+from gangsched.manifests.json_documents import Piece
+from gangsched.manifests.sources import Source as Text
+from gangsched_framework.claims.devices import DeviceObject
+from gangsched_framework.claims.volumes import VolumeObject
+from gangsched_framework.errors import GangschedError
+from gangsched_framework.objects import ClusterObject, Node
+from gangsched_framework.plain import plain_document
+
+Source = str | os.PathLike[str] | Mapping[str, Any] | ClusterObject
+"""A file or directory name, a manifest as a dict, or a framework object."""
+_MANY = (list, tuple, GeneratorType, map, filter, KeysView, ValuesView)
+_READ_ALONE = ("Pod", "Node", "PodGroup", "CompositePodGroup", "Queue", "HyperNode")
+"""If a call passes one dict of such a kind, its references are not checked: an earlier call may have added them."""
+
+
+def read_sources(
+    decoder: Decoder, core: Scheduler, call: str, sources: Sequence[Any], beside: Iterable[ClusterObject] = ()
+) -> Sequence[ClusterObject]:
+    """Read ``sources``, which are all files, all dicts or all objects.
+
+    They are read together, since the meaning of one object can depend on the others. ``beside`` are the earlier
+    objects of the same request.
+    """
+    form, now = form_of(sources[0]) if sources else "object", core.now
+    if form == "object":
+        for obj in () if decoder.groups else sources:
+            refuse_group(call, obj, GROUPS)
+        return sources
+    if not form:
+        allowed = "file names, manifests as dicts, and framework objects (of a builder: its .obj())"
+        raise GangschedError(f"{call}: found a {type(sources[0]).__name__}, but expected {allowed}")
+    if form == "dict" and len(sources) == 1 and sources[0].get("kind") in _READ_ALONE:
+        return decoder.decode(plain_document(sources[0]), now=now)
+    # The decoder has not seen the objects that were applied as framework objects, so tell it which volume and
+    # device kinds exist.
+    if store := core.world.store:
+        kinds = (kind for kind in get_args(VolumeObject | DeviceObject) if store.lister(kind).all())
+        decoder.context.claim_kinds.update((kind.__name__, None) for kind in kinds)
+    added = {obj.name: obj for obj in beside if isinstance(obj, Node)}
+    nodes = ChainMap(added, core.world.nodes)
+    paths = list(map(os.fspath, sources)) if form == "file" else []
+    dicts = [] if paths else [_Dicts("", "", False, list(map(plain_document, sources)))]
+    queues = core.world.queues
+    return read_files(paths, first=dicts, decoder=decoder, now=now, known_nodes=nodes, known_queues=queues).objects
+
+
+@frozen
+class _Dicts(Text):
+    """Manifests in memory, which have no file and no line."""
+
+    manifests: Sequence[object]
+
+    def pieces(self, repeated: object) -> Iterator[Piece]:
+        return (Piece(index, manifest, 0) for index, manifest in enumerate(self.manifests))
+
+    def place(self, index: int, path: object) -> str:
+        return ""
+
+
+def form_of(source: object) -> str:
+    if isinstance(source, ClusterObject):
+        return "object"
+    return "file" if isinstance(source, str | os.PathLike) else "dict" if isinstance(source, Mapping) else ""
+
+
+def flat(sources: Iterable[Any]) -> list[Source]:
+    return [each for source in sources for each in (source if isinstance(source, _MANY) else (source,))]
