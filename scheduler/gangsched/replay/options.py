@@ -131,9 +131,9 @@ class ReplayOptions:
     on_progress: Callable[[int, int, int], object] | None = None
     """Gets the time in nanoseconds, and the numbers of events and cycles so far, after each instant."""
     on_start: Callable[[Engine], None] | None = None
-    """Gets the engine before the first event."""
+    """Gets the engine before the first event. What it applies counts as part of the replay."""
     on_instant: Callable[[Player], None] | None = None
-    """Gets the player after each instant."""
+    """Gets the player after each instant. A change to ``player.engine`` takes effect in that instant."""
 
     def __new__(cls, **keywords: Any) -> Self:
         _require_known(keywords)

@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Container, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from itertools import tee
 from typing import Any, NoReturn
-
-from attrs import frozen
 
 from gangsched.documents.errors import describe, found, invalid, missing, printable, unknown_field
 from gangsched.manifests import Decoder, Defaults
@@ -56,7 +54,7 @@ class NativeTrace:
             self._decoder.context.has_cluster_pods = self._header.recorded
         except InputError as problem:
             raise self._complaints.at(line, problem) from None
-        self._objects = NativeObjects(self._decoder, self._complaints, self._named_after)
+        self._objects = NativeObjects(self._decoder, self._complaints, self._last_line_about)
         self._lines: Iterator[tuple[int, str]] = iter(())
         self._last_named: dict[object, int] | None = None
 
@@ -80,7 +78,7 @@ class NativeTrace:
     def _events_as_written(self) -> Iterator[TraceEvent]:
         last = 0
         self._lines = self._whole_lines() if self._header.recorded else self._text.rest()
-        while (numbered := next(self._lines, None)) is not None:  # `_named_after` may replace the iterator
+        while (numbered := next(self._lines, None)) is not None:  # `_last_line_about` may replace the iterator
             line, text = numbered
             try:
                 time, verb, body = _event(parse_line(text))
@@ -96,15 +94,15 @@ class NativeTrace:
             last = time
             yield from events
 
-    def _named_after(self, line: int) -> Container[object]:
-        """The pods and groups that a line after ``line`` updates or deletes.
+    def _last_line_about(self, identity: object) -> int:
+        """The last line that updates or deletes this pod or group, or 0.
 
         The first call reads ahead to the end of the trace, and so keeps the rest of its text in memory.
         """
         if self._last_named is None:
             self._lines, ahead = tee(self._lines)
             self._last_named = {named: number for number, text in ahead if (named := _pod_or_group_changed_by(text))}
-        return _NamedAfter(self._last_named, line)
+        return self._last_named.get(identity, 0)
 
     def _whole_lines(self) -> Iterator[tuple[int, str]]:
         """The lines of a recording. The last one is dropped if it is incomplete, as after the recorder was killed."""
@@ -133,15 +131,6 @@ class NativeTrace:
                 yield with_submission(event, body) if self._header.recorded else event
         except InputError as problem:
             raise problem.under(verb) from None
-
-
-@frozen
-class _NamedAfter:
-    last_named: Mapping[object, int]
-    line: int
-
-    def __contains__(self, identity: object) -> bool:
-        return self.last_named.get(identity, 0) > self.line
 
 
 def _pod_or_group_changed_by(text: str) -> Identity | None:

@@ -10,10 +10,10 @@ of the same name.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from typing import Literal
 
-from attrs import evolve
+from attrs import evolve, frozen
 
 from gangsched.documents.errors import Step, found, invalid, not_one_of
 from gangsched.manifests import Decoder
@@ -33,29 +33,41 @@ from gangsched_framework.objects import ClusterObject, Pod
 Verb = Literal["add", "update"]
 
 
+@frozen
+class _NamedLater:
+    """The objects that a line after ``line`` updates or deletes by name."""
+
+    line: int
+    last_line_about: Callable[[object], int]
+
+    def __contains__(self, identity: object) -> bool:
+        return self.last_line_about(identity) > self.line
+
+
 class NativeObjects:
     """Remembers the objects of one trace. Its methods raise InputError.
 
-    ``named_after(line)`` returns the objects that a later line of the trace updates or deletes by name.
+    ``last_line_about(identity)`` is the last line of the trace that updates or deletes that object, or 0.
     """
 
     def __init__(
-        self, decoder: Decoder, complaints: Complaints, named_after: Callable[[int], Container[object]] = lambda _: ()
+        self, decoder: Decoder, complaints: Complaints, last_line_about: Callable[[object], int] = lambda _: 0
     ) -> None:
-        self._decoder, self._complaints, self._named_after = decoder, complaints, named_after
+        self._decoder, self._complaints, self._last_line_about = decoder, complaints, last_line_about
         self._newest: dict[Identity, ClusterObject] = {}
         self._optional: set[Identity] = set()
         # For each manifest that is not an object itself, the objects that it gave. A trace may delete such a manifest.
         self._expanded: dict[Identity, dict[Identity, None]] = {}
-        self._api_versions: dict[Identity, str] = {}  # of the manifests that the engine reads
+        self._passed_on: dict[
+            Identity, Raw
+        ] = {}  # the manifests that the engine reads, as far as a deletion needs them
 
     def delete(self, time: int, line: int, identity: Identity) -> Iterator[TraceEvent]:
         """The events of a deletion. A workload takes its pods and groups with it."""
         self._decoder.forget(identity.kind, identity.name, identity.namespace)
-        if (api_version := self._api_versions.pop(identity, None)) is not None:
-            meta = {"name": identity.name, **({"namespace": identity.namespace} if identity.namespace else {})}
-            content = {"apiVersion": api_version, "kind": identity.kind, "metadata": meta}
-            manifest = self._manifest(line, content, ("delete",), is_change=True)
+        if (content := self._passed_on.pop(identity, None)) is not None:
+            # The kinds that 0.1.0 skipped have always taken their pods with them.
+            manifest = self._manifest(line, content, ("delete",), spares=not was_skipped(content))
             yield TraceEvent(time, line, "delete", identity, manifest=manifest)
             if not manifest.is_class:
                 return
@@ -74,17 +86,20 @@ class NativeObjects:
         verb: Verb = "update" if update else "add"
         for steps, content, objects in self._decode_all(time, line, body, update):
             if objects is None or _is_class(content):
-                self._api_versions[named := identity_in(content)] = content["apiVersion"]
-                manifest = self._manifest(line, content, (verb, *steps), is_change=update)
+                named = identity_in(content)
+                self._passed_on[named] = (
+                    content if is_of_kueue(content) else _reference_to(named, content["apiVersion"])
+                )
+                manifest = self._manifest(line, content, (verb, *steps), spares=update)
                 yield TraceEvent(time, line, verb, named, optional=was_skipped(content), manifest=manifest)
             if objects is not None:
                 yield from self._events_of_objects(time, line, verb, content, objects)
 
-    def _manifest(self, line: int, content: Raw, path: tuple[Step, ...], *, is_change: bool) -> Manifest:
+    def _manifest(self, line: int, content: Raw, path: tuple[Step, ...], *, spares: bool) -> Manifest:
         if not _is_workload(content):
             return Manifest(content, path, is_class=not is_of_kueue(content))
         # Until 0.3.0 no controller removed a workload's pods, so a stored trace does that itself, by name.
-        return Manifest(content, path, spared=self._named_after(line) if is_change else ())
+        return Manifest(content, path, spared=_NamedLater(line, self._last_line_about) if spares else ())
 
     def _events_of_objects(
         self, time: int, line: int, verb: Verb, content: Raw, objects: list[ClusterObject]
@@ -178,6 +193,11 @@ class NativeObjects:
             objects = decode(reduced)
             self._complaints.warn(line, problem, "the object is read as gangsched 0.1.0 read it")
             return objects
+
+
+def _reference_to(identity: Identity, api_version: str) -> Raw:
+    meta = {"name": identity.name, **({"namespace": identity.namespace} if identity.namespace else {})}
+    return {"apiVersion": api_version, "kind": identity.kind, "metadata": meta}
 
 
 def _is_workload(manifest: Raw) -> bool:

@@ -170,6 +170,13 @@ def test_a_trace_deletes_a_queue_of_kueue(replay):
     assert runs(replay((0, "add", other), *events, policy="kueue")) == []
 
 
+def test_kueues_configmap_may_be_added_and_deleted(replay):
+    data = {"config": "apiVersion: config.kueue.x-k8s.io/v1beta2\nkind: Configuration"}
+    events = [(0, "add", manifest("v1", "ConfigMap", "kueue", data=data)), (1, "delete", named("ConfigMap", "kueue"))]
+    for policy in ("kube", "kueue"):
+        assert runs(replay(*events, (2, "add", job()), policy=policy)) == [(2, 102, None)]
+
+
 def test_the_ledger_hears_of_what_hooks_add(replay):
     def add_node(engine):
         engine.apply(make_node("late").capacity(gpu=8, pods=110).obj())
