@@ -108,8 +108,7 @@ class DefaultPreemption:
 
     def powerless(self, priority: int) -> bool:
         """True if no pod or group has a lower priority, and no pod is on an unknown node. O(1)."""
-        units = UnitFinder(self._handle.forest, self._handle.snapshot)
-        return not units.any_below(priority) and not units.any_on_unknown_node()
+        return UnitFinder(self._handle.forest, self._handle.snapshot).none_to_evict(priority)
 
     def _rules(self) -> VictimRules | None:
         return None if self._guard is None else VictimRules(self._guard, self._handle)

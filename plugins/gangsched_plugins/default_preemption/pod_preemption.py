@@ -67,6 +67,8 @@ class PodPreemption:
         if refused:
             return None, unschedulable(PREFIX + refused)
         potential = self._potential_rows()
+        if self._has_no_victims():
+            return self._no_candidate({_NO_VICTIMS: potential} if potential else {})
         if potential:
             self._framework.prepare(self._state, self._popped, self._snapshot.all_nodes)
             self._load_dry_runs()
@@ -87,6 +89,10 @@ class PodPreemption:
             if harmless and len(found) >= wanted:
                 break
         return self._choose(found) if found else self._none_found(potential, statuses)
+
+    def _has_no_victims(self) -> bool:
+        """Whether every dry run is known to find no victim. The oracle and a trace still visit each node."""
+        return not (self._handle.oracle or self._handle.tracing) and self._units.none_to_evict(self._pod.priority)
 
     @cached_property
     def _local(self) -> bool:
@@ -115,10 +121,14 @@ class PodPreemption:
         failed: dict[Status, list[int]] = {}
         for row, status in zip(potential, statuses, strict=True):
             failed.setdefault(status, []).append(row)
-        count = len(self._snapshot.nodes)
+        return self._no_candidate(failed)
+
+    def _no_candidate(self, failed: Mapping[Status, list[int]]) -> tuple[PostFilterResult | None, Status]:
+        """``failed`` has the rows of the nodes where evictions might have helped, by the result of their dry run."""
+        count, tried = len(self._snapshot.nodes), sum(map(len, failed.values()))
         groups = [(status, np.array(rows, np.intp)) for status, rows in failed.items()]
         refusals = GroupedRefusals(self._snapshot.table.names, groups)
-        fit_error = FitError(count, refusals, excluded=_NOT_HELPFUL, excluded_count=count - len(potential))
+        fit_error = FitError(count, refusals, excluded=_NOT_HELPFUL, excluded_count=count - tried)
         return PostFilterResult(nominated_node=""), unschedulable(PREFIX + fit_error.message)
 
     def _potential_rows(self) -> list[int]:

@@ -104,6 +104,10 @@ class UnitFinder:
         lowest = (self._snapshot.table.priorities.lowest, self._forest.priorities.lowest)
         return any(each is not None and each < priority for each in lowest)
 
+    def none_to_evict(self, priority: int) -> bool:
+        """True if a search for victims below this priority finds none, and meets no error on the way."""
+        return not self.any_below(priority) and not self.any_on_unknown_node()
+
     def _units(self, nodes: Sequence[NodeInfo], below: int) -> Iterator[Unit]:
         seen: dict[EntityKey, None] = {}
         for node in nodes:
