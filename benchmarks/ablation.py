@@ -60,10 +60,12 @@ def gains() -> Iterator[Gain]:
     yield Gain("skipped retries", "`kube`, 40 jobs", replay(few, 4))
     yield Gain("slot counts", "`kube`, 300 jobs with different CPU requests", replay(different, 8))
     wide = backlog(25, range(400, 1600, 8), 13_000)
-    yield Gain("wide gangs", "`kube`, 25 gangs of 50 to 200 pods", replay(wide, 256))
+    yield Gain("gangs below their minimum", "`kube`, 25 gangs of 50 to 200 pods", replay(wide, 256))
     for_hours = [{**job, "duration": 30 * job["duration"]} for job in few[:30]]
     plain_pods = replay(for_hours, 4, feature_gates=NO_GROUPS)
     yield Gain("repeated failures", "`kube`, 30 jobs of plain pods that run for hours", plain_pods)
+    equal_pods = replay(jobs, 8, feature_gates=NO_GROUPS)
+    yield Gain("equal pods", "`kube`, 300 jobs of plain pods", equal_pods)
     yield Gain("jobs without space", "`fifo`, 100 jobs", replay(jobs[:100], 8, policy="fifo", full_engine=True))
     lanes = replay(different, 8, policy="fifo", full_engine=True)
     yield Gain("lane tree", "`fifo`, 300 jobs with different CPU requests", lanes)
@@ -89,6 +91,7 @@ def gains() -> Iterator[Gain]:
 
     yield Gain("label indexes", "200 services on 1,000 nodes", Cycles(workloads.many_services, Sizes(1000, 2000)))
     yield Gain("vacancies", "preempting gangs on 500 nodes", Cycles(workloads.gang_preemption, Sizes(500, 30, 0, 10)))
+    yield Gain("no victims", "300 different pods that wait on 1,000 full nodes", cases.pods_without_victims)
     yield Gain("cached dry runs", "preempting pods on 500 nodes", Cycles(workloads.preemption, Sizes(500, 300)))
 
 

@@ -18,7 +18,7 @@ from gangsched.bench.workload import Workload
 from gangsched.gc_tuning import calm_collector
 from gangsched_framework.durations import SECOND
 from gangsched_framework.hypernodes import HyperNode, NetworkTopology
-from gangsched_framework.testing import make_pod
+from gangsched_framework.testing import make_node, make_pod
 from gangsched_framework.volcano.tiers import DEFAULT_VOLCANO
 
 Measured = tuple[float, object]
@@ -101,6 +101,16 @@ def gated_gang(scale: float) -> Measured:
     objects = gang("job", template("default-scheduler", cpu=1), int(500 * scale))
     seconds, _ = _timed(lambda: engine.apply(*objects))
     return seconds, engine.queue_state()
+
+
+def pods_without_victims(scale: float) -> Measured:
+    """Pods of different sizes fail on full nodes, where no pod has a lower priority."""
+    engine = Engine()
+    for number in range(int(1000 * scale)):
+        engine.apply(make_node(f"n{number}").capacity(cpu=4, pods=110).obj())
+        engine.apply(make_pod(f"running-{number}").requests(cpu=4).node(f"n{number}").obj())
+    engine.apply(make_pod(f"p{number}").requests(cpu=f"{1000 + number}m").obj() for number in range(int(300 * scale)))
+    return _timed(lambda: [report.decisions for report in engine.run_ready()])
 
 
 def _session(engine: Engine, objects: Iterable[Any]) -> Measured:

@@ -13,6 +13,7 @@ from unittest.mock import patch
 from attrs import evolve
 
 from gangsched.config import SchedulerConfig
+from gangsched.engine.accel.retries.equal_pods import EqualPods
 from gangsched.engine.accel.retries.gang_failure import GangFailure
 from gangsched.engine.accel.retries.memo import Memo
 from gangsched.engine.accel.retries.no_space import NoSpace
@@ -28,6 +29,7 @@ from gangsched.host.kueue import fair_sharing
 from gangsched.replay import run
 from gangsched_framework.volcano import Session
 from gangsched_plugins.common.label_index import Bucket, PodIndex, Requirements, SelectorIndex
+from gangsched_plugins.default_preemption.pod_preemption import PodPreemption
 from gangsched_plugins.default_preemption.potential_victims import LowerPriorityUnits
 from gangsched_plugins.default_preemption.row_memo import RowMemo
 from gangsched_plugins.volcano import drf
@@ -81,8 +83,9 @@ OFF: dict[str, Switch] = {
     "column watch": _replacing((Memo, "_watched", _always(None))),
     "skipped retries": _setting(idle=False),
     "slot counts": _setting(slot_counts=False),
-    "wide gangs": _replacing((GangFailure, "of", _always(None))),
+    "gangs below their minimum": _replacing((GangFailure, "of", _always(None))),
     "repeated failures": _replacing((RepeatedFailures, "_all_repeat", _always(False))),
+    "equal pods": _replacing((EqualPods, "attempted", _always(None))),
     "jobs without space": _replacing((NoSpace, "__call__", _always(False))),
     "lane tree": _setting(lane_tree=False),
     "PreEnqueue cache": _setting(oracle=True),
@@ -108,6 +111,7 @@ OFF: dict[str, Switch] = {
         (SelectorIndex, "candidates", lambda index, _pod: index._items), (PodIndex, "candidates", _pods_of_namespace)
     ),
     "vacancies": _replacing((LowerPriorityUnits, "_units_are_disjoint", _always(False))),
+    "no victims": _replacing((PodPreemption, "_has_no_victims", _always(False))),
     "cached dry runs": _replacing((RowMemo, "of", lambda _memo, _kind: {})),
 }
 """By the names in docs/contribute/accelerators.md."""

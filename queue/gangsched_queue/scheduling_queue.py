@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 
 from gangsched_framework.entity_key import key_of_pod
 from gangsched_framework.errors import InvariantError
@@ -55,6 +55,10 @@ class SchedulingQueue:
         self._waker = Waker(forest, clock, settings, self.registrations, self.waiting, self.in_flight)
         self.move_all = self._waker.move_all
         """Requeue the parked entities that an event may help."""
+        self.before_pod_change: Callable[[EntityKey, bool], None] = lambda _key, _status_only: None
+        """Called before a plain pod is looked up. If the caller has taken that pod out, it must put it back."""
+        self.before_read: Callable[[], None] = lambda: None
+        """The same for all plain pods, before the whole queue is read."""
         self.arrivals = 0
         """How many pods have entered the queue."""
         self.last_popped: EntityKey | None = None
@@ -99,12 +103,12 @@ class SchedulingQueue:
                 self.in_flight.record(event, old, new, only=uid)
             self.nominator.update(old, new)
         elif leaf is None:
-            self._update_plain(old, new)
+            self._update_plain(old, new, status_only)
         else:
             self._update_member(leaf, old, new, status_only)
 
-    def _update_plain(self, old: Pod, new: Pod) -> None:
-        found = self.waiting.find_pod(key_of_pod(new.key))
+    def _update_plain(self, old: Pod, new: Pod, status_only: bool) -> None:
+        found = self._find_plain(key_of_pod(new.key), status_only)
         if found is None:
             self.add(new, announce=False)
             return
@@ -115,6 +119,10 @@ class SchedulingQueue:
             self._waker.pod_updated(entity, entity, old, new)
         else:
             self.waiting.reorder(entity, place, new)
+
+    def _find_plain(self, key: EntityKey, status_only: bool = False) -> tuple[QueuedPodInfo, Place] | None:
+        self.before_pod_change(key, status_only)
+        return self.waiting.find_pod(key)
 
     def _update_member(self, leaf: EntityKey, old: Pod, new: Pod, status_only: bool) -> None:
         found = self._find_member(leaf, new.key, status_only)
@@ -142,7 +150,9 @@ class SchedulingQueue:
         self.nominator.delete(pod)
         leaf = pod.group_key
         if leaf is None:
-            self.waiting.take(key_of_pod(pod.key))
+            key = key_of_pod(pod.key)
+            self.before_pod_change(key, False)
+            self.waiting.take(key)
             return
         if self.incomplete.remove(leaf, pod.key) or self.pending.remove(leaf, pod.key):
             return
@@ -168,7 +178,7 @@ class SchedulingQueue:
             entity: Entity | None = None
             place: Place | None = None
             if leaf is None:
-                entity, place = self.waiting.find_pod(key_of_pod(pod.key)) or (None, None)
+                entity, place = self._find_plain(key_of_pod(pod.key)) or (None, None)
             else:
                 _, entity, place = self._find_member(leaf, pod.key) or (None, None, None)
             if entity is not None:
@@ -416,6 +426,8 @@ class SchedulingQueue:
         self.waiting.resume(root)
 
     def resume_all(self) -> None:
+        """Put every suspended tree, and every plain pod that the caller has taken out, back into the queue."""
+        self.before_read()
         for root in list(self.waiting.suspended):
             self.resume(root)
 
@@ -423,7 +435,7 @@ class SchedulingQueue:
 
     def rehearsed(self, key: EntityKey) -> QueuedPodInfo | PoppedPodGroupInfo | None:
         """What ``pop`` would return for this entity, without popping it. None if it is gated or not waiting."""
-        found = self.waiting.find_tree(key) or self.waiting.find_pod(key)
+        found = self.waiting.find_tree(key) or self._find_plain(key, status_only=True)
         if found is None or found[0].gating_plugin:
             return None
         entity = found[0]

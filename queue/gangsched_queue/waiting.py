@@ -131,7 +131,7 @@ class WaitingEntities:
         entity = self.suspended.pop(root, None)
         if entity is not None:
             self.before_resume(entity)
-            self._put(entity, BACKOFF if self.backoff.is_backing_off(entity, self._clock.time) else ACTIVE)
+            self.put(entity, BACKOFF if self.backoff.is_backing_off(entity, self._clock.time) else ACTIVE)
 
     def take(self, key: EntityKey) -> None:
         """Remove an entity from where it is, if it is waiting at all."""
@@ -212,9 +212,10 @@ class WaitingEntities:
             return
         if origin is not None:
             self._containers[origin].remove(entity.key)
-        self._put(entity, place)
+        self.put(entity, place)
 
-    def _put(self, entity: Entity, place: Place) -> None:
+    def put(self, entity: Entity, place: Place) -> None:
+        """Enter an entity that is in no container. PreEnqueue does not run."""
         if not isinstance(entity, QueuedPodInfo):
             self.trees[entity.key] = entity, place
         if place is ACTIVE:
@@ -239,7 +240,7 @@ class WaitingEntities:
         now = self._clock.time
         while (entity := self.backoff.pop_expired(now)) is not None:
             if self._settings.pop_from_backoff:
-                self._put(entity, ACTIVE)  # PreEnqueue ran on the way into the backoff queue
+                self.put(entity, ACTIVE)  # PreEnqueue ran on the way into the backoff queue
             else:
                 self.requeue(entity, IMMEDIATELY)
 

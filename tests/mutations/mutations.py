@@ -687,6 +687,19 @@ MUTATIONS: tuple[Mutation, ...] = (
         "rounds = (until - 1 - due)",
         "rounds = (until - due)",
     ),
+    _engine("accel/retries/pod_batch", "pods of merged batches count each other's retries", "+= shift", "+= 0"),
+    _engine(
+        "accel/retries/equal_pods",
+        "equal pods overtake the pod that has to be tried",
+        "ahead = batch if end is None else",
+        "ahead = batch if True else",
+    ),
+    _engine(
+        "accel/retries/equal_pods",
+        "a retry with other rejectors is skipped",
+        " or not failure.has_outcome_of(batch.failure):",
+        ":",
+    ),
     # --- verdicts ---------------------------------------------------------------------------------------------------
     _engine(
         "kube/complete",

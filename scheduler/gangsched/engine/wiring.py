@@ -11,6 +11,7 @@ from attrs import frozen
 from gangsched.engine.accel.accelerators import Accelerators
 from gangsched.engine.accel.columns.column_search import ColumnSearch
 from gangsched.engine.accel.placements.placement_board import PlacementBoards
+from gangsched.engine.accel.retries.equal_pods import EqualPods
 from gangsched.engine.accel.retries.memo import Memo
 from gangsched.engine.accel.retries.no_space import NoSpace
 from gangsched.engine.accel.retries.order import RetryOrder
@@ -107,7 +108,7 @@ def wire(
         accelerators or ORACLE,
         policy_gate=gates.get("PodGroupPreemptionPolicy", False),
     )
-    retries = _retries(context, registry, None if accelerators is None else accelerators.skipper)
+    retries = _retries(context, registry, accelerators)
     events = EventHandlers(world, queue, handle.frameworks)
     sessions = Sessions(partial(_volcano, registry, handle) if has_sessions else None, volcano, context.log)
     return Parts(clock, handle, events, BindingCycle(context, events), context, accelerators, retries, sessions)
@@ -174,16 +175,18 @@ def _accelerators(
     return Accelerators(handle.tracer, search, boards, memo, skipper)
 
 
-def _retries(context: CycleContext, registry: Registry, skipper: RetrySkipper | None) -> Retries:
+def _retries(context: CycleContext, registry: Registry, accelerators: Accelerators | None) -> Retries:
     queue = context.queue
-    if skipper is None:
+    if accelerators is None or accelerators.memo is None or accelerators.skipper is None:
         return Retries(queue)
+    skipper = accelerators.skipper
+    equal_pods = EqualPods(queue, context.frameworks, accelerators.memo, skipper)
     repeats = None
     if queue.settings.pop_from_backoff and not any(
         unrepeatable(each, registry) for each in context.frameworks.values()
     ):
-        repeats = RepeatedFailures(queue, skipper)
-    return SkippingRetries(queue, context.algorithm, context.outbox, skipper, repeats)
+        repeats = RepeatedFailures(queue, skipper, equal_pods)
+    return SkippingRetries(queue, context.algorithm, context.outbox, skipper, repeats, equal_pods)
 
 
 def _retry_skipper(

@@ -87,7 +87,7 @@ class Retries:
         """Apply the skipped retries of all plain pods, so that ``settle`` emits their conditions."""
 
     def before_update(self, known: ClusterObject | None) -> tuple[Decision, ...]:
-        """Resume the tree of a pod or group that is about to change. Returns the conditions of its skipped retries."""
+        """Catch up on the skipped retries of a pod or group that is about to change. Returns their conditions."""
         return ()
 
     def settle(self) -> None:

@@ -18,12 +18,14 @@ class RetryOrder:
     """Positions under one profile's QueueSort.
 
     ``known`` is False if a plugin's key may change with a failed attempt, so that positions cannot be predicted.
+    ``by_priority_and_time`` is True for kube-scheduler's own order.
     """
 
     def __init__(self, framework: Framework) -> None:
         plugins = [framework.plugins[ref.name] for ref in framework.profile.points["queueSort"]]
         self._fair = fair = framework.fair_order
         self._by_last_attempt = plugins[0].name == "PrioritySort"
+        self.by_priority_and_time = self._by_last_attempt and fair is None
         of_jobs = [plugin for plugin in plugins if fair is None or hasattr(plugin, "job_key")]
         self._stable = all(getattr(plugin, "stable_key", False) for plugin in of_jobs)
         self._key = framework.sort_key if fair is None else fair.job_key

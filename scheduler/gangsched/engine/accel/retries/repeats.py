@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Hashable
 
 from gangsched.engine.accel.retries.batches import Batch
+from gangsched.engine.accel.retries.equal_pods import EqualPods
 from gangsched.engine.accel.retries.skipper import RetrySkipper, record_retries
 from gangsched.engine.model.decisions import RecordEvent
 from gangsched.engine.model.report import CycleReport, Refused, SkippedRetries
@@ -21,9 +22,13 @@ from gangsched_queue.stores.backoff import release_time
 
 
 class RepeatedFailures:
-    """Keeps the reports of the attempts that failed without side effects since the last change."""
+    """Keeps the reports of the attempts that failed without side effects since the last change.
 
-    def __init__(self, queue: SchedulingQueue, skipper: RetrySkipper) -> None:
+    It also tells ``equal_pods`` of those attempts and of each change.
+    """
+
+    def __init__(self, queue: SchedulingQueue, skipper: RetrySkipper, equal_pods: EqualPods) -> None:
+        self._equal_pods = equal_pods
         self._queue = queue
         self._skipper = skipper
         self._failures: dict[EntityKey, CycleReport] = {}
@@ -34,6 +39,7 @@ class RepeatedFailures:
     def changed(self) -> None:
         """Forget the failures, because something has changed that may affect a retry."""
         self._failures.clear()
+        self._equal_pods.changed()
         self._changed_at = self._queue.clock.time
 
     def attempted(self, report: CycleReport, moved_start: bool) -> None:
@@ -41,9 +47,11 @@ class RepeatedFailures:
         self._failures.pop(report.entity, None)
         if moved_start or report.changed:
             self.changed()
-        elif report.entity not in self._queue.waiting.suspended and self._will_repeat(report):
-            self._check_version()
-            self._failures[report.entity] = report
+        elif report.entity not in self._queue.waiting.suspended:
+            self.check_version()
+            self._equal_pods.attempted(report)
+            if self._will_repeat(report):
+                self._failures[report.entity] = report
 
     def _will_repeat(self, report: CycleReport) -> bool:
         if not all(isinstance(decision, RecordEvent) for decision in report.decisions):
@@ -56,7 +64,8 @@ class RepeatedFailures:
         # A failure gives all members one timestamp, which may change the order in which they are tried.
         return [info.pod.key for info in tree.as_popped(self._queue.forest).members()] == list(report.pods)
 
-    def _check_version(self) -> None:
+    def check_version(self) -> None:
+        """Notice the changes that nobody has announced, such as a binding that failed."""
         if (version := self._skipper.version()) != self._version:
             self._version = version
             self.changed()
@@ -92,6 +101,8 @@ class RepeatedFailures:
             store.remove(entity.key)
             if entity.gating_plugin:  # a flush only asks PreEnqueue again
                 entity.flush_timestamp = last
+            elif self._equal_pods.has_failed(entity.key):
+                self._equal_pods.repeat(entity.key, count, last)
             else:
                 record_retries(entity, count, last, due)
                 report, serial = self._failures[entity.key], self._skipper.skipped + 1
@@ -101,17 +112,19 @@ class RepeatedFailures:
 
     def _all_repeat(self) -> bool:
         """Whether every timer in the queue leads to a known failure. Any other retry may change the cluster."""
-        self._check_version()
+        self.check_version()
         waiting, failed = self._queue.waiting, self._failures
         return (
             not waiting.backoff.entity_heap
             and all(each.key in failed and not each.consecutive_errors for each in waiting.backoff.error_heap)
-            and all(
-                each.flush_timestamp > self._changed_at if each.gating_plugin else each.key in failed
-                for each in waiting.parked
-            )
+            and all(map(self._flush_repeats, waiting.parked))
             and not self._queue.has_ready()
         )
+
+    def _flush_repeats(self, parked: Entity) -> bool:
+        if parked.gating_plugin:
+            return parked.flush_timestamp > self._changed_at
+        return parked.key in self._failures or self._equal_pods.has_failed(parked.key)
 
     def _timers(self) -> list[tuple[Entity, Batch[None]]]:
         """The timer of every entity, or none if some retry has to run."""

@@ -1,9 +1,10 @@
-"""Implements the engine's ``Retries`` interface with the two accelerators that skip retries."""
+"""Implements the engine's ``Retries`` interface with the three accelerators that skip retries."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
 
+from gangsched.engine.accel.retries.equal_pods import EqualPods
 from gangsched.engine.accel.retries.repeats import RepeatedFailures
 from gangsched.engine.accel.retries.skipper import RetrySkipper
 from gangsched.engine.kube.retries import Retries
@@ -17,7 +18,10 @@ from gangsched_queue.scheduling_queue import SchedulingQueue
 
 
 class SkippingRetries(Retries):
-    """``skipper`` runs the timers of suspended trees. ``repeats``, if it is on, runs those of the queued entities."""
+    """``skipper`` runs the timers of suspended trees. ``repeats``, if it is on, runs those of the queued entities.
+
+    ``equal_pods`` skips the retries of plain pods that an event has woken. It learns their failures from ``repeats``.
+    """
 
     def __init__(
         self,
@@ -26,7 +30,9 @@ class SkippingRetries(Retries):
         outbox: Outbox,
         skipper: RetrySkipper,
         repeats: RepeatedFailures | None,
+        equal_pods: EqualPods,
     ) -> None:
+        self._equal_pods = equal_pods
         self._algorithm = algorithm
         self._outbox = outbox
         self._skipper = skipper
@@ -43,11 +49,20 @@ class SkippingRetries(Retries):
         self._skipper.skipped = count
 
     def peek(self) -> EntityKey | None:
-        self._skipper.before_pop()
+        self._skip_to_next_attempt()
         return self._queue.peek()
 
-    def pop(self) -> QueuedPodInfo | PoppedPodGroupInfo | None:
+    def _skip_to_next_attempt(self) -> None:
         self._skipper.before_pop()
+        if self._repeats is None or not self._equal_pods.may_skip:
+            return
+        self._repeats.check_version()
+        while self._equal_pods.skip_turn():
+            self._skipper.before_pop()  # a suspended tree may be next
+
+    def pop(self) -> QueuedPodInfo | PoppedPodGroupInfo | None:
+        self._skip_to_next_attempt()
+        self._equal_pods.before_pop()
         entity = self._queue.pop()
         if entity is not None:
             self._skipper.settle(entity.key)
@@ -86,6 +101,8 @@ class SkippingRetries(Retries):
             self._repeats.attempted(report, self._algorithm.next_start != self._start)
 
     def pass_time(self, time: int) -> None:
+        self._equal_pods.is_on = True
+        self._equal_pods.merge()
         self._skipper.pass_time(time)
         if self._repeats is not None:
             self._repeats.pass_time(time)
@@ -94,12 +111,20 @@ class SkippingRetries(Retries):
         if self._repeats is not None:
             self._repeats.run_next()
 
+    def try_every_pod(self) -> None:
+        self._equal_pods.is_on = False
+
+    def catch_up_pods(self) -> None:
+        self._equal_pods.catch_up()
+
     def before_update(self, known: ClusterObject | None) -> tuple[Decision, ...]:
         if not isinstance(known, Pod | PodGroup | CompositePodGroup):
             return ()
         group = known.group_key if isinstance(known, Pod) else known.key
         if group is not None and (root := self._queue.forest.root(group)) is not None:
             self._queue.resume(root)
+        elif isinstance(known, Pod) and not known.node_name:
+            self._equal_pods.release(known.entity_key)
         earlier = self._outbox.waiting()  # an open cycle keeps its own decisions
         self._skipper.settle()
         return self._outbox.take_after(earlier)

@@ -1,0 +1,118 @@
+"""Equal plain pods that wait in the same way, and so need only one entry in the scheduling queue."""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections.abc import Hashable, Sequence
+from operator import attrgetter
+
+from attrs import define, frozen
+
+from gangsched.engine.model.report import Refused, SkippedRetries
+from gangsched_framework.infos import QueuedPodInfo
+from gangsched_framework.objects import EntityKey
+
+_KEY = attrgetter("key")
+
+
+@frozen(eq=False)
+class PodFailure:
+    """How the pods of one kind fail between two changes of the cluster."""
+
+    kind: Hashable
+    verdict: Refused
+
+    def has_outcome_of(self, other: PodFailure) -> bool:
+        """Whether the two differ at most in their messages."""
+        mine, theirs = self.verdict, other.verdict
+        return mine.status.code is theirs.status.code and mine.plugins == theirs.plugins
+
+
+@define(eq=False)
+class WaitingPod:
+    """A pod of a batch. ``info`` includes the batch's retries up to number ``rounds``.
+
+    ``unreported`` is how many of those the host has not been told of.
+    """
+
+    key: EntityKey
+    info: QueuedPodInfo
+    rounds: int = 0
+    unreported: int = 0
+
+
+@define(eq=False)
+class PodBatch:
+    """Pods that last ended in ``failure`` at one instant and have the same backoff, in the order of their keys.
+
+    Only the first pod is in the queue, and only its record is up to date. The others would be in the same place, with
+    the same timers. ``rounds`` counts the skipped retries, and ``serial`` is ``SkippedRetries.serial`` of the latest.
+    """
+
+    pods: list[WaitingPod]
+    failure: PodFailure
+    rounds: int = 0
+    serial: int = 0
+
+    @property
+    def first(self) -> QueuedPodInfo:
+        return self.pods[0].info
+
+    @property
+    def is_lone_attempt(self) -> bool:
+        """Whether this is one pod, none of whose retries was skipped as part of a batch."""
+        return len(self.pods) == 1 and not self.serial
+
+    def count_before(self, key: EntityKey) -> int:
+        return bisect_left(self.pods, key, key=_KEY)
+
+    def __contains__(self, key: EntityKey) -> bool:
+        at = self.count_before(key)
+        return at < len(self.pods) and self.pods[at].key == key
+
+    def part(self, start: int, stop: int | None = None) -> PodBatch:
+        """A batch of some of the pods. The record of its first pod is brought up to date."""
+        part = PodBatch(self.pods[start:stop], self.failure, self.rounds, self.serial)
+        new, old = part.first, self.first
+        new.timestamp, new.backoff_expiration = old.timestamp, old.backoff_expiration
+        new.flush_timestamp, new.was_flushed = old.flush_timestamp, old.was_flushed
+        part._count_attempts()
+        return part
+
+    def fail(self, failure: PodFailure, count: int, last: int, serial: int) -> None:
+        """Record ``count`` more rejections of each pod as the queue would, the latest at ``last``."""
+        self.failure, self.serial = failure, serial
+        self.rounds += count
+        self._count_attempts()
+        first = self.first
+        first.timestamp, first.backoff_expiration = last, None
+        first.flush_timestamp, first.was_flushed = 0, False
+
+    def _count_attempts(self) -> None:
+        pod = self.pods[0]
+        missed, pod.rounds = self.rounds - pod.rounds, self.rounds
+        pod.info.attempts += missed
+        pod.info.unschedulable_count += missed
+        pod.unreported += missed
+
+    def take_skipped(self) -> SkippedRetries | None:
+        """The first pod's retries that the host has not been told of."""
+        pod = self.pods[0]
+        count, pod.unreported = pod.unreported, 0
+        if not count:
+            return None
+        verdicts = {pod.info.pod.key: self.failure.verdict}
+        return SkippedRetries(pod.key, count, pod.info.timestamp, self.serial, {}, verdicts)
+
+    @classmethod
+    def merged(cls, batches: Sequence[PodBatch]) -> PodBatch:
+        """One batch in place of several that have the same failure and timers."""
+        rounds = max(batches, key=lambda batch: len(batch.pods)).rounds
+        pods: list[WaitingPod] = []
+        for batch in batches:
+            if shift := rounds - batch.rounds:
+                for pod in batch.pods:
+                    pod.rounds += shift
+            pods += batch.pods
+        pods.sort(key=_KEY)
+        return cls(pods, batches[0].failure, rounds, max(batch.serial for batch in batches))

@@ -1,0 +1,217 @@
+"""Equal plain pods that wait as one, against runs of every retry."""
+
+import io
+from random import Random
+
+import pytest
+
+from gangsched import Engine
+from gangsched.replay.decision_log import OutcomeLog
+from tests.budget import seeds
+from tests.properties.test_idle_retries import HOSTNAME, NEVER_WITH_X
+from tests.properties.test_repeated_failures import NoXOnFirstNode, compare, config
+from tests.scheduler.engine.accel.retries.test_skipper import ORDERS, SECOND
+from tests.scheduler.replay.traces import add, delete, group, node, pod, update, write
+
+SETUPS = [
+    {},
+    config(podMaxBackoffSeconds=700),
+    config(podInitialBackoffSeconds=1, podMaxBackoffSeconds=1),
+    config(percentageOfNodesToScore=10),
+    {},
+    {"plugins": [NoXOnFirstNode]},
+    ORDERS["proportion"],
+]
+GAPS = (0, 0, 0.5, 1, 3, 11, 40, 400)
+
+
+def some_node(rng, name):
+    made = node(name, rng.choice("3446"), memory=rng.choice(("6Gi", "16Gi")))
+    made["metadata"]["labels"] = {HOSTNAME: name, "z": rng.choice("ab")}
+    made["spec"] = rng.choice([{}] * 5 + [{"unschedulable": True}, {"taints": [{"key": "k", "effect": "NoSchedule"}]}])
+    return made
+
+
+class Pods:
+    """Draws pods of a few kinds. Their names do not follow their arrival, so the kinds alternate in the queue."""
+
+    def __init__(self, rng):
+        self.rng, self.count = rng, 0
+        extras = [{}] * 4 + [
+            {"nodeSelector": {"z": "a"}},
+            {"priority": 5},
+            {"priority": 5, "preemptionPolicy": "Never"},
+        ]
+        self.kinds = [(rng.choice("1234"), rng.choice("14"), rng.random() < 0.2, rng.choice(extras)) for _ in range(4)]
+
+    def burst(self):
+        rng = self.rng
+        if rng.random() < 0.1:
+            return [self._named(pod("", "1", duration="90s", affinity=NEVER_WITH_X))]
+        if rng.random() < 0.15:
+            self.count += 1
+            name = f"g{self.count}"
+            return [group(name, 2), *(pod(f"{name}-{at}", "2", name, "50s") for at in range(2))]
+        return [self._of_kind(*rng.choice(self.kinds)) for _ in range(rng.randint(1, 6))]
+
+    def _of_kind(self, cpu, memory, has_port, spec):
+        made = pod("", cpu, duration=self.rng.choice(("2s", "20s", "77s", "700s")), **spec)
+        (container,) = made["spec"]["containers"]
+        container["resources"]["requests"]["memory"] = f"{memory}Gi"
+        container["ports"] = [{"containerPort": 80, "hostPort": 80}] if has_port else []
+        return self._named(made)
+
+    def _named(self, made):
+        self.count += 1
+        made["metadata"] |= {"name": f"{self.rng.choice('abc')}{self.count}", "labels": {"app": self.rng.choice("xy")}}
+        return made
+
+
+def relabelled(obj, app):
+    return {**obj, "metadata": {**obj["metadata"], "labels": {"app": app}}}
+
+
+def trace(seed):
+    rng, time, added = Random(seed), 0, []
+    pods, events = Pods(rng), [add(0, some_node(rng, f"n{at}")) for at in range(3)]
+    for _ in range(25):
+        time += rng.choice(GAPS)
+        what = rng.random()
+        if what < 0.65 or not added:
+            burst = pods.burst()
+            added += [each for each in burst if each["kind"] == "Pod"]
+            events += [add(time, each) for each in burst]
+        elif what < 0.8:
+            events.append(delete(time, "Pod", rng.choice(added)["metadata"]["name"]))
+        elif what < 0.9:
+            events.append(update(time, relabelled(rng.choice(added), rng.choice("xy"))))
+        else:
+            events.append(update(time, some_node(rng, f"n{rng.randrange(3)}")))
+    return events
+
+
+@pytest.mark.parametrize("seed", seeds(7, 280))
+def test_a_replay_ends_as_if_every_retry_ran(tmp_path, seed):
+    until = 900 * SECOND if seed % 2 else None
+
+    few, many = compare(write(tmp_path / "t.jsonl", trace(seed)), SETUPS[seed % len(SETUPS)], until)
+
+    assert few <= many
+
+
+class Embedder:
+    """Changes an engine at random, reads it in each way, and now and then goes on with a copy."""
+
+    def __init__(self, seed, folder, *, idle):
+        self.rng, self.file, self.log, self.seen = Random(seed), folder / "saved", OutcomeLog(io.StringIO()), []
+        self.pods = Pods(self.rng)
+        self.follow(Engine(idle=idle, **SETUPS[seed % 4]))
+        self.engine.apply(*(some_node(self.rng, f"n{at}") for at in range(3)))
+
+    def follow(self, engine):
+        self.engine = engine
+        engine.on_report.append(self.log.add)
+        engine.on_skipped.append(lambda retries: self.log.repeat(retries.entity, retries.count, retries.last))
+
+    def waiting(self):
+        return sorted(key for key, each in self.engine.core.world.pods.items() if not each.node_name)
+
+    def statuses(self):
+        return {key: (each.node_name, each.status) for key, each in self.engine.cluster.pods.items()}
+
+    def change(self):
+        rng, engine = self.rng, self.engine
+        what, running, waiting = rng.random(), sorted(engine.bindings), self.waiting()
+        if what < 0.4 or not running or not waiting:
+            burst = self.pods.burst()
+            engine.apply(*(burst if burst[0]["kind"] == "Pod" else ()), some_node(rng, "n0"))
+        elif what < 0.8:
+            engine.finish(rng.choice(running))
+        elif what < 0.87:
+            engine.delete(rng.choice(waiting))
+        elif what < 0.94:
+            engine.core.activate([engine.core.pod(rng.choice(waiting))])
+        else:
+            engine.apply(some_node(rng, f"n{rng.randrange(4)}"))
+
+    def go_on(self):
+        engine, what = self.engine, self.rng.random()
+        if what < 0.05:
+            self.seen.append([(report.cycle, report.time, report.entity) for report in engine.run()])
+        elif what < 0.1:
+            engine.advance(self.rng.choice((1, 400)))
+            engine.run_ready()
+        else:
+            engine.run_until(engine.now + int(self.rng.choice(GAPS) * SECOND))
+
+    def read(self):
+        engine, what = self.engine, self.rng.random()
+        if what < 0.1:
+            self.seen.append(self.statuses())
+        elif what < 0.15:
+            self.seen.append(engine.queue_state())
+        elif what < 0.2 and self.waiting():
+            self.seen.append(engine.explain(self.rng.choice(self.waiting())))
+        elif what < 0.26:
+            engine.save(self.file)
+            copy = engine.fork() if what < 0.23 else Engine.load(self.file)
+            engine.queue_state()  # the log gets the retries that the original has skipped
+            self.follow(copy)
+
+    def play(self):
+        for _ in range(50):
+            self.change()
+            self.go_on()
+            self.read()
+            self.engine.core._check()
+        self.seen += self.engine.queue_state(), self.statuses()
+        self.log.close()
+        return *self.seen, sorted(self.log.sink.getvalue().splitlines())
+
+
+@pytest.mark.parametrize("seed", seeds(2, 120))
+def test_an_embedder_sees_the_same_also_in_forks_and_checkpoints(tmp_path, seed):
+    fast, plain = (Embedder(seed, tmp_path, idle=idle).play() for idle in (True, False))
+
+    assert fast == plain
+
+
+def backlog(pods):
+    """An engine with one full node, behind which equal pods have waited for an hour."""
+    engine = Engine(idle=True)
+    engine.apply(node("n0", "1"), *(pod(f"p{at:03}") for at in range(pods)))
+    engine.run_until(3600 * SECOND)
+    return engine
+
+
+def test_a_free_slot_costs_two_cycles_however_many_equal_pods_wait():
+    engine, reports = backlog(50), []
+    engine.on_report.append(reports.append)
+    before = engine.core.idle_retries
+
+    engine.run_until(engine.now + 20 * SECOND, lambda: engine.finish("p000"))
+
+    assert [(each.entity, each.changed) for each in reports] == [
+        ("pod/default/p001", True),
+        ("pod/default/p002", False),
+    ]
+    assert engine.core.idle_retries - before == 47
+
+
+def test_a_pod_whose_retry_was_skipped_shows_the_latest_message():
+    engine = backlog(5)
+
+    engine.run_until(engine.now + 20 * SECOND, lambda: engine.apply(node("n1", "1")))
+
+    message = engine.cluster.pods["default/p004"].condition("PodScheduled").message
+    assert message.startswith("0/2 nodes are available: 2 Insufficient cpu.")
+
+
+def test_run_reports_each_pod_and_does_not_wait_for_a_skipped_one():
+    engine = backlog(5)
+    engine.finish("p000")
+
+    reports = engine.run()
+
+    assert [each.time for each in reports[:4]] == [3600 * SECOND] * 4
+    assert engine.now == 3600 * SECOND
