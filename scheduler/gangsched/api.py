@@ -28,7 +28,7 @@ from gangsched.host.api_server import ApiServer
 from gangsched.host.api_server import Source as Source
 from gangsched.host.bindings import Bindings
 from gangsched.host.default import Host
-from gangsched.host.jobs import with_unadmitted_jobs
+from gangsched.host.job_shares import with_admission
 from gangsched.host.lookup import named_pod
 from gangsched.host.loops import EvictionLoop
 from gangsched.host.playback import Playback
@@ -585,7 +585,7 @@ class Engine:
                 shares = session_shares(session, volcano.plugins.by_name, volcano.handle)
         else:
             shares = self.share_watch().view()
-        return with_unadmitted_jobs(shares, self.lifecycle.jobs)
+        return with_admission(shares, self.lifecycle.jobs)
 
     @property
     def shares_fairly(self) -> bool:

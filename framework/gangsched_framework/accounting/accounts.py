@@ -63,6 +63,8 @@ class Accounts:
         """Called when the cluster's total changes, or a new resource name appears."""
         self.on_queue: list[Callable[[], None]] = []
         """Called when a Queue is added, changed or deleted."""
+        self.tenant_override: Callable[[Pod], str | None] | None = None
+        """If set, it names the tenant of each pod that is counted from now on. For None, the usual rule applies."""
         self._forest = forest
         self._tenants: dict[str, TenantAccount] = {DEFAULT_QUEUE: TenantAccount(DEFAULT_QUEUE, Queue(DEFAULT_QUEUE))}
         self._jobs: dict[EntityKey, JobAccount] = {}
@@ -240,13 +242,14 @@ class Accounts:
     def _owner(self, pod: Pod) -> tuple[EntityKey, str | None, bool]:
         """The pod's job key, its tenant (see ``tenant_name``), and whether the tenant comes from a group."""
         key = pod.group_key
+        given = None if self.tenant_override is None else self.tenant_override(pod)
         if key is None:
-            return pod.entity_key, queue_of(pod), False
+            return pod.entity_key, given or queue_of(pod), False
         root = self._forest.roots.get(key)
         group = self._forest.group(root) if root is not None else None
         if root is None or group is None:
-            return pod.entity_key, pod.annotations.get(QUEUE_NAME) or None, False
-        return root, queue_of(group), True
+            return pod.entity_key, given or pod.annotations.get(QUEUE_NAME) or None, False
+        return root, given or queue_of(group), True
 
     def _job(self, key: EntityKey, tenant: str, pod: Pod) -> JobAccount:
         """The pod's job. This creates it if needed, and sets its tenant and priority."""

@@ -15,6 +15,7 @@ from gangsched.cli.output import print_document, print_text
 from gangsched.cli.views.kueue_text import quotas_document, quotas_text
 from gangsched.cli.views.shares_text import jobs_text, queues_text, shares_document
 from gangsched.engine.inspection import Inspector
+from gangsched.host.job_shares import job_names, with_whole_jobs
 from gangsched.report.share_metrics import metrics_text
 
 _OUTPUTS = ("table", "wide", "json", "yaml", "metrics")
@@ -31,8 +32,10 @@ def top(what: str, no_run: bool, output: str, **given: Any) -> None:
     Schedules the manifests as run does. A queue's share is allocated divided by deserved, for the resource where that
     is highest. A job's share is its dominant share of the cluster. Without a fair-share plugin, the shares do not
     affect scheduling. NEXT is the order in which the waiting jobs would be tried if resources were freed now.
+    The ungrouped pods of a workload are one job, unless a fair-share order ranks each of them.
 
-    With Kueue's objects, the queues are its ClusterQueues, with their nominal, used and borrowed quota.
+    With Kueue's objects, the queues are its ClusterQueues, with their nominal, used and borrowed quota. A job's queue
+    is its LocalQueue.
 
     -o wide adds limits, the rounds of water-filling and the tree of hierarchical DRF. -o metrics prints Prometheus
     metrics under Volcano's names, and needs the extra gangsched[metrics].
@@ -52,8 +55,13 @@ def top(what: str, no_run: bool, output: str, **given: Any) -> None:
     if output == "metrics":
         print_text(metrics_text(engine.shares).removesuffix("\n"))
         return
-    order = Inspector(engine.fork().core).activate_in_order() if what == "jobs" else []
-    view, places = engine.shares(), {str(key): place for place, key in enumerate(order, 1)}
+    view, places = engine.shares(), {}
+    if what == "jobs":
+        # A fair-share order ranks each ungrouped pod by its own share, so their sum would explain nothing.
+        jobs = engine.api_server.jobs
+        names = {} if engine.shares_fairly and not jobs.gates else job_names(jobs)
+        order = (names.get(key, str(key)) for key in Inspector(engine.fork().core).activate_in_order())
+        view, places = with_whole_jobs(view, names), {name: at for at, name in enumerate(dict.fromkeys(order), 1)}
     kueue = engine.api_server.kueue if what == "queues" else None
     cluster_queues = [] if kueue is None else list(kueue.queues.all.values())
     if output in ("json", "yaml"):

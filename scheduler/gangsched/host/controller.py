@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Literal
+from typing import Literal, NamedTuple
 
 from attrs import frozen
 
@@ -47,6 +47,20 @@ class Obstacle:
     """
 
 
+class GateQueue(NamedTuple):
+    """The queue in which a gate keeps a job, such as a LocalQueue of Kueue. ``str`` gives its name in views."""
+
+    namespace: str
+    name: str
+    cluster_queue: str
+    """The queue whose quota it uses, or '' if that is unknown."""
+    is_ambiguous: bool
+    """Whether another namespace has a queue of this name."""
+
+    def __str__(self) -> str:
+        return f"{self.namespace}/{self.name}" if self.is_ambiguous else self.name
+
+
 class Gate(Controller):
     """A controller that also decides when pods are created. ``Admission`` holds a pod while it has an obstacle."""
 
@@ -59,6 +73,10 @@ class Gate(Controller):
         return False
 
     def obstacle(self, pod: Pod) -> Obstacle | None:
+        return None
+
+    def queue_of(self, pod: Pod) -> GateQueue | None:
+        """The queue of the pod's job, whether the job waits in it or was admitted from it."""
         return None
 
     def has_resumed(self, pod: Pod) -> bool:

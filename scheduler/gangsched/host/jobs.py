@@ -6,16 +6,14 @@ index counts the pods that admission still holds. It is built on first use, and 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import chain, count
 
-from attrs import evolve
-
 from gangsched.engine.scheduler import Scheduler
+from gangsched.host.controller import Gate, GateQueue
 from gangsched.host.owners import expansion_key, node_of_daemon
-from gangsched_framework.accounting.shares import JobShare, SharesView
 from gangsched_framework.job_rules import queue_of, session_priority
-from gangsched_framework.objects import EntityKey, Pod
+from gangsched_framework.objects import EntityKey, Group, Pod
 from gangsched_framework.volcano.tiers import VOLCANO
 
 RUNNING, PARTLY_RUNNING, WAITING = "running", "partly running", "waiting"
@@ -25,11 +23,19 @@ def state_of(bound: int, pods: int) -> str:
     return WAITING if not bound else RUNNING if bound == pods else PARTLY_RUNNING
 
 
-class JobIndex:
-    """Groups the pods of one core by job, workload, PodGroup and node. ``held`` are the pods that admission holds."""
+def workload_name(obj: Pod | Group) -> str:
+    """``kind/namespace/name`` of the object's workload, or '' if it has none."""
+    return expansion_key(obj).lower().replace("volcanojob/", "vcjob/", 1)
 
-    def __init__(self, core: Scheduler, held: Mapping[str, Pod]) -> None:
-        self.core, self.held = core, held
+
+class JobIndex:
+    """Groups the pods of one core by job, workload, PodGroup and node.
+
+    ``held`` are the pods that admission holds, and ``gates`` are admission's gates.
+    """
+
+    def __init__(self, core: Scheduler, held: Mapping[str, Pod], gates: Sequence[Gate] = ()) -> None:
+        self.core, self.held, self.gates = core, held, gates
         self._world, self._forest = core.world, core.world.forest
         self._groupings: dict[str, Grouping] = {}
         self._arrival: dict[str, int] = {}
@@ -56,13 +62,25 @@ class JobIndex:
 
     def workload_name_of(self, pod: Pod) -> str:
         """``kind/namespace/name`` of the workload, which may hold several jobs, or else of the tree or the pod."""
-        if key := expansion_key(pod):
-            return key.lower().replace("volcanojob/", "vcjob/", 1)
+        if name := workload_name(pod):
+            return name
         if pod.group_key is not None:
             return str(self._forest.root(pod.group_key) or pod.group_key)
         return str(pod.entity_key)
 
     def queue_of(self, pod: Pod) -> str:
+        """The job's queue as views show it: its queue in a gate, or else in its scheduler."""
+        return str(self.gate_queue_of(pod) or self.scheduler_queue_of(pod))
+
+    def gate_queue_of(self, pod: Pod) -> GateQueue | None:
+        """The queue in which a gate keeps the job. A gate forgets a pod that has ended."""
+        for gate in self.gates:
+            if (queue := gate.queue_of(pod)) is not None:
+                return queue
+        return None
+
+    def scheduler_queue_of(self, pod: Pod) -> str:
+        """The name of the Queue object whose share and limits the pod's scheduler applies to the job."""
         root = self.root_of(pod)
         group = None if root is None else self._forest.group(root)
         return queue_of(group or pod, pod if self.in_sessions(pod) else None)
@@ -179,18 +197,6 @@ class Grouping:
         """The labels whose pods changed since the last call. None means all labels. Only one caller may use this."""
         changed, self._changed = self._changed, {}
         return None if changed is None else list(changed)
-
-
-def with_unadmitted_jobs(shares: SharesView, index: JobIndex) -> SharesView:
-    """Add the jobs that no scheduler sees yet, because admission holds all their pods. They add no demand."""
-    listed = {job.key for job in shares.jobs}
-    unlisted: dict[str, list[Pod]] = {}
-    for pod in index.held.values():
-        key = str(index.root_of(pod) or pod.entity_key)
-        if key not in listed:
-            unlisted.setdefault(key, []).append(pod)
-    added = (JobShare(key, index.queue_of(pods[0]), len(pods), 0.0, "", {}, {}) for key, pods in unlisted.items())
-    return evolve(shares, jobs=tuple(sorted((*shares.jobs, *added), key=lambda job: job.key)))
 
 
 def _group_of(pod: Pod) -> str:

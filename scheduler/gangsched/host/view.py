@@ -56,7 +56,7 @@ class JobView:
     name: str
     """``kind/namespace/name``, as ``Engine.finish``, ``delete`` and ``why`` take it."""
     queue: str
-    """The name of its queue."""
+    """The name of its queue. Under Kueue that is its LocalQueue, as ``namespace/name`` if the name is ambiguous."""
     pods: tuple[Pod, ...]
     """Its pods that have not ended."""
 
@@ -138,6 +138,9 @@ class ClusterView:
         for name in filterfalse(views.__contains__, names):
             pods = by_workload.pods(name)
             views[name] = JobView(name, self._index.queue_of(pods[0]), tuple(pods))
+        for name in names if self._index.gates else ():  # a gate's queues change without a change to any pod
+            if (queue := self._index.queue_of(views[name].pods[0])) != views[name].queue:
+                views[name] = evolve(views[name], queue=queue)
         return MappingProxyType({name: views[name] for name in names})
 
     @property

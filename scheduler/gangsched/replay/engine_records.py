@@ -6,8 +6,10 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from attrs import frozen
 
+from gangsched.host.controller import GateQueue
+from gangsched.host.jobs import workload_name
 from gangsched.host.needs import NEEDS
-from gangsched.replay.ledger import GangRecord, PodRecord
+from gangsched.replay.ledger import GangRecord, Ledger, PodRecord
 from gangsched.replay.player import ReplayResult
 from gangsched.replay.records import JobRecord, NeverPlaced, PodRun, Records, Stuck
 from gangsched.replay.unplaced import Reasons
@@ -16,24 +18,27 @@ from gangsched_framework.job_columns import columns_of
 from gangsched_framework.job_rules import queue_of
 from gangsched_framework.objects import QUEUE_NAME
 
+_QueueNames = Mapping[GateQueue | None, str]
+
 
 def records_of(result: ReplayResult, extra_columns: Sequence[str] = ()) -> Records:
     """The records of a replay. ``extra_columns`` are a job table's other columns; annotations may add more."""
-    ledger, reasons = result.ledger, Reasons(result)
+    ledger, reasons, names = result.ledger, Reasons(result), _queue_names(result.ledger)
     alone = [record for record in ledger.all_pods() if record.gang is None]
     last_run = {(record.pod.key, record.arrived): record for record in alone if record.restarts}
     cells = [*(gang.columns for gang in ledger.all_gangs()), *(columns_of(record.pod) for record in alone)]
     columns = tuple(dict.fromkeys([*extra_columns, *(name for each in cells for name in each)]))
-    jobs = [_gang(gang, columns, reasons) for gang in ledger.all_gangs()]
+    jobs = [_gang(gang, columns, reasons, names) for gang in ledger.all_gangs()]
     firsts = (record for record in alone if not record.restarts)
-    jobs += [_pod(first, last_run.get((first.pod.key, first.arrived), first), columns, reasons) for first in firsts]
+    runs = ((first, last_run.get((first.pod.key, first.arrived), first)) for first in firsts)
+    jobs += [_pod(first, last, columns, reasons, names) for first, last in runs]
     assert result.gpu_time is not None
     return Records(
         path="engine",
         header=result.header,
         jobs=jobs,
         extra_columns=columns,
-        pods=_LedgerPods(result, reasons),
+        pods=_LedgerPods(result, reasons, names),
         capacity=ledger.capacity,
         whole=ledger.integrals_at(result.end),
         busy=ledger.arrived,
@@ -51,6 +56,13 @@ def records_of(result: ReplayResult, extra_columns: Sequence[str] = ()) -> Recor
     )
 
 
+def _queue_names(ledger: Ledger) -> _QueueNames:
+    """A name for each queue of a gate. A name that was ambiguous at any time has its namespace in all rows."""
+    queues = {record.gate_queue for record in ledger.all_pods() if record.gate_queue is not None}
+    ambiguous = {queue.name for queue in queues if queue.is_ambiguous}
+    return {queue: str(queue._replace(is_ambiguous=queue.name in ambiguous)) for queue in queues}
+
+
 def _stuck(result: ReplayResult) -> Iterator[Stuck]:
     """The jobs that hold nodes but are below their minimum.
 
@@ -63,15 +75,15 @@ def _stuck(result: ReplayResult) -> Iterator[Stuck]:
             yield Stuck(key.full_name, gang.name, gang.running, gang.minimum, held)
 
 
-def _gang(gang: GangRecord, columns: Sequence[str], reasons: Reasons) -> JobRecord:
-    group, queue = gang.group, gang.group.annotations.get(QUEUE_NAME)
+def _gang(gang: GangRecord, columns: Sequence[str], reasons: Reasons, names: _QueueNames) -> JobRecord:
+    group, of_gate = gang.group, names.get(gang.gate_queue)
     return JobRecord(
         kind="gang",
         key=group.key.full_name,
         name=group.annotations.get(JOB_NAME, "") if gang.name == group.name else gang.name,
         row=gang.row,
-        queue=gang.queue or queue_of(group),
-        own_queue=queue,
+        queue=of_gate or gang.queue or queue_of(group),
+        own_queue=of_gate or group.annotations.get(QUEUE_NAME),
         priority=group.effective_priority if gang.priority is None else gang.priority,
         pods=gang.pods,
         minimum=gang.minimum,
@@ -87,18 +99,20 @@ def _gang(gang: GangRecord, columns: Sequence[str], reasons: Reasons) -> JobReco
         why=reasons.of_gang(gang) if gang.placed is None else None,
         root=gang.root,
         failed=gang.failed is not None,
+        cluster_queue=gang.gate_queue.cluster_queue if gang.gate_queue else "",
+        workload=workload_name(gang.first_pod or group),
     )
 
 
-def _pod(first: PodRecord, last: PodRecord, columns: Sequence[str], reasons: Reasons) -> JobRecord:
-    pod, queue = first.pod, first.pod.annotations.get(QUEUE_NAME)
+def _pod(first: PodRecord, last: PodRecord, columns: Sequence[str], reasons: Reasons, names: _QueueNames) -> JobRecord:
+    pod, of_gate = first.pod, names.get(first.gate_queue)
     return JobRecord(
         kind="orphan" if pod.group_name else "pod",
         key=str(pod.entity_key),
         name=pod.annotations.get(JOB_NAME, ""),
         row=source_of(pod)[1],
-        queue=queue_of(pod),
-        own_queue=queue,
+        queue=of_gate or queue_of(pod),
+        own_queue=of_gate or pod.annotations.get(QUEUE_NAME),
         priority=pod.priority,
         pods=1,
         minimum=1,
@@ -113,6 +127,8 @@ def _pod(first: PodRecord, last: PodRecord, columns: Sequence[str], reasons: Rea
         deleted=last.gone,
         why=reasons.of_pod(first) if first.bound is None else None,
         failed=last.failed,
+        cluster_queue=first.gate_queue.cluster_queue if first.gate_queue else "",
+        workload=workload_name(pod),
     )
 
 
@@ -126,6 +142,7 @@ class _LedgerPods:
 
     _result: ReplayResult
     _reasons: Reasons
+    _queue_names: _QueueNames
 
     def runs(self) -> Iterator[PodRun]:
         for record in self._result.ledger.all_pods():
@@ -133,9 +150,8 @@ class _LedgerPods:
             group = pod.group_key.full_name if pod.group_key else None
             job = group if record.gang is not None else str(pod.entity_key)
             why = self._reasons.of_pod(record) if record.bound is None else None
-            yield PodRun(
-                pod.key, group, record.node or None, *times, pod.annotations.get(QUEUE_NAME), job, record.gpus, why
-            )
+            queue = self._queue_names.get(record.gate_queue) or pod.annotations.get(QUEUE_NAME)
+            yield PodRun(pod.key, group, record.node or None, *times, queue, job, record.gpus, why)
 
     def bindings(self) -> dict[str, str]:
         return self._result.bindings

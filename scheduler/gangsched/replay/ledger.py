@@ -12,6 +12,7 @@ from functools import lru_cache
 
 from attrs import define, field, frozen
 
+from gangsched.host.controller import GateQueue
 from gangsched.host.needs import NEEDS, meets_needs, needs_of
 from gangsched.traces.annotations import recorded_wait_of, source_of, tidied
 from gangsched_framework.durations import DURATION
@@ -47,6 +48,8 @@ class PodRecord:
     lost: bool = field(init=False, default=False)
     failed: bool = field(init=False, default=False)
     """Whether its job failed while this run was the pod's last."""
+    gate_queue: GateQueue | None = field(init=False, default=None)
+    """The queue in which this run has last waited, if a gate such as Kueue has one."""
 
     def __attrs_post_init__(self) -> None:
         self.arrived = self.created
@@ -92,6 +95,7 @@ class GangRecord:
     queue: str = ""
     priority: int | None = None
     """This and ``queue`` are read from the job index when the gang is placed, or else when the replay ends."""
+    gate_queue: GateQueue | None = field(init=False, default=None)
     root: str = field(init=False, default="")
     """The CompositePodGroup at the top of its tree, if there is one."""
     minimum: int = field(init=False)

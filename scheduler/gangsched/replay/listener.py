@@ -10,7 +10,7 @@ from gangsched.host.jobs import JobIndex
 from gangsched.host.observer import Observer
 from gangsched.replay.check import check_bindings
 from gangsched.replay.decision_log import DecisionHash, OutcomeLog
-from gangsched.replay.ledger import GangRecord, Ledger
+from gangsched.replay.ledger import GangRecord, Ledger, PodRecord
 from gangsched_framework.durations import FOREVER, duration_of
 from gangsched_framework.objects import ClusterObject, EntityKey, Group, Node, Pod
 
@@ -42,7 +42,7 @@ class Listener(Observer):
                 return
             self.deleted(record.pod)
         if not pod.terminal:
-            ledger.pod_added(pod, None if duration == FOREVER else duration)
+            self.note_gate_queue(ledger.pod_added(pod, None if duration == FOREVER else duration))
 
     def _group_applied(self, group: Group) -> None:
         ledger = self._ledger
@@ -68,11 +68,14 @@ class Listener(Observer):
     def deleting(self, obj: ClusterObject) -> None:
         if isinstance(obj, Group):
             self.note_queue_and_priority(self._ledger.gangs.get(obj.key))
+        elif isinstance(obj, Pod) and (record := self._ledger.pods.get(obj.key)) is not None and record.bound is None:
+            self.note_gate_queue(record)
 
     # --- what becomes of pods -----------------------------------------------------------------------------------------
 
     def replaced(self, old: Pod, new: Pod) -> None:
         self._ledger.pod_restarted(new)
+        self.note_gate_queue(self._ledger.pods[new.key])
         self._forget(old.entity_key)
 
     def lost(self, pod: Pod) -> None:
@@ -104,6 +107,7 @@ class Listener(Observer):
             if isinstance(decision, Bind):
                 bound.append(self._ledger.pod_bound(decision.pod, decision.node))
         for record in bound:
+            self.note_gate_queue(record)
             self.note_queue_and_priority(record.gang)
         if self._check:
             check_bindings(self._ledger, bound, sessions=report.jobs is not None)
@@ -117,11 +121,26 @@ class Listener(Observer):
             self._log.repeat(retries.entity, retries.count, retries.last)
         self._note_refusals(retries.groups, retries.pods)
 
+    def note_end(self) -> None:
+        """Read the queues of the jobs that still wait when the replay ends."""
+        for record in self._ledger.pods.values() if self._jobs.gates else ():
+            if record.bound is None and record.gone is None:
+                self.note_gate_queue(record)
+        for gang in self._ledger.gangs.values():
+            self.note_queue_and_priority(gang)
+
+    def note_gate_queue(self, record: PodRecord) -> None:
+        """Read it while the gate still knows the pod. A job may move to another queue until it starts."""
+        if self._jobs.gates and (queue := self._jobs.gate_queue_of(record.pod)) is not None:
+            record.gate_queue = queue
+            if (gang := record.gang) is not None and (gang.gate_queue is None or not gang.queue):
+                gang.gate_queue = queue
+
     def note_queue_and_priority(self, gang: GangRecord | None) -> None:
         """Read them from the job index, while it still has the gang's groups."""
         if gang is not None and not gang.queue and gang.first_pod is not None:
             jobs = self._jobs
-            gang.queue, gang.priority = jobs.queue_of(gang.first_pod), jobs.priority_of(gang.first_pod)
+            gang.queue, gang.priority = jobs.scheduler_queue_of(gang.first_pod), jobs.priority_of(gang.first_pod)
             root = jobs.root_of(gang.first_pod)
             if root is not None and root != gang.group.key:
                 gang.root = self._ledger.tree_name(root)

@@ -19,9 +19,9 @@ from gangsched.traces.events import TraceHeader
 class JobRecord:
     """One PodGroup, or one ungrouped pod with all its restarts. An ``orphan`` is a pod whose group is missing.
 
-    ``name`` and ``row`` are those in a job table, if there is one. ``own_queue`` is the queue that the group itself
-    names. ``recorded_wait`` is the wait that the trace recorded. ``extra`` has a cell for each of
-    ``Records.extra_columns``. ``why`` is the reason for never being placed.
+    ``name`` and ``row`` are those in a job table, if there is one. ``own_queue`` is its LocalQueue under Kueue, or
+    else the queue that the group itself names. ``recorded_wait`` is the wait that the trace recorded. ``extra`` has a
+    cell for each of ``Records.extra_columns``. ``why`` is the reason for never being placed.
     """
 
     kind: Literal["gang", "pod", "orphan"]
@@ -47,10 +47,13 @@ class JobRecord:
     """The CompositePodGroup at the top of its tree, if there is one."""
     failed: bool = False
     """Whether an eviction or a node's failure has ended it for good."""
+    cluster_queue: str = ""
+    workload: str = ""
+    """``kind/namespace/name`` of the workload that has created it, if there is one."""
 
 
 class PodRun(NamedTuple):
-    """One run of a pod. ``queue`` is the one that the pod itself names; ``job`` is the key of its JobRecord."""
+    """One run of a pod. ``queue`` is like a job's ``own_queue``, and ``job`` is the key of its JobRecord."""
 
     pod: str
     group: str | None

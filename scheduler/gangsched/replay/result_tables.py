@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Any
 
-from gangsched.replay.records import Records
+from gangsched.replay.records import JobRecord, Records
 from gangsched.replay.share_log import ShareLog
 from gangsched.replay.summary import ReplaySummary
-from gangsched.replay.trees import root_column, whole_job_rows
+from gangsched.replay.trees import whole_job_rows
 from gangsched.traces.times import seconds
 
 Row = dict[str, Any]
@@ -34,20 +34,37 @@ def extra_columns(records: Records) -> list[str]:
     return names
 
 
+def last_columns(records: Records) -> list[str]:
+    """The names of ``root``, ``cluster_queue`` and ``workload``, which end the tables of jobs, groups and pods.
+
+    A trace's own column keeps its name, because programs read it by that name. Ours then gets the prefix ``job_``.
+    """
+    names = []
+    for name in ("root", "cluster_queue", "workload"):
+        while name in records.extra_columns:
+            name = f"job_{name}"
+        names.append(name)
+    return names
+
+
+def _last_cells(job: JobRecord) -> tuple[str | None, ...]:
+    return job.root or job.key, job.cluster_queue or None, job.workload or None
+
+
 def pod_rows(records: Records) -> Iterator[Row]:
-    """One row per run of a pod. ``queue`` is the one that the pod names itself."""
-    root = root_column(records.extra_columns)
-    roots = {job.key: job.root for job in records.jobs if job.root}
+    """One row per run of a pod. ``queue`` is its LocalQueue, or else the queue that the pod names itself."""
+    last = last_columns(records)
+    cells_of: dict[str | None, tuple[str | None, ...]] = {job.key: _last_cells(job) for job in records.jobs}
     for run in records.pods.runs():
         row = run._asdict()
         for name in ("created", "bound", "finished", "deleted"):
             row[name] = _seconds(row[name])
-        row[root] = roots.get(run.job or "", run.job)
+        row.update(zip(last, cells_of.get(run.job, (run.job, None, None)), strict=True))
         yield row
 
 
 def group_rows(records: Records) -> Iterator[Row]:
-    """One row per PodGroup. ``queue`` is the one that the group names itself."""
+    """One row per PodGroup. ``queue`` is its LocalQueue, or else the queue that the group names itself."""
     for job, row in zip(records.jobs, job_rows(records), strict=True):
         if job.kind == "gang":
             yield row | {"group": job.key, "deleted": _seconds(job.deleted), "queue": job.own_queue}
@@ -55,8 +72,7 @@ def group_rows(records: Records) -> Iterator[Row]:
 
 def job_rows(records: Records) -> Iterator[Row]:
     """One row per PodGroup, then one per ungrouped pod. A pod that restarted still has one row."""
-    extra = extra_columns(records)
-    root = root_column(records.extra_columns)
+    extra, last = extra_columns(records), last_columns(records)
     for job in records.jobs:
         yield {
             "job": job.key,
@@ -77,7 +93,7 @@ def job_rows(records: Records) -> Iterator[Row]:
             "cpus": job.milli_cpu / 1000 if job.milli_cpu % 1000 else job.milli_cpu // 1000,
             "recorded_wait": _seconds(job.recorded_wait),
             **{name: cell or None for name, cell in zip(extra, job.extra, strict=True)},
-            root: job.root or job.key,
+            **dict(zip(last, _last_cells(job), strict=True)),
         }
 
 
@@ -89,7 +105,8 @@ def share_rows(shares: ShareLog) -> Iterator[Row]:
 
 
 def queue_rows(summary: ReplaySummary, jobs: Sequence[Row]) -> Iterator[Row]:
-    """One row per queue that had jobs, by name."""
+    """One row per queue that had jobs, by name. The share of a LocalQueue is that of its ClusterQueue."""
+    cluster_queues = {job.queue: job.cluster_queue for job in summary.records.jobs if job.cluster_queue}
     shares = {queue.name: queue.share for queue in summary.queues.queues} if summary.queues is not None else {}
     members: dict[str, list[Row]] = {}
     for job in whole_job_rows(jobs):
@@ -103,7 +120,8 @@ def queue_rows(summary: ReplaySummary, jobs: Sequence[Row]) -> Iterator[Row]:
             "jobs_finished": sum(row["finished"] is not None for row in rows),
             "mean_wait": sum(waits) / len(waits) if waits else None,
             "max_wait": max(waits, default=None),
-            "share": shares.get(name),
+            "share": shares.get(cluster_queues.get(name, name)),
+            "cluster_queue": cluster_queues.get(name),
         }
 
 

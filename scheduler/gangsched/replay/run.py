@@ -42,7 +42,6 @@ from gangsched.replay.share_log import ShareLog
 from gangsched.replay.share_series import ShareSeries
 from gangsched.replay.summary import ReplaySummary, summarise, summarise_records
 from gangsched.replay.text import replay_text
-from gangsched.replay.trees import root_column
 from gangsched.traces.cluster import cluster_nodes, cluster_queues
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.events import EventSource, TraceHeader
@@ -213,7 +212,10 @@ def _play_events(
     log: OutcomeLog | None,
     notes: Notes,
 ) -> Replay:
-    series = ShareSeries(engine) if _measures_shares(options, engine) else None
+    # `queues=[]` only asks for the shares, so it does not replace the trace's own queues.
+    takes_kueue_objects = options.queues is None or options.queues == []
+    may_have_own_queues = engine.config.queues_in_kueue and not isinstance(source, TableTrace)
+    series = ShareSeries(engine) if may_have_own_queues or _measures_shares(options, engine) else None
 
     def watch(player: Player) -> None:
         if options.on_progress is not None:
@@ -239,7 +241,7 @@ def _play_events(
         declare_queues=series is not None and isinstance(source, TableTrace),
         failures=studies.failures_of(options, source, present),
         host_options=evolve(studies.host_options(options), routing=routing),
-        takes_kueue_objects=options.queues is None,
+        takes_kueue_objects=takes_kueue_objects,
     )
     if options.on_start is None:  # no listener of `on_report` expects a report whenever a gang fails at another pod
         engine.core.skip_below_minimum()
@@ -325,11 +327,11 @@ def _publish(folder: RunFolder, replay: Replay, engine: Engine, source: EventSou
         "seed": variation.seed,
         "options": {**options, "load": variation.load, "operator_gangs": source.decoder.context.operator_gangs},
     }
-    root = root_column(replay.figures.records.extra_columns)
+    last = tables.last_columns(replay.figures.records)
     csvs: dict[str, CsvTable] = {
-        "pods.csv": ((*tables.POD_COLUMNS, root), tables.pod_rows(replay.figures.records)),
+        "pods.csv": ((*tables.POD_COLUMNS, *last), tables.pod_rows(replay.figures.records)),
         "groups.csv": (
-            (*tables.GROUP_COLUMNS, *tables.extra_columns(replay.figures.records), root),
+            (*tables.GROUP_COLUMNS, *tables.extra_columns(replay.figures.records), *last),
             tables.group_rows(replay.figures.records),
         ),
     }

@@ -11,7 +11,7 @@ from gangsched.replay.player import Player
 from gangsched.replay.share_log import Row, Setting, ShareLog
 from gangsched_framework.accounting.account import JobAccount, TenantAccount
 from gangsched_framework.accounting.vectors import Vector
-from gangsched_framework.objects import Queue
+from gangsched_framework.objects import Pod, Queue
 
 
 def only_weighted(queue: Queue) -> bool:
@@ -35,6 +35,9 @@ class ShareSeries:
         self._held = engine.lifecycle.admission.held
         engine.lifecycle.admission.on_change.append(self._count_held)
         accounts = self._watch.accounts
+        self._jobs = engine.api_server.jobs
+        if engine.config.queues_in_kueue and not engine.shares_fairly:  # no scheduler reads these accounts
+            accounts.tenant_override = self._cluster_queue_of
         accounts.on_requested.append(self._on_change)
         accounts.on_allocated.append(self._on_change)
         accounts.on_total.append(self._on_setting)
@@ -43,6 +46,9 @@ class ShareSeries:
     def __call__(self, player: Player) -> None:
         player.before_instant = self._sample_skipped_retries
         tenants, changed, self._changed = self._watch.accounts.tenants, self._changed, {}
+        for name in changed if self._watch.accounts.tenant_override else ():
+            if name in tenants and tenants[name].queue is None:
+                self._watch.accounts.set_queue(name, Queue(name))  # without a Queue, it would deserve nothing
         if self._setting is None:
             self._setting, changed = self._new_setting(), dict.fromkeys(tenants)
             self.log.instant(player.ledger.now, self._setting)
@@ -60,6 +66,11 @@ class ShareSeries:
 
     def rows(self) -> Iterator[Row]:
         return self.log.rows()
+
+    def _cluster_queue_of(self, pod: Pod) -> str | None:
+        """The name under which the pod's share counts. A queue that leads to no ClusterQueue stands for itself."""
+        queue = self._jobs.gate_queue_of(pod)
+        return None if queue is None else queue.cluster_queue or str(queue)
 
     def _on_change(self, job: JobAccount, _grew: bool = False) -> None:
         self._changed[job.tenant.name] = None

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from typing import Any, TypeVar
 
 from attrs import evolve
@@ -13,17 +13,7 @@ from gangsched_framework.objects import COMPOSITE_POD_GROUP
 
 _Time = TypeVar("_Time", int, float)
 _ROOT_COLUMN = re.compile("(job_)*root")
-
-
-def root_column(extra_columns: Collection[str]) -> str:
-    """The name of the tables' last column: the CompositePodGroup at the top of the job's tree, or else the job.
-
-    A trace's own column keeps its name, because programs read it by that name.
-    """
-    name = "root"
-    while name in extra_columns:
-        name = f"job_{name}"
-    return name
+"""The column that names the CompositePodGroup at the top of a job's tree, or else the job."""
 
 
 def _root_of(row: dict[str, Any]) -> str:

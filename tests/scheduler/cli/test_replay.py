@@ -286,6 +286,8 @@ def test_the_run_folder_holds_everything(tmp_path: Path) -> None:
         "gpus": "0",
         "why": "",
         "root": "default/g",
+        "cluster_queue": "",
+        "workload": "",
     }
     with (out / "groups.csv").open(encoding="utf-8", newline="") as stream:
         (row,) = csv.DictReader(stream)

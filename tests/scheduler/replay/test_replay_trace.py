@@ -183,7 +183,7 @@ def test_a_cpu_log_shows_recorded_waits_slowdown_and_its_other_columns(tmp_path)
     assert (run.summary["main_resource"], run.summary["main_utilisation"]) == ("cpu", round(412.5 / 420, 6))
     shown = [[job[name] for name in ("cpus", "recorded_wait", "user", "why", "trace_why")] for job in run.jobs]
     assert shown == [[4, 30, "ann", None, "test"], [2.5, 190, None, None, "=1"]]
-    assert (tmp_path / "groups.csv").read_text().endswith(",2.5,190,,'=1,default/job-000002\n")
+    assert (tmp_path / "groups.csv").read_text().endswith(",2.5,190,,'=1,default/job-000002,,\n")
     assert "recorded waiting   1m 50s" in repr(run)
     assert "CPU utilisation   98.2% (100.0% until the last arrival)" in repr(run)
     assert "recorded" not in replay_trace(rows, "1xcpu=4", load=2).summary

@@ -145,7 +145,9 @@ def test_a_column_root_of_the_trace_keeps_its_name(tmp_path):
     run = play(rows, "3x8gpu", out=tmp_path / "run")
     assert [row["root"] for row in run.jobs] == [row["root"] for row in rows]
     assert len({row["job_root"] for row in run.jobs}) == len({row["job_root"] for row in run.pods}) == 2
-    assert (tmp_path / "run/groups.csv").read_text().splitlines()[0].endswith(",role,root,job_root")
+    assert (
+        (tmp_path / "run/groups.csv").read_text().splitlines()[0].endswith(",role,root,job_root,cluster_queue,workload")
+    )
     assert [row["jobs"] for row in compare(runs={"run": run, "folder": tmp_path / "run"}).table] == [2, 2]
 
 

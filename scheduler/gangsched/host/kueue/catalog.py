@@ -8,6 +8,7 @@ from functools import lru_cache
 from typing import Any
 
 from gangsched.documents.kueue_configuration import KueueConfig, read_kueue_configuration
+from gangsched.host.controller import GateQueue
 from gangsched.manifests.facts import items_at
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.kueue.objects import ClusterQueue, Cohort, Flavor, LocalQueue
@@ -25,6 +26,7 @@ class Catalog:
         self.cluster_queues: dict[str, ClusterQueue] = {}
         self.local_queues: dict[tuple[str, str], LocalQueue] = {}
         """By namespace and name."""
+        self._namespaces_of: dict[str, set[str]] = {}  # by the name of a LocalQueue
         self.priorities: dict[str, int] = {}
         self._has_flavors = any(key.startswith("ResourceFlavor/") for key in table)
         for key, text in table.items():
@@ -40,7 +42,9 @@ class Catalog:
             return
         read = READERS[kind](name, manifest.get("spec") or {})
         if kind == "LocalQueue":
-            self.local_queues[manifest["metadata"].get("namespace") or "default", name] = read
+            namespace = manifest["metadata"].get("namespace") or "default"
+            self.local_queues[namespace, name] = read
+            self._namespaces_of.setdefault(name, set()).add(namespace)
         elif kind == "ResourceFlavor":
             self.flavors[name] = read
         elif kind == "Cohort":
@@ -50,6 +54,19 @@ class Catalog:
             if self._are_flavors_left_out(manifest):
                 for flavor, _ in read.quotas:
                     self.flavors.setdefault(flavor, Flavor(flavor, {}, (), (), ()))
+
+    def queue_named(self, namespace: str, name: str, *, by_name: bool) -> GateQueue:
+        """The LocalQueue that a job of this namespace means by ``name``. It need not exist.
+
+        With ``by_name``, the name may also mean a LocalQueue of another namespace, or a ClusterQueue. The jobs of a
+        table need that, since they have no namespace of their own.
+        """
+        namespaces = self._namespaces_of.get(name, ())
+        if by_name and namespace not in namespaces:
+            namespace = min(namespaces, default=namespace)
+        if (local := self.local_queues.get((namespace, name))) is not None:
+            return GateQueue(namespace, name, local.cluster_queue, len(namespaces) > 1)
+        return GateQueue(namespace, name, name if by_name and name in self.cluster_queues else "", bool(namespaces))
 
     def _are_flavors_left_out(self, queue: Raw) -> bool:
         """True if the dumped ClusterQueue's flavors exist in the real cluster, though the dump may lack them."""

@@ -17,7 +17,7 @@ from heapq import heappop, heappush
 from attrs import evolve
 
 from gangsched.documents.kueue_configuration import KueueConfig
-from gangsched.host.controller import Gate, Obstacle
+from gangsched.host.controller import Gate, GateQueue, Obstacle
 from gangsched.host.kueue import dumps
 from gangsched.host.kueue.by_weight import objects_by_weight
 from gangsched.host.kueue.catalog import Catalog
@@ -177,6 +177,15 @@ class Kueue(Gate):
 
     def manages(self, pod: Pod) -> bool:
         return pod.key in self.members.of_pod
+
+    def queue_of(self, pod: Pod) -> GateQueue | None:
+        workload = self.members.of_pod[pod.key][0] if self.manages(pod) else None
+        if workload is None or not workload.local_queue:
+            return None
+        queue = self.catalog.queue_named(workload.namespace, workload.local_queue, by_name=self._takes_all)
+        # The quota stays where it was reserved, even if the LocalQueue is gone or is missing from a dump.
+        is_elsewhere = workload.admitted_by != queue.cluster_queue and workload.admitted_by in self.queues.all
+        return queue._replace(cluster_queue=workload.admitted_by) if is_elsewhere else queue
 
     def has_resumed(self, pod: Pod) -> bool:
         """Whether the simulation has admitted the pod's job, so that a ``suspend`` in the dump no longer applies."""

@@ -115,7 +115,8 @@ class Members:
             owner, marks = next(each for each in self._owners(pod) if not each[1].exemption)
             key, priority = self._jobs.root_of(pod) or workload_key_of(pod, expansion_key(pod)), pod.priority
             if key not in self.workloads:
-                marks, priority = evolve(marks, local_queue=self._jobs.queue_of(pod)), self._jobs.priority_of(pod)
+                marks = evolve(marks, local_queue=self._jobs.scheduler_queue_of(pod))
+                priority = self._jobs.priority_of(pod)
         else:
             return None
         if key not in self.workloads:

@@ -30,17 +30,10 @@ class Queues:
     # --- where a Workload belongs -------------------------------------------------------------------------------------
 
     def local_queue_of(self, workload: Workload) -> LocalQueue | None:
-        """The Workload's LocalQueue, or None.
-
-        With ``by_name``, the name may also mean a LocalQueue of another namespace, or a ClusterQueue. The jobs of a
-        table need that, since they have no namespace of their own.
-        """
-        name, local_queues = workload.local_queue, self._catalog.local_queues
-        local = local_queues.get((workload.namespace, name))
-        if local is None and self._by_name:
-            local = next((each for key, each in sorted(local_queues.items()) if key[1] == name), None)
-            return local or (LocalQueue(name, "") if name in self.all else None)
-        return local
+        """The Workload's LocalQueue, or None. A job that names a ClusterQueue gets one that points to it."""
+        named = self._catalog.queue_named(workload.namespace, workload.local_queue, by_name=self._by_name)
+        local = self._catalog.local_queues.get((named.namespace, named.name))
+        return local or (LocalQueue(named.cluster_queue, "") if named.cluster_queue else None)
 
     def route(self, workload: Workload) -> tuple[Queue | None, str]:
         """The Workload's ClusterQueue, and the reason why it cannot be queued there, or ''."""

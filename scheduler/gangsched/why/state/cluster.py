@@ -231,7 +231,7 @@ class Cluster:
         return None if root is None else self.jobs.forest.group(root)
 
     def queue_of(self, pod: Pod) -> str:
-        return self.jobs.index.queue_of(pod)
+        return self.jobs.index.scheduler_queue_of(pod)
 
     def queue_of_job(self, job: Job) -> str:
         return self.queue_of(job.pods[0]) if job.pods else queue_of(job.groups[0])
