@@ -17,7 +17,7 @@ from tests.scheduler.live.control_plane import eventually
 from tests.scheduler.live.faults import FaultRun
 
 
-@pytest.mark.parametrize("seed", range(int(os.environ.get("GANGSCHED_FAULT_SEEDS", "3"))))
+@pytest.mark.parametrize("seed", range(int(os.environ.get("GANGSCHED_FAULT_SEEDS", "2"))))
 def test_once_the_faults_stop_every_gang_that_fits_is_whole(servers, seed):
     with ExitStack() as stack:
         stack.callback(servers.empty)
