@@ -15,10 +15,14 @@ from attrs import define, field
 
 from gangsched.experiments.metrics import measure
 from gangsched.experiments.policies import Options
-from gangsched.replay.result_tables import GROUP_COLUMNS, POD_COLUMNS, Row
+from gangsched.replay.records import Span
+from gangsched.replay.result_tables import GROUP_COLUMNS, POD_COLUMNS, Row, own_column
 from gangsched.replay.run import File, Replay
+from gangsched.replay.time_in_line import PodTimes, length, spans_from_pods, spans_of_tree
+from gangsched.replay.trees import root_of
+from gangsched.traces.times import SECOND, seconds
 from gangsched_framework.errors import InputError, unreadable
-from gangsched_framework.objects import DEFAULT_QUEUE
+from gangsched_framework.objects import COMPOSITE_POD_GROUP, DEFAULT_QUEUE
 
 _TIMES = ("created", "placed", "bound", "finished", "deleted", "duration", "time", "recorded_wait")
 _NUMBERS = frozenset({*_TIMES, "pods", "minimum", "row", "gpus", "cpus", "allocated", "deserved", "share"})
@@ -86,7 +90,7 @@ def read_run(path: File) -> Run:
             raise InputError(name, None, "groups.csv or pods.csv does not have the rows that summary.json counts")
     columns = ("time", "queue", "resource", "allocated", "deserved")
     shares = _table(folder / "queues.csv", *columns) if "queues" in summary else []
-    return Run(name, options, summary, _jobs(groups, pods, "preemption" in summary), pods, shares, trace_sha256=digest)
+    return Run(name, options, summary, _jobs(groups, pods, summary), pods, shares, trace_sha256=digest)
 
 
 @contextmanager
@@ -140,8 +144,9 @@ def _value(column: str, text: str) -> str | float | None:
     return int(number) if number.is_integer() else number
 
 
-def _jobs(groups: list[Row], pods: list[Row], evictions: bool) -> list[Row]:
+def _jobs(groups: list[Row], pods: list[Row], summary: Row) -> list[Row]:
     """The rows of ``Replay.jobs``. Folders of 0.1.0 have no job, gpus or duration, and no namespace in ``group``."""
+    evictions = "preemption" in summary or "failures" in summary
     members: dict[str, list[Row]] = {group["group"]: [] for group in groups}
     alone: list[list[Row]] = []
     latest: dict[str, list[Row]] = {}
@@ -157,11 +162,42 @@ def _jobs(groups: list[Row], pods: list[Row], evictions: bool) -> list[Row]:
         else:
             latest[pod["pod"]] = [pod]
             alone.append(latest[pod["pod"]])
-    jobs = [_job({**group, "job": group["group"]}, members[group["group"]]) for group in groups]
-    return jobs + [
-        _job({**runs[0], "pods": 1, "placed": runs[0]["bound"], "finished": runs[-1]["finished"]}, runs)
-        for runs in alone
-    ]
+    parts = [({**group, "job": group["group"]}, members[group["group"]]) for group in groups]
+    for runs in alone:
+        ends = {name: runs[-1][name] for name in ("finished", "deleted")}
+        parts.append(({**runs[0], "pods": 1, "placed": runs[0]["bound"], **ends}, runs))
+    column = own_column("queued", groups[0] if groups else ())
+    queued = _times_in_line(parts, summary["end_seconds"])
+    return [_job(row, own) | {column: time} for (row, own), time in zip(parts, queued, strict=True)]
+
+
+def _times_in_line(parts: list[tuple[Row, list[Row]]], end: float) -> list[float]:
+    """The time in line of each PodGroup or plain pod, given with the runs of its pods."""
+    spans = [_spans_in_line(row, pods, end) for row, pods in parts]
+    roots = [root_of(row) for row, _ in parts]
+    leaves: dict[str, list[tuple[bool, list[Span]]]] = {}
+    for (row, _), root, own in zip(parts, roots, spans, strict=True):
+        if root.startswith(f"{COMPOSITE_POD_GROUP}/"):
+            leaves.setdefault(root, []).append((row["placed"] is not None, own))
+    trees = {root: spans_of_tree(each) for root, each in leaves.items()}
+    return [seconds(length(trees.get(root, own))) for root, own in zip(roots, spans, strict=True)]
+
+
+def _spans_in_line(row: Row, pods: list[Row], end: float) -> list[Span]:
+    created, deleted = row["created"], row.get("deleted")
+
+    def is_own(pod: Row) -> bool:
+        """False for a pod of an earlier or a later group of the same name."""
+        ended = pod["deleted"] if pod["finished"] is None else pod["finished"]
+        is_earlier = ended is not None and pod["created"] < ended <= created
+        return not is_earlier and (deleted is None or pod["created"] < deleted)
+
+    def exact(time: float | None) -> int | None:
+        return None if time is None else round(time * SECOND)
+
+    times = [PodTimes(*(exact(pod[name]) for name in PodTimes._fields)) for pod in pods if is_own(pod)]
+    own_end = round((end if deleted is None else deleted) * SECOND)
+    return spans_from_pods(round(created * SECOND), exact(row["placed"]), row.get("minimum") or 1, times, own_end)
 
 
 def _job(row: Row, pods: list[Row]) -> Row:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from itertools import zip_longest
 
 from attrs import frozen
 
@@ -12,6 +13,7 @@ from gangsched.host.needs import NEEDS
 from gangsched.replay.ledger import GangRecord, Ledger, PodRecord
 from gangsched.replay.player import ReplayResult
 from gangsched.replay.records import JobRecord, NeverPlaced, PodRun, Records, Stuck
+from gangsched.replay.time_in_line import PodTimes, spans_from_pods
 from gangsched.replay.unplaced import Reasons
 from gangsched.traces.annotations import JOB_NAME, recorded_wait_of, source_of
 from gangsched_framework.job_columns import columns_of
@@ -33,6 +35,7 @@ def records_of(result: ReplayResult, extra_columns: Sequence[str] = ()) -> Recor
     runs = ((first, last_run.get((first.pod.key, first.arrived), first)) for first in firsts)
     jobs += [_pod(first, last, columns, reasons, names) for first, last in runs]
     assert result.gpu_time is not None
+    _note_spans_in_line(jobs, result)
     return Records(
         path="engine",
         header=result.header,
@@ -61,6 +64,25 @@ def _queue_names(ledger: Ledger) -> _QueueNames:
     queues = {record.gate_queue for record in ledger.all_pods() if record.gate_queue is not None}
     ambiguous = {queue.name for queue in queues if queue.is_ambiguous}
     return {queue: str(queue._replace(is_ambiguous=queue.name in ambiguous)) for queue in queues}
+
+
+def _note_spans_in_line(jobs: Sequence[JobRecord], result: ReplayResult) -> None:
+    """Set ``in_line`` for each job that had a pod removed before its end. ``jobs`` begins with the ledger's gangs."""
+    ledger = result.ledger
+
+    def owner(record: PodRecord) -> object:
+        return record.gang or (str(record.pod.entity_key), record.arrived)
+
+    pods: dict[object, list[PodTimes]] = {owner(each): [] for each in ledger.all_pods() if each.gone is not None}
+    if not pods:
+        return
+    for record in ledger.all_pods():
+        if (own := pods.get(owner(record))) is not None:
+            own.append(PodTimes(record.bound, record.finished, record.gone))
+    for job, gang in zip_longest(jobs, ledger.all_gangs()):
+        if own := pods.get(gang or (job.key, job.created)):
+            end = result.end if job.deleted is None else job.deleted
+            job.in_line = spans_from_pods(job.created, job.placed, job.minimum, own, end)
 
 
 def _stuck(result: ReplayResult) -> Iterator[Stuck]:

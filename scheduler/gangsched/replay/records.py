@@ -8,11 +8,18 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Literal, NamedTuple, Protocol
 
-from attrs import define, frozen
+from attrs import define, field, frozen
 
 from gangsched.replay.gpu_time import GpuTime
 from gangsched.replay.ledger import Integrals
 from gangsched.traces.events import TraceHeader
+
+
+class Span(NamedTuple):
+    """A period of time."""
+
+    start: int
+    end: int
 
 
 @define(eq=False, weakref_slot=False)
@@ -43,6 +50,8 @@ class JobRecord:
     finished: int | None = None
     deleted: int | None = None
     why: str | None = None
+    in_line: Sequence[Span] = field(default=(), kw_only=True)
+    """Set only if a pod was removed before its end. ``time_in_line.InLine`` has the spans of every job."""
     root: str = ""
     """The CompositePodGroup at the top of its tree, if there is one."""
     failed: bool = False

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from typing import Any
 
 from gangsched.replay.records import JobRecord, Records
 from gangsched.replay.share_log import ShareLog
 from gangsched.replay.summary import ReplaySummary
+from gangsched.replay.time_in_line import InLine
 from gangsched.replay.trees import whole_job_rows
 from gangsched.traces.times import seconds
 
@@ -35,16 +36,15 @@ def extra_columns(records: Records) -> list[str]:
 
 
 def last_columns(records: Records) -> list[str]:
-    """The names of ``root``, ``cluster_queue`` and ``workload``, which end the tables of jobs, groups and pods.
+    """The names of ``root``, ``cluster_queue`` and ``workload``, which follow the other columns of each table."""
+    return [own_column(name, records.extra_columns) for name in ("root", "cluster_queue", "workload")]
 
-    A trace's own column keeps its name, because programs read it by that name. Ours then gets the prefix ``job_``.
-    """
-    names = []
-    for name in ("root", "cluster_queue", "workload"):
-        while name in records.extra_columns:
-            name = f"job_{name}"
-        names.append(name)
-    return names
+
+def own_column(name: str, trace_columns: Collection[str]) -> str:
+    """A trace's own column keeps its name, because programs read it by that name. Ours gets the prefix ``job_``."""
+    while name in trace_columns:
+        name = f"job_{name}"
+    return name
 
 
 def _last_cells(job: JobRecord) -> tuple[str | None, ...]:
@@ -73,6 +73,7 @@ def group_rows(records: Records) -> Iterator[Row]:
 def job_rows(records: Records) -> Iterator[Row]:
     """One row per PodGroup, then one per ungrouped pod. A pod that restarted still has one row."""
     extra, last = extra_columns(records), last_columns(records)
+    queued, in_line = own_column("queued", records.extra_columns), InLine(records.jobs, records.end)
     for job in records.jobs:
         yield {
             "job": job.key,
@@ -94,6 +95,7 @@ def job_rows(records: Records) -> Iterator[Row]:
             "recorded_wait": _seconds(job.recorded_wait),
             **{name: cell or None for name, cell in zip(extra, job.extra, strict=True)},
             **dict(zip(last, _last_cells(job), strict=True)),
+            queued: seconds(in_line.total(job)),
         }
 
 

@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from attrs import asdict, evolve, frozen
+from attrs import asdict, evolve, field, frozen
 
 from gangsched.manifests.context import SkippedWorkload
 from gangsched.replay import queue_summary
@@ -21,6 +21,7 @@ from gangsched.replay.records import JobRecord, NeverPlaced, Records
 from gangsched.replay.share_log import ShareLog
 from gangsched.replay.share_series import ShareSeries
 from gangsched.replay.spread import SLOWDOWN_BOUND, Spread, spread_of_ratios
+from gangsched.replay.time_in_line import InLine
 from gangsched.replay.trees import whole_jobs
 from gangsched.traces.times import SECOND, seconds
 from gangsched_framework.resources import CPU, MEMORY
@@ -34,6 +35,8 @@ DEFINITIONS = {
     "never_placed_pods": "pods that were left without a node, apart from those of the gangs in never_placed",
     "waiting": "of placed gangs, from the arrival of the group to the moment it is placed; "
     "of placed plain pods, from arrival to the first binding. A tree of groups counts once, here and in completion",
+    "queued": "time in line, of all jobs: all time between arrival and end in which a job lacks its minimum, so also "
+    "after an eviction or a failure. For a job that never starts, it lasts until its deletion or the replay's end",
     "completion": "of finished gangs, from the arrival of the group to the end of its last pod; "
     "of finished plain pods, from arrival to end",
     "recorded": "the waits that the trace itself recorded, of all jobs that arrived in the replay and have one",
@@ -134,6 +137,8 @@ class ReplaySummary:
     warnings: tuple[str, ...] = ()
     """Warnings about the limits of a job table's result."""
     failures: Mapping[str, Any] | None = None
+    queued: Spread = field(default=Spread.of(()), kw_only=True)
+    """The time in line."""
 
     def utilisation_of(self, resource: str | None) -> tuple[float | None, float | None]:
         """The utilisation of ``gpu``, ``cpu`` or ``memory``: over the whole replay, and until the last arrival."""
@@ -172,6 +177,7 @@ class ReplaySummary:
             },
             "failed": result.failed,
             "waiting_seconds": self.waiting.document(),
+            "queued_seconds": self.queued.document(),
             "completion_seconds": self.completion.document(),
             "bounded_slowdown": dict(self.bounded_slowdown),
             **({"recorded": recorded} if self.recorded_waiting.count else {}),
@@ -227,6 +233,7 @@ def summarise_records(records: Records, shares: ShareLog | None, left_out: Mappi
     jobs, whole = [job for job in records.jobs if job.kind != "orphan"], records.whole
     gangs = [job for job in jobs if job.kind == "gang"]
     unplaced = tuple(NeverPlaced(job.key, job.created, job.why or "", job.name) for job in gangs if job.placed is None)
+    in_line = InLine(jobs, records.end)
     jobs = whole_jobs(jobs)
     return ReplaySummary(
         records,
@@ -235,6 +242,7 @@ def summarise_records(records: Records, shares: ShareLog | None, left_out: Mappi
         sum(gang.finished is not None for gang in gangs),
         *records.pods.counts(),
         waiting=Spread.of([job.placed - job.created for job in jobs if job.placed is not None]),
+        queued=Spread.of(map(in_line.total, jobs)),
         completion=Spread.of([job.finished - job.created for job in jobs if job.finished is not None]),
         recorded_waiting=Spread.of([job.recorded_wait for job in jobs if job.recorded_wait is not None]),
         bounded_slowdown=spread_of_ratios(_slowdowns(jobs)),

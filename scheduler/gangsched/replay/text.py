@@ -31,6 +31,7 @@ def replay_text(summary: ReplaySummary) -> str:
         ("", "MEAN", *(f"P{percent}" for percent in PERCENTS), "MAX"),
         ("waiting", *_spread(summary.waiting)),
         *([("recorded waiting", *_spread(summary.recorded_waiting))] if summary.recorded_waiting.count else []),
+        *([("in line", *_spread(summary.queued))] if summary.queued != summary.waiting else []),
         ("completion", *_spread(summary.completion)),
         ("bounded slowdown", *_ratios(summary.bounded_slowdown)),
     ]

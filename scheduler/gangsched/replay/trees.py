@@ -16,7 +16,7 @@ _ROOT_COLUMN = re.compile("(job_)*root")
 """The column that names the CompositePodGroup at the top of a job's tree, or else the job."""
 
 
-def _root_of(row: dict[str, Any]) -> str:
+def root_of(row: dict[str, Any]) -> str:
     """The row's root. The last matching column is ours, since a trace's own column may have a similar name."""
     return next((row[name] for name in reversed(row) if _ROOT_COLUMN.fullmatch(name)), None) or ""
 
@@ -44,7 +44,7 @@ def whole_job_rows(rows: Iterable[dict[str, Any]]) -> list[dict[str, Any]]:
     whole: list[dict[str, Any]] = []
     trees: dict[str, list[dict[str, Any]]] = {}
     for row in rows:
-        root = _root_of(row)
+        root = root_of(row)
         is_leaf = root.startswith(f"{COMPOSITE_POD_GROUP}/")
         (trees.setdefault(root, []) if is_leaf else whole).append(row)
     for leaves in trees.values():
