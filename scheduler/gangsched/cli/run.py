@@ -42,7 +42,7 @@ def run(context: click.Context, /, once: bool, output: str, trace: bool, verbose
     Simulates the scheduler on a virtual clock, until a whole round of attempts changes nothing. It changes no cluster.
 
     Exit code 0 if every pod has a node; 1 if one has none or was evicted, or all workloads were skipped; 2 for bad
-    input.
+    input. The pods of a manifest with suspend: true do not count.
 
     \b
     Example:
@@ -82,7 +82,8 @@ def run(context: click.Context, /, once: bool, output: str, trace: bool, verbose
 
         print_text(with_caveats(run_summary(engine, had_pods, width), rules, width))
     all_placed = all(pod.node_name for pod in Inspector(engine.core).pods.values()) and not engine.evicted
-    all_placed &= not engine.api_server.admission.held
+    admission = engine.api_server.admission
+    all_placed &= all(map(admission.is_suspended, admission.held.values()))
     context.exit(0 if all_placed and (engine.bindings or not skipped) else 1)
 
 

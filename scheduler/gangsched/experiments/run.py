@@ -146,7 +146,7 @@ def _value(column: str, text: str) -> str | float | None:
 
 def _jobs(groups: list[Row], pods: list[Row], summary: Row) -> list[Row]:
     """The rows of ``Replay.jobs``. Folders of 0.1.0 have no job, gpus or duration, and no namespace in ``group``."""
-    evictions = "preemption" in summary or "failures" in summary
+    has_restarts = len(pods) > summary["pods"]["submitted"] or "preemption" in summary
     members: dict[str, list[Row]] = {group["group"]: [] for group in groups}
     alone: list[list[Row]] = []
     latest: dict[str, list[Row]] = {}
@@ -157,8 +157,8 @@ def _jobs(groups: list[Row], pods: list[Row], summary: Row) -> list[Row]:
         runs = latest.get(pod["pod"])
         if group in members:
             members[group].append(pod)
-        elif evictions and runs and runs[-1]["bound"] is not None and runs[-1]["deleted"] == pod["created"]:
-            runs.append(pod)  # an evicted pod restarts at the instant it is gone
+        elif has_restarts and runs and runs[-1]["bound"] is not None and runs[-1]["deleted"] == pod["created"]:
+            runs.append(pod)  # an evicted or suspended pod restarts at the instant it is gone
         else:
             latest[pod["pod"]] = [pod]
             alone.append(latest[pod["pod"]])

@@ -9,7 +9,7 @@ from itertools import count
 from gangsched.host.controller import Gate, Obstacle
 from gangsched.host.default import Host
 from gangsched.manifests.context import Context
-from gangsched.manifests.facts import ORDERED, SUSPENDED, Facts, has_server_uid, workload_key
+from gangsched.manifests.facts import ORDERED, SUSPENDED, SUSPENDED_BY_USER, Facts, has_server_uid, workload_key
 from gangsched.manifests.limit_range import limit_violations
 from gangsched_framework.claims.volumes import PersistentVolumeClaim
 from gangsched_framework.job_rules import is_created_on_admission
@@ -60,6 +60,11 @@ class Admission:
     def pod(self, key: str) -> Pod | None:
         """The pod ``namespace/name``, created or held."""
         return self._core.pod(key) or self.held.get(key)
+
+    def is_suspended(self, pod: Pod) -> bool:
+        """Whether the user has suspended the pod's workload. Such a pod is in no gate, and is no demand."""
+        holds = Facts(self._context.facts).holds
+        return bool(holds) and holds.get(workload_key(pod)) == SUSPENDED_BY_USER
 
     def takes(self, pod: Pod) -> bool:
         """Hold a new pod if any rule may apply to it, and return whether it is held.
@@ -245,8 +250,8 @@ class Rules:
         return self._of_limit_range(pod) or self._of_quota(pod)
 
     def _of_workload(self, pod: Pod) -> Obstacle | None:
-        is_suspended = self._facts.holds.get(workload_key(pod)) == SUSPENDED
-        if is_suspended and not any(gate.has_resumed(pod) for gate in self._gates):
+        hold = self._facts.holds.get(workload_key(pod))
+        if hold == SUSPENDED_BY_USER or (hold == SUSPENDED and not any(gate.has_resumed(pod) for gate in self._gates)):
             return Obstacle("suspended", "its workload is suspended")
         for gate in self._gates:
             if obstacle := gate.obstacle(pod):

@@ -30,6 +30,7 @@ from gangsched.host.owners import belongs_to_node, expansion_key, owner_keys
 from gangsched.host.rollout import Plan
 from gangsched.host.sources import Source as Source
 from gangsched.host.sources import flat, form_of, read_sources
+from gangsched.host.suspensions import Suspensions
 from gangsched.host.updates import merged, sharing_equal_parts, with_creation_time
 from gangsched.manifests import Decoder
 from gangsched.manifests.expansion import Earlier, Expansion, Expansions, expansion_key_of, identity_of
@@ -74,6 +75,7 @@ class ApiServer:
         )
         self.daemon_sets = DaemonSets(self)
         self.lifecycle.add_controller(self.daemon_sets)
+        self.lifecycle.add_controller(Suspensions(self, decoder.context))
         self.kueue: Kueue | None = None
         """Set once the input has Kueue's objects."""
         self.kueue_config: KueueConfig | None = None
@@ -179,6 +181,10 @@ class ApiServer:
         """Evict a job's running pods and replace all its pods. That uses none of its retries."""
         self.request(lambda: self.lifecycle.suspend(pods, by))
 
+    def stop(self, pods: Sequence[Pod]) -> None:
+        """Replace pods by pending ones. Nobody evicts them, so they are no victims."""
+        self.request(lambda: self.lifecycle.stop(pods))
+
     def drop_unneeded(self, pods: Sequence[Pod]) -> None:
         """Remove waiting pods that their job will never start."""
         self.request(lambda: self.lifecycle.drop_unneeded(pods))
@@ -254,6 +260,8 @@ class ApiServer:
             own = (obj for obj in objects if isinstance(obj, Pod | Group) and expansion_key(obj) == key)
             latest = {identity_of(obj): obj for obj in (*old.objects, *own)}
             self.workloads.applied[key] = evolve(old, manifest=manifest, objects=tuple(latest.values()))
+            for observer in self.lifecycle.observers:
+                observer.workload_applied(key)
 
     def _check_updates(self, entries: Sequence[tuple[ClusterObject, bool]], plan: Plan, read: Expansions) -> None:
         latest: dict[object, ClusterObject | None] = dict.fromkeys(map(identity_of, plan.deleted))

@@ -135,7 +135,8 @@ class Lifecycle:
         return self.clock.as_resumed(updated)
 
     def _create(self, pod: Pod) -> None:
-        for gate in self.admission.gates:
+        gates = self.admission.gates
+        for gate in () if gates and self.admission.is_suspended(pod) else gates:
             pod = gate.submitted(pod)
         if not self.admission.takes(pod):
             self._core.add(pod)
@@ -334,6 +335,13 @@ class Lifecycle:
             self.loops.evicted(waiting[0].key, self.jobs.name_of(waiting[0]), by)
         for observer in self.observers if running else ():
             observer.suspended(running)
+
+    def stop(self, pods: Sequence[Pod]) -> None:
+        """Replace pods on behalf of their own controller. That is no eviction, and uses none of the job's retries."""
+        if pods:
+            self.victims.count += 1  # the count makes the replacements' uids unique
+            self.has_work = True
+            self._carry_out(Outcome(replaced=pods))
 
     def drop_unneeded(self, pods: Sequence[Pod]) -> None:
         """Remove waiting pods that their job will never start."""

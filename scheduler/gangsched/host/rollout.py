@@ -39,7 +39,8 @@ class Rollout:
     """Compares a workload's new objects with its old ones and with the cluster. It changes only the plan.
 
     ``existing`` are the cluster's copies of the old objects. ``done`` names the pods that have succeeded, and ``held``
-    has the keys of those that are not created yet.
+    has the keys of those that are not created yet. With ``is_suspended``, the workload is suspended before or after the
+    update. Its template may then change, since all its pods are created anew.
     """
 
     def __init__(
@@ -50,7 +51,10 @@ class Rollout:
         done: Collection[str],
         held: Container[str],
         plan: Plan,
+        *,
+        is_suspended: bool = False,
     ) -> None:
+        self._is_suspended = is_suspended
         self._old, self._new, self._held, self._plan = old, new, held, plan
         self._before = {identity_of(obj): obj for obj in old.objects}
         self._wanted = {identity_of(obj): obj for obj in new.objects}
@@ -117,7 +121,10 @@ class Rollout:
         identity = identity_of(wanted)
         current = self._existing.get(identity)
         regrouped = was.group_name != wanted.group_name and self._old.manifest != self._new.manifest
-        replaced = regrouped or (not self._only_scaled and self._template_replaces(was, wanted))
+        if self._is_suspended and current is not None and not regrouped:
+            self._plan.kept[identity] = None  # ``Suspensions`` gives the held pod its new template
+            return
+        replaced = regrouped or (not (self._only_scaled or self._is_suspended) and self._template_replaces(was, wanted))
         if current is None:
             return
         if replaced and self._stuck_on is not None and wanted.key not in self._held:
@@ -167,7 +174,7 @@ class Rollout:
     def _update_group(self, wanted: PodGroup) -> None:
         identity = identity_of(wanted)
         current = self._existing[identity]
-        may_be_replaced = _rolls_out(self._new) or not self._old.pods or not self._new.pods
+        may_be_replaced = _rolls_out(self._new) or self._is_suspended or not self._old.pods or not self._new.pods
         if _group_fields(self._before[identity]) == _group_fields(wanted):
             self._plan.kept[identity] = None
         elif may_be_replaced and not _can_update(current, wanted):

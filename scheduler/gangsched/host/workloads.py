@@ -33,6 +33,8 @@ class Workloads:
         self._core, self._admission, self._context = core, admission, context
         self.applied: dict[str, Expansion] = {}
         self._succeeded: dict[str, dict[str, None]] = {}
+        self.suspended: dict[str, None] = {}
+        """The applied workloads whose pods are stopped and held."""
         self.with_ended_pods: dict[str, None] = {}
         """The jobs that may start another completion at the end of the current request."""
 
@@ -108,6 +110,7 @@ class Workloads:
     def forget(self, key: str) -> None:
         self.applied.pop(key, None)
         self._succeeded.pop(key, None)
+        self.suspended.pop(key, None)
 
     def plan(self, old: Expansion, new: Expansion, plan: Plan) -> None:
         """Add the update of one workload to ``plan``. Changes nothing. Raises InputError for a forbidden update."""
@@ -117,7 +120,9 @@ class Workloads:
             plan.records[new.key] = old
             plan.warnings.append(f"{new.key}: it has finished; delete it first to run it again")
         else:
-            Rollout(old, new, self.existing(old.objects), done, self._admission.held, plan).add_to_plan()
+            is_suspended = new.key in self.suspended or Facts(self._context.facts).is_suspended(new.key)
+            existing, held = self.existing(old.objects), self._admission.held
+            Rollout(old, new, existing, done, held, plan, is_suspended=is_suspended).add_to_plan()
 
     def clashes(self, new: Expansion, plan: Plan) -> Iterator[str]:
         """Warn about object names that another owner already uses.

@@ -51,10 +51,10 @@ MAX_PODS = 100_000
 """The most pods that one object may expand to, so that a mistyped count cannot fill the memory."""
 
 _MOST_NAMED = 10
-_NO_CAVEATS = ("Queue weight", "annotation ", "field ", "invalid ", "skipped ", "RuntimeClass/")
+_NO_CAVEATS = ("Queue weight", "annotation ", "field ", "invalid ", "skipped ", "suspended ", "RuntimeClass/")
 """Warnings with these subjects are not recorded as caveats of the object.
 
-They either concern no scheduling rule, or concern a rule that each pod records itself.
+They either concern no rule that is left out, or concern a rule that each pod records itself.
 """
 
 

@@ -293,7 +293,8 @@ class Decoder:
             if earlier.workload and earlier.workload.uid:
                 meta = meta._replace(uid=earlier.workload.uid)
             workload = Workload(self._context, self._pods, manifest, meta, now, earlier)
-            objects += earlier.with_dumped_groups(kind.expand(workload))
+            made = kind.expand(workload) if self.expansions is None else workload.expand_for_engine(kind.expand)
+            objects += earlier.with_dumped_groups(made)
             # A TrainJob whose runtime is gone keeps its pods.
             skipped = earlier.workload and key_of_manifest(manifest) in self._context.skipped_workloads
             if self.expansions is not None and not skipped:

@@ -14,6 +14,8 @@ Tables = dict[str, dict[str, str]]
 """Table -> key -> text. All values are text, so that a fork copies them fast. The names are part of a checkpoint."""
 
 SUSPENDED, ORDERED = "suspended", "ordered"
+SUSPENDED_BY_USER = "suspended by its user"
+"""For an applied manifest. A dumped workload is only ``SUSPENDED``: Kueue may have done that, and may resume it."""
 
 
 def key_of(kind: str, namespace: str, name: str) -> str:
@@ -212,8 +214,11 @@ class Facts:
 
     @property
     def holds(self) -> Mapping[str, str]:
-        """Workload -> why its controller does not create all pods at once: ``SUSPENDED`` or ``ORDERED``."""
+        """Workload -> why its controller does not create all pods at once, such as ``SUSPENDED`` or ``ORDERED``."""
         return self._tables.get("holds", {})
+
+    def is_suspended(self, key: str) -> bool:
+        return self.holds.get(key) in (SUSPENDED, SUSPENDED_BY_USER)
 
     def note_hold(self, key: str, reason: str) -> None:
         """An empty ``reason`` ends the hold."""

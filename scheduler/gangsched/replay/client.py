@@ -164,7 +164,10 @@ class Client(Observer):
         return max(1, before - len(self.known))
 
     def _apply(self, event: TraceEvent, manifest: Manifest) -> int:
-        is_new, key = event.verb == "add", expansion_key_of(manifest.content)
+        key = expansion_key_of(manifest.content)
+        if key in self._api.workloads.suspended:  # a stored trace resumes a workload by adding it again
+            event = evolve(event, verb="update")
+        is_new = event.verb == "add"
         if not is_new and key not in self._api.workloads.applied:
             is_optional = not any(was_created(obj, manifest.content) for obj in self._expanded(event, manifest.content))
             if not is_optional:

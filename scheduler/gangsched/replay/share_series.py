@@ -32,8 +32,9 @@ class ShareSeries:
         self._waited: dict[str, None] = {}
         self._bound: list[str] = []
         engine.on_report.append(self._on_report)
-        self._held = engine.lifecycle.admission.held
-        engine.lifecycle.admission.on_change.append(self._count_held)
+        self._admission = engine.api_server.admission
+        self._held = self._admission.held
+        self._admission.on_change.append(self._count_held)
         accounts = self._watch.accounts
         self._jobs = engine.api_server.jobs
         if engine.config.queues_in_kueue and not engine.shares_fairly:  # no scheduler reads these accounts
@@ -78,7 +79,7 @@ class ShareSeries:
     def _count_held(self, key: str) -> None:
         """Count a held pod towards its queue's request, although admission has not created the pod yet."""
         self._watch.accounts.drop(key)
-        if key in self._held:
+        if key in self._held and not self._admission.is_suspended(self._held[key]):
             self._watch.accounts.add(self._held[key])
 
     def _on_setting(self) -> None:

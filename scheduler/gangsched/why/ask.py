@@ -19,7 +19,6 @@ from gangsched.why.causes.hypernodes import surprises
 from gangsched.why.causes.not_started import not_started, stuck_pods
 from gangsched.why.causes.podless import ended_text, named_without_pods, waiting_without_pods
 from gangsched.why.causes.preemption import why_no_preemption
-from gangsched.why.causes.suspension import with_held_pods
 from gangsched.why.diagnosis import before_attempt, diagnose
 from gangsched.why.evidence.assumptions import assuming, assumptions, unknown_coschedulers
 from gangsched.why.evidence.labelled_gangs import too_few_bound
@@ -46,7 +45,7 @@ from gangsched.why.state.cluster import Cluster, Finding
 from gangsched.why.state.jobs import Goal, Job
 from gangsched.why.state.queues import never_admits
 from gangsched.why.wording import listed
-from gangsched_framework.errors import GangschedError, InputError
+from gangsched_framework.errors import GangschedError
 from gangsched_framework.objects import COMPOSITE_POD_GROUP, POD, POD_GROUP, EntityKey, Pod
 from gangsched_framework.volcano.tiers import DEFAULT_VOLCANO, VOLCANO
 
@@ -58,15 +57,7 @@ def why(engine: Simulator, text: str | None, namespace: str | None) -> Answer | 
     given = Cluster(engine)
     if text is None:
         return _Question(given).every_job(namespace)
-    answer = _one_job(given, text, namespace)
-    if answer.cause == "gated" and not answer.pods and (held := with_held_pods(given, text, namespace)):
-        try:
-            tried = _one_job(assuming(given, (held,)), text, namespace)
-        except InputError as error:  # the template of a suspended workload was not validated before
-            return evolve(answer, details=(f"Once it is resumed, its template is refused: {error}",))
-        remedies = tuple(evolve(remedy, assumes=(held, *remedy.assumes)) for remedy in tried.remedies)
-        return evolve(answer, details=tried.details, remedies=remedies, trials=tried.trials)
-    return answer
+    return _one_job(given, text, namespace)
 
 
 def _one_job(given: Cluster, text: str, namespace: str | None) -> Answer:

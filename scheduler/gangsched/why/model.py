@@ -16,7 +16,7 @@ from gangsched.engine.scheduler import Scheduler
 from gangsched.host.api_server import ApiServer
 from gangsched.host.lifecycle import Lifecycle
 from gangsched.manifests import Decoder
-from gangsched.manifests.facts import SUSPENDED, Facts, key_of_manifest
+from gangsched.manifests.facts import Facts, key_of_manifest
 from gangsched.manifests.uncreated import is_suspended
 from gangsched.why.documents import manifest_of, reference
 from gangsched.why.wording import fitted, listed, not_modelled_text
@@ -131,7 +131,7 @@ class Change:
         for workload in self.workloads:
             engine.api_server.record_edit(workload.manifest, self.put)
             facts, key = Facts(engine.decoder.context.facts), key_of_manifest(workload.manifest)
-            if facts.holds.get(key) == SUSPENDED and not is_suspended(workload.manifest):
+            if facts.is_suspended(key) and not is_suspended(workload.manifest):
                 facts.note_hold(key, "")
         for obj in self.add:
             if isinstance(obj, PriorityClass):

@@ -247,7 +247,8 @@ class Kueue(Gate):
         while self._gone or members.changed:
             gone, self._gone = self._gone, {}
             for key in gone:
-                if key in members.of_pod and self._admission.pod(key) is None:
+                pod = self._admission.pod(key)
+                if key in members.of_pod and (pod is None or self._admission.is_suspended(pod)):
                     members.leave(key)
             changed, members.changed = members.changed, {}
             for workload in changed:

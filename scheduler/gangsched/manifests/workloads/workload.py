@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
-from attrs import define, field, frozen
+from attrs import define, evolve, field, frozen
 
 from gangsched.documents.errors import Step, describe, found, missing
 from gangsched.manifests.context import Context
 from gangsched.manifests.expansion import MAX_PREFIX, Earlier
-from gangsched.manifests.facts import key_of
+from gangsched.manifests.facts import SUSPENDED_BY_USER, Facts, key_of
 from gangsched.manifests.fields import Raw, texts
 from gangsched.manifests.groups import read_pod_group
 from gangsched.manifests.marks import is_queued_in_kueue, warn_of_marks
@@ -18,7 +18,7 @@ from gangsched.manifests.metadata import Metadata, Scope, read_metadata
 from gangsched.manifests.own_annotations import warn_of_unread
 from gangsched.manifests.pods import PodReader
 from gangsched_framework.errors import InputError, path_text
-from gangsched_framework.objects import Pod, PodGroup
+from gangsched_framework.objects import ClusterObject, Pod, PodGroup
 
 _POD = Scope("Pod", namespaced=True)
 
@@ -59,6 +59,10 @@ class Workload:
     meta: Metadata
     now: int
     earlier: Earlier = field(factory=Earlier)
+    ignores_suspend: bool = False
+    """Whether a suspended workload yields its pods too, because the caller will hold them."""
+    is_suspended: bool = field(default=False, init=False)
+    """Whether the expansion has met a ``suspend`` that applies."""
     _names: dict[str, list[str]] = field(init=False)
     """By ``generateName``: the names of the pods that the workload already has. They are used before new ones."""
     _pods: int = field(default=0, init=False)
@@ -77,6 +81,10 @@ class Workload:
     def identity(self) -> tuple[str, str]:
         """(kind, name), which every pod and group of the workload carries."""
         return self.manifest["kind"], self.meta.name
+
+    @property
+    def key(self) -> str:
+        return key_of(self.manifest["kind"], self.meta.namespace, self.meta.name)
 
     @property
     def owner(self) -> Owner:
@@ -209,16 +217,41 @@ class Workload:
         )
 
     def suspended(self, raw: Raw, *path: Step) -> bool:
-        """Whether ``raw["suspend"]`` keeps the pods from being created; a warning says so.
+        """Whether the expansion leaves out the pods because of ``raw["suspend"]``.
 
-        A job in a Kueue queue is suspended only until Kueue admits it, so the host holds its pods instead.
+        A job in a Kueue queue is suspended only until Kueue admits it, so Kueue holds its pods instead.
         """
         if not raw.get("suspend") or is_queued_in_kueue(self.context, self.meta.namespace, self.meta.labels):
             return False
-        field_path = path_text((*path, "suspend"))
-        key = key_of(self.manifest["kind"], self.meta.namespace, self.meta.name)
-        self.context.warn_once(f"suspended {key}", f"{field_path}: is true, so no pods are created")
-        return True
+        if not self.is_suspended:
+            field_path = path_text((*path, "suspend"))
+            self.context.warn_once(f"suspended {self.key}", f"{field_path}: is true, so no pods are created")
+        self.is_suspended = True
+        return not self.ignores_suspend
+
+    def expand_for_engine(self, expand: Callable[[Workload], list[ClusterObject]]) -> list[ClusterObject]:
+        """Expand the workload for an engine, whose admission holds the pods while the workload is suspended."""
+        self.ignores_suspend = True
+        try:
+            objects = expand(self)
+        except InputError as error:
+            if not self.is_suspended:
+                raise
+            # A cluster refuses some templates only when it creates a pod, such as one with an unknown PriorityClass.
+            objects = self._without_pods(expand)
+            self.context.withdraw(f"suspended {self.key}")
+            text = f"it is suspended, and once it is resumed, its template is refused: {error}"
+            self.context.warn_once(f"suspended {self.key}", text)
+            self.context.note_caveat(f"{self.context.label}: {text}")
+        if self.is_suspended:
+            Facts(self.context.facts).note_hold(self.key, SUSPENDED_BY_USER)
+            if any(isinstance(obj, Pod) and obj.node_name for obj in objects):  # such a pod would count as running
+                return self._without_pods(expand)
+        return objects
+
+    def _without_pods(self, expand: Callable[[Workload], list[ClusterObject]]) -> list[ClusterObject]:
+        self.context.withdraw(f"suspended {self.key}")
+        return expand(evolve(self, ignores_suspend=False))
 
 
 def with_spec(template: Raw, **fields: Any) -> Raw:

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from gangsched.config.scheduler_plugins import COSCHEDULING, left_out_text
 from gangsched.engine.inspection import Inspector
 from gangsched.manifests.context import SkippedWorkload
-from gangsched.manifests.facts import SUSPENDED, Facts, has_server_uid, key_of, keys_of, workload_key
+from gangsched.manifests.facts import Facts, has_server_uid, key_of, keys_of, workload_key
 from gangsched.manifests.groups import COSCHEDULING_API
 from gangsched.manifests.marks import missing_for
 from gangsched.manifests.server import is_from_server
@@ -28,7 +28,6 @@ _DEFAULT_CONF = "the cluster's own volcano-scheduler.conf: the default is assume
 _BEFORE_NODES = ("gated", "quota", "no-scheduler", "not-started")
 """The causes that do not depend on the nodes' free resources."""
 _OF_SCHEDULER = re.compile(r"^the scheduler \S+ is not modelled$|has no fair sharing")
-_OF_SUSPENSION = "suspend: is true, so no pods are created"
 _FOR_ALL = ("Kustomization", "Table")
 _OF_HAMI = ("nvidia.com/gpumem", "nvidia.com/gpucores")
 GPU_SHARES = (*_OF_HAMI, "volcano.sh/vgpu-memory", "volcano.sh/vgpu-cores")
@@ -102,9 +101,7 @@ class Caveats:
         return tuple(
             rule
             for rule in answer.not_modelled
-            if rule in (*about_room, *only_worse)
-            or (names_scheduler and _OF_SCHEDULER.search(rule))
-            or (answer.cause == "gated" and rule.endswith(_OF_SUSPENSION))
+            if rule in (*about_room, *only_worse) or (names_scheduler and _OF_SCHEDULER.search(rule))
         )
 
     def of_volumes(self, pods: Sequence[Pod]) -> list[str]:
@@ -181,7 +178,7 @@ class Caveats:
                 yield f"{kind}/{name}: {field}: is not modelled and decides nothing here"
 
     def _is_held(self, pod: Pod) -> bool:
-        return self._facts.holds.get(workload_key(pod)) == SUSPENDED or bool(pod.scheduling_gates)
+        return self._facts.is_suspended(workload_key(pod)) or bool(pod.scheduling_gates)
 
     def _of_pod(self, pod: Pod) -> Iterator[str]:
         yield from map(consequence, pod.spec.unsupported)

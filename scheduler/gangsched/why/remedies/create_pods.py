@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from gangsched.manifests.facts import dig, workload_key
+from gangsched.manifests.uncreated import is_suspended
 from gangsched.why.causes.suspension import resumed
 from gangsched.why.documents import NEW_CLAIM_SIZE, claim_manifest, quantity
 from gangsched.why.model import Change, Remedy
@@ -24,7 +25,9 @@ _SMALL = {CPU: "100m", MEMORY: "128Mi"}
 def resume(cluster: Cluster, _finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
     pending = prover.goal.pending
     manifest = cluster.manifest(workload_key(pending[0])) if pending else None
-    if manifest is None or dig(manifest, "metadata", "ownerReferences"):  # its owner would suspend it again
+    if manifest is None or not is_suspended(manifest):  # only a RayJob's cluster is suspended, say
+        return
+    if dig(manifest, "metadata", "ownerReferences"):  # its owner would suspend it again
         return
     edit = workload_edit(manifest, dict(resumed(manifest)))
     yield prover.proved(Remedy("resume", "set suspend to false", Change(workloads=(edit,))))
