@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Container
 from typing import Protocol
 
+from gangsched.engine.model.decisions import Bind, Evict
 from gangsched.engine.model.report import CycleReport, SkippedRetries
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host.lifecycle import Lifecycle
@@ -45,6 +46,7 @@ class Playback(Observer):
         self._retries_before = engine.core.idle_retries
         self._loop_evictions = 0
         self._has_just_looped = False
+        self._is_only_retrying = False  # whether `try_again` was called since the last change
         engine.lifecycle.observers.append(self)
         engine.on_skipped.append(self._note_skipped)
 
@@ -55,11 +57,12 @@ class Playback(Observer):
     def changed(self) -> None:
         """The cluster has changed, so every waiting job may fit now."""
         self.try_again()
-        self.last_change = self._core.now
+        self.last_change, self._is_only_retrying = self._core.now, False
 
     def try_again(self) -> None:
         """Like ``changed``, but without moving ``last_change``, so that the simulation does not count as longer."""
         self._tried.clear()
+        self._is_only_retrying = True
         self._retries_before = self._core.idle_retries
 
     def next_instant(self, arrival: int | None = None) -> int | None:
@@ -105,10 +108,12 @@ class Playback(Observer):
             self._tried[retries.entity] = None
 
     def cycle_ended(self, report: CycleReport) -> None:
-        if report.changed:
-            self.changed()
-        else:
+        if not report.changed:
             self._tried[report.entity] = None
+        elif self._is_only_retrying and not any(isinstance(each, Bind | Evict) for each in report.decisions):
+            self.try_again()  # after a repair, Volcano may admit a job that still finds no node
+        else:
+            self.changed()
 
     def replaced(self, old: Pod, new: Pod) -> None:
         # Requeueing a pod that never ran changes nothing for any other, so it does not make the simulation longer.

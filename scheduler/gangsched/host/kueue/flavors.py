@@ -79,13 +79,20 @@ class Assigner:
     def judge(self, workload: Workload, queue: Queue, progress: Progress) -> Assignment:
         """Assign flavors at the full size or, failing that, at the largest size that partial admission allows."""
         full = self._at_size(workload, queue, [pod_set.count for pod_set in workload.pod_sets], progress)
-        if full.succeeds or not workload.min_count or len(workload.pod_sets) > 1:
+        if full.succeeds:
             return full
-        best = full
-        smallest, largest = workload.min_count, full.counts[0] - 1
+        for index, pod_set in enumerate(workload.pod_sets):
+            if workload.smallest_size(pod_set) < pod_set.count:
+                return self._shrunk(full, index, progress)
+        return full
+
+    def _shrunk(self, full: Assignment, index: int, progress: Progress) -> Assignment:
+        """The assignment with the most pods of the pod set ``index`` that succeeds, or else ``full``."""
+        best, workload, counts = full, full.workload, full.counts
+        smallest, largest = workload.smallest_size(workload.pod_sets[index]), counts[index] - 1
         while smallest <= largest:
             size = (smallest + largest + 1) // 2
-            attempt = self._at_size(workload, queue, [size], progress)
+            attempt = self._at_size(workload, full.queue, [*counts[:index], size, *counts[index + 1 :]], progress)
             if attempt.succeeds:
                 best, smallest = attempt, size + 1
             else:

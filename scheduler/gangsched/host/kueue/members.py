@@ -9,7 +9,7 @@ from attrs import asdict, evolve
 
 from gangsched.documents.kueue_configuration import KueueConfig
 from gangsched.host.jobs import JobIndex
-from gangsched.host.kueue import dumps
+from gangsched.host.kueue import dumps, elastic
 from gangsched.host.kueue.catalog import Catalog
 from gangsched.host.kueue.flavors import with_flavors
 from gangsched.host.kueue.pod_sets import (
@@ -127,6 +127,12 @@ class Members:
             marks.give_to(workload)
             self.workloads[key] = workload
         return self.workloads[key]
+
+    def allow_partial_admission(self, workload: Workload) -> None:
+        """If the pending Workload is a group, let it be admitted with as few pods as the group's minimum."""
+        if workload.count > 1 and elastic.is_group(workload):
+            if elastic.set_minimum(workload, self._pod_of, self._jobs.core.world.forest.group) > 1:
+                self._context.tell(elastic.ONE_POD_SET)
 
     # --- which jobs Kueue manages -------------------------------------------------------------------------------------
 

@@ -18,6 +18,7 @@ from gangsched.manifests.uncreated import is_suspended
 from gangsched_framework.objects import Pod
 from gangsched_framework.pod_spec import PodSpec
 from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, MEMORY
+from gangsched_framework.task_minimums import task_of
 
 POD_GROUP_COUNT = "kueue.x-k8s.io/pod-group-total-count"
 _POD_GROUP_NAME = "kueue.x-k8s.io/pod-group-name"
@@ -115,7 +116,7 @@ def group_size_of(pod: Pod, workload_key: str) -> int:
 
 def pod_set_for(workload: Workload, pod: Pod, spec: PodSpec, marks: Marks) -> PodSet:
     """Find the Workload's pod set for the pod, or add one. ``spec`` is the pod's spec without flavors."""
-    role = next((pod.labels[name] for name in _ROLE_LABELS if name in pod.labels), "")
+    role = next((pod.labels[name] for name in _ROLE_LABELS if name in pod.labels), task_of(pod))
     if marks.has_leader_template and pod.labels.get(_LWS_WORKER) == "0":
         role = "leader"
     for pod_set in workload.pod_sets:

@@ -30,6 +30,8 @@ class PodSet:
     """Pods per Job in a JobSet's replicated job, which releases its quota one Job at a time. Otherwise 0."""
     flavors: dict[str, str] = field(factory=dict)
     """Resource -> its flavor, while the Workload is admitted."""
+    minimum: int = 0
+    """The smallest size for a partial admission, if the pods' group allows one. Otherwise 0."""
 
     @property
     def count(self) -> int:
@@ -97,6 +99,11 @@ class Workload:
     def count(self) -> int:
         return sum(pod_set.count for pod_set in self.pod_sets)
 
+    def smallest_size(self, pod_set: PodSet) -> int:
+        """The fewest pods of the pod set with which the Workload may be admitted."""
+        minimum = pod_set.minimum or (self.min_count if len(self.pod_sets) == 1 else 0)
+        return min(pod_set.count, minimum or pod_set.count)
+
     def pod_keys(self) -> list[str]:
         return [key for pod_set in self.pod_sets for key in pod_set.pods]
 
@@ -106,7 +113,7 @@ class Workload:
 
 
 def _shape_of(pod_set: PodSet) -> Hashable:
-    return pod_set.count, tuple(pod_set.requests.items()), placement_of(pod_set.spec)
+    return pod_set.count, pod_set.minimum, tuple(pod_set.requests.items()), placement_of(pod_set.spec)
 
 
 def placement_of(spec: PodSpec) -> Hashable:

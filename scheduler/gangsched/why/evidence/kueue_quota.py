@@ -100,7 +100,7 @@ def _beyond_limits(kueue: Kueue, workload: Workload, queue: Queue) -> str:
     total: dict[str, int] = {}
     uncovered: dict[str, None] = {}
     for pod_set in workload.pod_sets:
-        count = min(pod_set.count, workload.min_count or pod_set.count)
+        count = workload.smallest_size(pod_set)
         for resource, each in kueue.assigner.requests_of(pod_set, queue).items():
             if resource not in queue.group_of:
                 uncovered[resource] = None
