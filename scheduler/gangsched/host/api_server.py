@@ -252,6 +252,15 @@ class ApiServer:
             self._decoder.tell(warning)
         self._end_request()
 
+    def register(self, manifest: Mapping[str, Any]) -> None:
+        """Take a new workload whose pods the caller creates. Kueue reads its labels, and evictions follow its rules."""
+        key = expansion_key_of(manifest)
+        self.workloads.forget(key)
+        self.lifecycle.victims.forget_workload(key)
+        Facts(self._decoder.context.facts).keep(manifest)
+        for observer in self.lifecycle.observers:
+            observer.workload_applied(key)
+
     def record_edit(self, manifest: Mapping[str, Any], objects: Iterable[ClusterObject]) -> None:
         """Remember a workload's edited manifest. The caller applies ``objects``, which hold the effect of the edit."""
         observe(self._decoder.context, manifest, workload=True)

@@ -17,7 +17,8 @@ from gangsched.manifests.own_annotations import INTERRUPTED, RECORDED_WAIT
 from gangsched.notes import Tell, as_warning
 from gangsched.traces.annotations import check_group, duration_of
 from gangsched.traces.events import Identity
-from gangsched.traces.history import EVICTED, interruption_of
+from gangsched.traces.history import interruption_of
+from gangsched.traces.lives import EVICTED
 from gangsched_framework.claims.devices import ResourceClaim
 from gangsched_framework.claims.of_pod import resource_claims, volume_claims
 from gangsched_framework.claims.volumes import PersistentVolumeClaim, StorageClass

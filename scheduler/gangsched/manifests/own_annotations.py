@@ -22,6 +22,10 @@ RECORDED_WAIT = f"{PREFIX}recorded-wait"
 INTERRUPTED = f"{PREFIX}interrupted"
 """On a recorded pod: it was ``evicted`` or ``deleted`` while it ran, so a later pod may be its replacement."""
 
+JOB = f"{PREFIX}job"
+JOB_SIZE = f"{PREFIX}job-size"
+"""A replay under Kueue gives these to a history's pods: the key of their Workload, and the pods that it starts with."""
+
 _READ_ON = {
     DURATION: ("Pod", "PodGroup", "CompositePodGroup"),
     TIME_LIMIT: ("Pod",),

@@ -29,10 +29,11 @@ _RUNNING = ("Running", "RUNNING", "SUBMITTED", "ready")
 
 
 def expand_apart(
-    context: Context, manifest: Raw, *, strict: bool, classes: Iterable[PriorityClass] = ()
+    context: Context, manifest: Raw, *, strict: bool, classes: Iterable[PriorityClass] = (), from_server: bool = False
 ) -> list[ClusterObject]:
     """Expand the workload with the classes and settings of ``context``, without changing ``context``."""
     scratch = context.scratch(strict=strict)
+    scratch.begin(from_server)
     scratch.priority_classes.update((each.name, each) for each in classes)
     return _expanded(scratch, manifest)
 

@@ -124,6 +124,9 @@ class Client(Observer):
     # --- manifests ----------------------------------------------------------------------------------------------------
 
     def _send_manifest(self, event: TraceEvent, manifest: Manifest) -> int:
+        if manifest.has_listed_pods:
+            self._api.register(manifest.content)
+            return 0
         try:
             if is_of_kueue(manifest.content):
                 return self._send_to_kueue(event, manifest.content)

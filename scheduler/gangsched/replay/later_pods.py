@@ -16,24 +16,15 @@ class LaterPods:
 
     def __init__(self) -> None:
         self._waiting: dict[str, deque[TraceEvent]] = {}
-        self._due: list[TraceEvent] = []
 
     def hold(self, event: TraceEvent) -> None:
         self._waiting.setdefault(event.after_pod_of, deque()).append(event)
 
-    def note_end(self, pod: Pod) -> None:
-        if self._waiting and (waiting := self._waiting.get(controller_key(pod))):
-            self._due.append(waiting.popleft())
-
-    @property
-    def has_due(self) -> bool:
-        return bool(self._due)
-
-    def take_due(self, now: int) -> list[TraceEvent]:
-        due, self._due = self._due, []
-        return [evolve(event, time=now, obj=_created_at(event, now), after_pod_of="") for event in due]
-
-
-def _created_at(event: TraceEvent, now: int) -> Pod:
-    assert isinstance(event.obj, Pod)
-    return evolve(event.obj, creation_timestamp=now)
+    def take_next(self, ended: Pod, now: int) -> TraceEvent | None:
+        """The arrival of the pod that follows ``ended``, if its Job has one."""
+        waiting = self._waiting.get(controller_key(ended)) if self._waiting else None
+        if not waiting:
+            return None
+        event = waiting.popleft()
+        assert isinstance(event.obj, Pod)
+        return evolve(event, time=now, obj=evolve(event.obj, creation_timestamp=now), after_pod_of="")

@@ -11,6 +11,7 @@ from gangsched.engine.inspection import Inspector
 from gangsched.host.options import Routing
 from gangsched.manifests.groups import VOLCANO_API
 from gangsched.manifests.workloads.gangs import total_requests
+from gangsched.traces.admissions import with_new_pod
 from gangsched.traces.annotations import JOB_NAME, RECORDED_WAIT, recorded_wait_of
 from gangsched.traces.events import EventSource, Identity, TraceEvent
 from gangsched.traces.history import OWNERS_MIN_MEMBER, controller_key
@@ -36,14 +37,21 @@ def routing_of(source: EventSource, engine: Engine, policy: str | None) -> Routi
     return Routing(engine.config.profiles[0].scheduler_name, served)
 
 
-def for_engine(source: EventSource, routing: Routing | None) -> Iterator[TraceEvent]:
-    """The events to replay."""
+def for_engine(source: EventSource, routing: Routing | None, *, in_kueue: bool = False) -> Iterator[TraceEvent]:
+    """The events to replay. ``in_kueue`` says that Kueue admits every job."""
+    if in_kueue and source.header.format == "native" and not source.header.recorded:
+        return map(with_new_pod, source.events())  # its author may have copied the pods from a cluster
     if not source.header.recorded or routing is None:
         return source.events()
     events = (
         evolve(each, obj=routing.routed(each.obj)) if isinstance(each.obj, Pod) else each for each in source.events()
     )
-    return _with_group_waits(list(_grouped_for_volcano(events)))
+    adapted = _with_group_waits(list(_grouped_for_volcano(events)))
+    if in_kueue:
+        from gangsched.replay.kueue_jobs import with_jobs_named  # most replays have no Kueue
+
+        return with_jobs_named(list(adapted))
+    return adapted
 
 
 def _grouped_for_volcano(events: Iterator[TraceEvent]) -> Iterator[TraceEvent]:

@@ -249,7 +249,9 @@ def _play_events(
             engine.core.report_new_outcomes(log.add_skipped)
     notes.watch_retries(complaints.tell)
     engine.api_server.watch(notes)
-    result = player.play(for_engine(source, routing), [*present, *studies.hypernodes(source)])
+    result = player.play(
+        for_engine(source, routing, in_kueue=engine.config.queues_in_kueue), [*present, *studies.hypernodes(source)]
+    )
     if result.skipped_loops:
         complaints.tell(as_warning(_SKIPPED_LOOPS))
     of_table = (source.reader.left_out, source.extra_columns) if isinstance(source, TableTrace) else (None, ())

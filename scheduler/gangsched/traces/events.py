@@ -44,6 +44,8 @@ class Manifest:
     is_class: bool = False
     spared: Container[object] = ()
     """The identities of the objects that this change to a workload must not delete."""
+    has_listed_pods: bool = False
+    """True for a workload of a history. The engine follows its rules, but creates no pod for it."""
 
 
 @value

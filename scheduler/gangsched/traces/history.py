@@ -2,7 +2,7 @@
 
 Much of a cluster's history follows from its scheduler's decisions: a victim's replacement exists because of the
 eviction, and a Volcano Job's pods appear when the job is admitted. Another scheduler would decide otherwise. So this
-module takes those consequences out, and the replay's host simulates them again.
+module takes those consequences and the old admissions out, and the replay's host simulates them again.
 """
 
 from __future__ import annotations
@@ -12,21 +12,20 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from heapq import heappop, heappush
 
-from attrs import define, evolve, field
+from attrs import evolve
 
 from gangsched.host.owners import belongs_to_node
 from gangsched.manifests.facts import items_at, text_at
 from gangsched.manifests.fields import Raw
-from gangsched.manifests.own_annotations import DURATION, INTERRUPTED, PREFIX, RECORDED_WAIT
+from gangsched.manifests.own_annotations import DURATION, PREFIX, RECORDED_WAIT
 from gangsched.notes import Tell, as_warning
-from gangsched.traces.annotations import duration_of, recorded_wait_of
+from gangsched.traces.admissions import as_new, without_kueues_decisions
 from gangsched.traces.events import Identity, TraceEvent
+from gangsched.traces.group_restarts import without_restarted_groups
+from gangsched.traces.lives import DELETED, EVICTED, Life, note_interruption, own_annotations, read_lives
 from gangsched_framework.durations import SECOND
 from gangsched_framework.job_rules import VOLCANO_JOB_NAME, is_created_on_admission
 from gangsched_framework.objects import EntityKey, Pod, PodGroup
-
-EVICTED, DELETED = "evicted", "deleted"
-"""The values of the annotation ``INTERRUPTED``."""
 
 SERVICE_OWNERS = ("DaemonSet", "Node", "ReplicaSet", "ReplicationController", "StatefulSet")
 """The kinds of owner whose pods run until somebody deletes them, because their work never ends."""
@@ -35,42 +34,13 @@ OWNERS_MIN_MEMBER = f"{PREFIX}owners-min-member"
 """An annotation on a decoded pod: the minimum that its Job asks of Volcano, if the history has the Job."""
 
 _SUBMISSION = f"{PREFIX}submission"
-"""An annotation on a decoded pod. It distinguishes two submissions of a job with the same name."""
+"""An annotation on a decoded pod or PodGroup. It distinguishes two submissions of a job with the same name."""
 _JOBSET_UID = "jobset.sigs.k8s.io/jobset-uid"
-_OBSERVED = (DURATION, INTERRUPTED, RECORDED_WAIT)
 _COMPLETION_INDEX = "batch.kubernetes.io/job-completion-index"
-_CONTROLLER_DELAY = 60 * SECOND
+CONTROLLER_DELAY = 60 * SECOND
 """The longest time that a controller needs to create its pods, if nothing holds it back."""
 _PREEMPTOR_DELAY = 10 * SECOND
 """kube-scheduler's longest default backoff: a preemptor is bound within this time after its victim has left."""
-
-
-@define(eq=False)
-class _Life:
-    """One real pod. Times are nanoseconds, and None if the history does not show them."""
-
-    first: TraceEvent
-    pod: Pod
-    changes: list[TraceEvent] = field(factory=list)
-    """The updates that matter to a scheduler."""
-    last_seen: int = 0
-    bound: int | None = None
-    duration: int | None = None
-    interruption: str = ""
-    interrupted: int | None = None
-    withdrawal: TraceEvent | None = None
-    """The event that deleted the pod, if the pod never ran to completion."""
-    is_replacement: bool = False
-    is_later_pod: bool = False
-    """True if the pod's Job created it because an earlier pod had ended."""
-
-    @property
-    def arrived(self) -> int:
-        return self.first.time
-
-    @property
-    def ended(self) -> int | None:
-        return None if self.bound is None or self.duration is None else self.bound + self.duration
 
 
 def controller_key(pod: Pod) -> str:
@@ -80,15 +50,22 @@ def controller_key(pod: Pod) -> str:
     return "/".join((pod.namespace, *pod.owner, pod.annotations.get(_SUBMISSION, "")))
 
 
+def submission_of(obj: Pod | PodGroup) -> str:
+    """The uid of the job that the object was created for, or ''. A JobSet's pods give that of the JobSet."""
+    return obj.labels.get(_JOBSET_UID) or obj.annotations.get(_SUBMISSION, "")
+
+
 def controller_of(manifest: Raw) -> Raw | None:
     return next((each for each in items_at(manifest, "metadata", "ownerReferences") if each.get("controller")), None)
 
 
 def with_submission(event: TraceEvent, manifest: Raw) -> TraceEvent:
-    """Annotate the pod with its controller's uid, taken from the manifest.
+    """Annotate a pod or PodGroup with its controller's uid, taken from the manifest.
 
     A decoded pod has only its controller's name, and users submit the same name again.
     """
+    if isinstance(group := event.obj, PodGroup) and (uid := text_at(controller_of(manifest), "uid")):
+        return evolve(event, obj=evolve(group, annotations={**group.annotations, _SUBMISSION: uid}))
     pod = event.obj
     # Identify a service by its name alone, because a LeaderWorkerSet restarts a group by recreating its StatefulSet.
     if not isinstance(pod, Pod) or pod.owner is None or is_service(pod):
@@ -119,7 +96,7 @@ def _is_of_batch_job(pod: Pod) -> bool:
 
 def as_submitted(events: Iterable[TraceEvent], tell: Tell) -> list[TraceEvent]:
     """The events of a history, with one pod for each piece of work. ``tell`` gets the warnings."""
-    story, lives = _read(events)
+    story, lives = read_lives(without_kueues_decisions(events))
     predates_marks = all(life.bound is None for life in lives)
     for life in lives:
         if life.pod.node_name:
@@ -129,84 +106,16 @@ def as_submitted(events: Iterable[TraceEvent], tell: Tell) -> list[TraceEvent]:
         _infer_evictions(lives)
     replaced = _merge_replacements(lives)
     _mark_later_pods(lives)
+    story = without_restarted_groups(story, submission_of)
     for text in _caveats(story, lives, replaced if predates_marks else None):
         tell(as_warning(text))
     return _with_names_freed(sorted(_submissions(story), key=lambda event: event.time))
 
 
-# --- what happened ----------------------------------------------------------------------------------------------------
-
-
-def _read(events: Iterable[TraceEvent]) -> tuple[list[TraceEvent | _Life], list[_Life]]:
-    """Merge each pod's events into one ``_Life``.
-
-    Returns two lists. The first is the history, with each ``_Life`` in place of its pod's first event. The second has
-    only the ``_Life`` objects.
-    """
-    story: list[TraceEvent | _Life] = []
-    latest: dict[Identity, _Life] = {}
-    deleted: set[Identity] = set()
-    for event in events:
-        pod, life = event.obj, latest.get(event.identity)
-        exists = life is not None and event.identity not in deleted
-        if life is not None and exists and event.verb == "delete":
-            deleted.add(event.identity)
-            if life.duration is None or (life.bound is None and life.last_seen == life.arrived):
-                life.withdrawal = event
-                _note_interruption(life, DELETED, event.time)
-        elif not isinstance(pod, Pod) or exists != (event.verb == "update"):
-            story.append(event)  # pass on invalid pod events too; the player reports them
-        elif life is not None and exists:
-            _note_update(life, event, pod)
-        else:
-            deleted.discard(event.identity)
-            if life is not None and life.pod.uid == pod.uid:
-                # A recording deletes a pod and adds it again when Volcano's controller has given it a group.
-                life.pod, life.changes, life.withdrawal = pod, [], None
-                life.interruption, life.interrupted = "", None
-            else:
-                life = latest[event.identity] = _Life(event, pod)
-                story.append(life)
-            _note_observations(life, event, pod)
-    return story, [each for each in story if isinstance(each, _Life)]
-
-
-def _note_update(life: _Life, event: TraceEvent, pod: Pod) -> None:
-    before = life.changes[-1].obj if life.changes else life.pod
-    assert isinstance(before, Pod)
-    if _scheduling_view(before) != _scheduling_view(pod):
-        life.changes.append(event)
-    _note_observations(life, event, pod)
-
-
-def _scheduling_view(pod: Pod) -> tuple[object, ...]:
-    return pod.spec, pod.labels, _own_annotations(pod), pod.scheduling_gates, pod.node_name, pod.terminal
-
-
-def _own_annotations(pod: Pod) -> dict[str, str]:
-    return {key: text for key, text in pod.annotations.items() if key not in _OBSERVED}
-
-
-def _note_observations(life: _Life, event: TraceEvent, pod: Pod) -> None:
-    life.last_seen = event.time
-    if (wait := recorded_wait_of(pod)) is not None:
-        life.bound = life.arrived + wait
-    if INTERRUPTED in pod.annotations:
-        _note_interruption(life, pod.annotations[INTERRUPTED], event.time)
-    life.duration = duration_of(event.identity, pod)
-
-
-def _note_interruption(life: _Life, kind: str, time: int) -> None:
-    if life.interrupted is None:
-        life.interrupted = time
-    if life.interruption != EVICTED:
-        life.interruption = kind
-
-
 # --- recordings of 0.2.0 and earlier ----------------------------------------------------------------------------------
 
 
-def _infer_starts(lives: Sequence[_Life]) -> None:
+def _infer_starts(lives: Sequence[Life]) -> None:
     """Infer each finished pod's start: its last line was written when it ended, and gives its duration."""
     for life in lives:
         if life.bound is not None or life.duration is None:
@@ -215,7 +124,7 @@ def _infer_starts(lives: Sequence[_Life]) -> None:
             life.bound = max(life.arrived, life.last_seen - life.duration)
 
 
-def _infer_evictions(lives: Sequence[_Life]) -> None:
+def _infer_evictions(lives: Sequence[Life]) -> None:
     """Mark a pod as evicted if its controller created it again.
 
     If the pods have no stable name or index, the next pod may also be new work. Then both of these must hold: a pod of
@@ -223,7 +132,7 @@ def _infer_evictions(lives: Sequence[_Life]) -> None:
     """
     starts = sorted((life.bound, life.pod.priority) for life in lives if life.bound is not None)
 
-    def made_room(victim: _Life, end: int) -> bool:
+    def made_room(victim: Life, end: int) -> bool:
         during = starts[bisect_left(starts, (end,)) : bisect_left(starts, (end + _PREEMPTOR_DELAY,))]
         return any(priority > victim.pod.priority for _, priority in during)
 
@@ -234,12 +143,12 @@ def _infer_evictions(lives: Sequence[_Life]) -> None:
         if life.ended is not None and life.duration is not None and place in longest_later:
             is_cut_short = life.duration * 1.05 + SECOND // 2 < longest_later[place]
             if place[-1] or (is_cut_short and made_room(life, life.ended)):
-                _note_interruption(life, EVICTED, max(life.arrived + 1, life.ended - _grace(life)))
+                note_interruption(life, EVICTED, max(life.arrived + 1, life.ended - _grace(life)))
         ran = float("inf") if life.duration is None else life.duration
         longest_later[place] = max(ran, longest_later.get(place, 0))
 
 
-def _grace(life: _Life) -> int:
+def _grace(life: Life) -> int:
     """How long the victim may have been terminating, at most the default 30 s.
 
     Its replacement may have been created during that time.
@@ -262,10 +171,10 @@ def _place(pod: Pod) -> tuple[str, ...] | None:
     return controller, pod.group_name, pod.name
 
 
-def _merge_replacements(lives: Sequence[_Life]) -> int:
+def _merge_replacements(lives: Sequence[Life]) -> int:
     """Merge each replacement into the interrupted pod that it replaced. Returns the number of replacements."""
-    unreplaced: defaultdict[tuple[str, ...], list[tuple[int, int, _Life]]] = defaultdict(list)
-    pairs: list[tuple[_Life, _Life]] = []
+    unreplaced: defaultdict[tuple[str, ...], list[tuple[int, int, Life]]] = defaultdict(list)
+    pairs: list[tuple[Life, Life]] = []
     for order, life in enumerate(lives):
         if (place := _place(life.pod)) is None:
             continue
@@ -273,8 +182,8 @@ def _merge_replacements(lives: Sequence[_Life]) -> int:
         while victims and victims[0][0] <= life.arrived and not life.is_replacement:
             victim = heappop(victims)[2]
             # If a service's next pod comes much later, it is a scale-up and not a replacement.
-            if not is_service(life.pod) or life.arrived <= (victim.ended or victim.last_seen) + _CONTROLLER_DELAY:
-                life.is_replacement = True
+            if not is_service(life.pod) or life.arrived <= (victim.ended or victim.last_seen) + CONTROLLER_DELAY:
+                life.replaces = victim
                 pairs.append((victim, life))
         if life.interrupted is not None:
             heappush(victims, (life.interrupted, order, life))
@@ -283,7 +192,7 @@ def _merge_replacements(lives: Sequence[_Life]) -> int:
     return len(pairs)
 
 
-def _take_over(victim: _Life, replacement: _Life) -> None:
+def _take_over(victim: Life, replacement: Life) -> None:
     """Give the victim the duration and the end of its replacement.
 
     A job restarts from the beginning, so only its last run counts. For a service, the runs add up.
@@ -297,7 +206,7 @@ def _take_over(victim: _Life, replacement: _Life) -> None:
     victim.interruption, victim.last_seen = replacement.interruption, replacement.ended or replacement.last_seen
 
 
-def _mark_later_pods(lives: Sequence[_Life]) -> None:
+def _mark_later_pods(lives: Sequence[Life]) -> None:
     """Mark the pods that a Job created because an earlier pod had ended.
 
     A Job does that if it has more completions than parallelism, or after a pod has failed.
@@ -317,14 +226,17 @@ def _mark_later_pods(lives: Sequence[_Life]) -> None:
 # --- what was submitted -----------------------------------------------------------------------------------------------
 
 
-def _submissions(story: Sequence[TraceEvent | _Life]) -> Iterator[TraceEvent]:
+def _submissions(story: Sequence[TraceEvent | Life]) -> Iterator[TraceEvent]:
     groups: dict[EntityKey | None, tuple[int, PodGroup]] = {}
     admitted: dict[str, int] = {}  # group uid -> when its first pod was created
     submitted: dict[str, int] = {}  # controller_key -> when its first pod arrived
+    waiting_groups = _groups_that_wait([each.pod for each in story if isinstance(each, Life)])
     for each in story:
         if isinstance(each, TraceEvent):
-            if isinstance(each.obj, PodGroup) and each.verb == "add":
-                groups[each.obj.key] = each.time, each.obj
+            if isinstance(added := each.obj, PodGroup) and each.verb == "add":
+                groups[added.key] = each.time, added
+                if added.key in waiting_groups and (added.phase or added.conditions):
+                    each = evolve(each, obj=evolve(added, phase="", conditions=()))
             yield each
             continue
         life, pod = each, each.pod
@@ -341,8 +253,8 @@ def _submissions(story: Sequence[TraceEvent | _Life]) -> Iterator[TraceEvent]:
         arrival = life.arrived
         if is_created_on_admission(pod) and not pod.node_name and pod.group_key in groups:
             group_arrival, group = groups[pod.group_key]
-            if life.arrived <= admitted.setdefault(group.uid, life.arrived) + _CONTROLLER_DELAY:
-                # The replay's admission holds back only pods that have no uid from an API server, so replace the uid.
+            if life.arrived <= admitted.setdefault(group.uid, life.arrived) + CONTROLLER_DELAY:
+                # Volcano orders pods of one age by uid. These now have one age, so their names shall decide.
                 arrival = group_arrival
                 pod = evolve(pod, uid=f"Pod|{pod.key}#{pod.uid}", creation_timestamp=group.creation_timestamp)
         yield evolve(life.first, time=arrival, obj=_annotated(pod, life, arrival))
@@ -353,23 +265,28 @@ def _submissions(story: Sequence[TraceEvent | _Life]) -> Iterator[TraceEvent]:
             yield evolve(life.withdrawal, identity=life.first.identity)
 
 
-def _annotated(pod: Pod, life: _Life, arrival: int) -> Pod:
-    annotations = _own_annotations(pod)
+def _groups_that_wait(pods: Sequence[Pod]) -> set[EntityKey | None]:
+    """The groups whose pods all arrive without a node. Their phases are the old scheduler's, so they are dropped."""
+    return {pod.group_key for pod in pods} - {pod.group_key for pod in pods if pod.node_name}
+
+
+def _annotated(pod: Pod, life: Life, arrival: int) -> Pod:
+    annotations = own_annotations(pod)
     if life.duration is not None:
         annotations[DURATION] = f"{life.duration}ns"
     if life.bound is not None:
         annotations[RECORDED_WAIT] = str(life.bound - arrival)
-    return evolve(pod, annotations=annotations)
+    return as_new(evolve(pod, annotations=annotations))
 
 
 def _with_names_freed(events: Sequence[TraceEvent]) -> list[TraceEvent]:
-    """Insert a deletion before each pod that reuses the name of an earlier pod that is still in the trace."""
+    """Insert a deletion before each pod or PodGroup that reuses the name of one that is still in the trace."""
     uids: dict[Identity, str] = {}
     result = []
     for event in events:
         if event.verb == "delete":
             uids.pop(event.identity, None)
-        elif event.verb == "add" and isinstance(event.obj, Pod):
+        elif event.verb == "add" and isinstance(event.obj, Pod | PodGroup):
             if uids.get(event.identity, event.obj.uid) != event.obj.uid:
                 result.append(evolve(event, verb="delete", obj=None, after_pod_of=""))
             uids[event.identity] = event.obj.uid
@@ -377,7 +294,7 @@ def _with_names_freed(events: Sequence[TraceEvent]) -> list[TraceEvent]:
     return result
 
 
-def _caveats(story: Sequence[TraceEvent | _Life], lives: Sequence[_Life], inferred: int | None) -> Iterator[str]:
+def _caveats(story: Sequence[TraceEvent | Life], lives: Sequence[Life], inferred: int | None) -> Iterator[str]:
     """The warnings. ``inferred`` counts the inferred replacements; it is None if the recording marks its victims."""
     work = [life for life in lives if not life.is_replacement and not is_service(life.pod)]
     if inferred is not None and any(life.ended is not None for life in lives):

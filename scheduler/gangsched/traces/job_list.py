@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import re
-from collections import Counter
-from collections.abc import Iterator
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
 from typing import Any, NamedTuple
 
@@ -24,6 +24,7 @@ from gangsched.manifests.workloads.gangs import MIN_MEMBER
 from gangsched.notes import as_advice, as_warning
 from gangsched.traces.events import TraceEvent, TraceHeader
 from gangsched.traces.history import (
+    CONTROLLER_DELAY,
     OWNERS_MIN_MEMBER,
     SERVICE_OWNERS,
     as_submitted,
@@ -31,6 +32,7 @@ from gangsched.traces.history import (
     interruption_of,
     with_submission,
 )
+from gangsched.traces.listed_workloads import ListedWorkloads, is_kueues_workload
 from gangsched.traces.native_objects import NativeObjects
 from gangsched.traces.reading import TraceText
 from gangsched.traces.unlisted import without_unlisted
@@ -77,9 +79,9 @@ class JobList:
         self._text, self._complaints = text, text.complaints
         try:
             manifests = list(_manifests(text))
-            self._jobs = {_uid(each): each for each in manifests if each.get("kind") == "Job"}
+            self._workloads = ListedWorkloads(manifests)
             self._pods = sorted((each for each in manifests if each.get("kind") == "Pod"), key=_created)
-            self._others = [each for each in manifests if each.get("kind") not in ("Job", "Pod")]
+            self._others = list(filter(self._is_other, manifests))
             self._arrivals = self._arrival_times()
             work = [self._arrivals[_uid(pod)] for pod in self._pods if not _is_service(pod)]
             if not work:
@@ -100,19 +102,32 @@ class JobList:
     def events(self) -> Iterator[TraceEvent]:
         for text in self._caveats():
             self._complaints.tell(as_warning(text))
-        events = without_unlisted(list(self._decoded()), self._complaints.tell)
-        return iter(as_submitted(events, self._complaints.tell))
+        context, tell = self.decoder.context, self._complaints.tell
+        events = list(self._decoded())
+        events = [*self._workloads.events(context), *self._workloads.with_groups(events, context)]
+        for text in self._workloads.caveats():
+            tell(as_warning(text))
+        return iter(as_submitted(without_unlisted(events, tell), tell))
+
+    def _is_other(self, manifest: Raw) -> bool:
+        """False for pods, for the kinds that only ``ListedWorkloads`` reads, and for the groups of jobs left out."""
+        kind = manifest.get("kind")
+        if kind == "PodGroup":
+            return not self._workloads.is_left_behind(manifest)
+        return kind not in ("Job", "Pod") and not is_kueues_workload(manifest)
 
     def _arrival_times(self) -> dict[str, int]:
-        """Each pod's arrival time, by uid. A Job's first pods arrive with the Job, even if they were created later."""
+        """Each pod's arrival time, by uid. A job's first pods arrive with the job, even if they were created later."""
         arrivals = {}
-        earlier_pods: Counter[str] = Counter()
+        earlier_pods: defaultdict[str, list[int]] = defaultdict(list)  # when they were created, by their job's uid
         for pod in self._pods:
-            owner = text_at(controller_of(pod), "uid")
-            job = self._jobs.get(owner)
-            is_first = job is not None and earlier_pods[owner] < _pods_at_once(job)
-            arrivals[_uid(pod)] = _created(job if job is not None and is_first else pod)
-            earlier_pods[owner] += 1
+            arrival = _created(pod)
+            if not _is_service(pod) and (job := self._workloads.owner_of(pod)) is not None:
+                created = earlier_pods[_uid(job)]
+                created.append(arrival)
+                if _are_first_pods(job, created):
+                    arrival = _created(job)
+            arrivals[_uid(pod)] = arrival
         return arrivals
 
     def _decoded(self) -> Iterator[TraceEvent]:
@@ -129,9 +144,7 @@ class JobList:
             except GangschedError as problem:
                 self._complaints.add(0, problem)
                 continue
-            minimum = text_at(
-                self._jobs.get(text_at(controller_of(manifest), "uid")), "metadata", "annotations", MIN_MEMBER
-            )
+            minimum = text_at(self._workloads.owner_of(manifest), "metadata", "annotations", MIN_MEMBER)
             for event in events:
                 if minimum and isinstance(event.obj, Pod):
                     annotations = {**event.obj.annotations, OWNERS_MIN_MEMBER: minimum}
@@ -145,8 +158,7 @@ class JobList:
         """
         if not text_at(manifest, "kind").endswith("PodGroup"):
             return _Step(self._zero, manifest)
-        job = self._jobs.get(text_at(controller_of(manifest), "uid"))
-        return _Step(_created(job or manifest), {**manifest, "status": {}})
+        return _Step(_created(self._workloads.owner_of(manifest) or manifest), {**manifest, "status": {}})
 
     def _pod_steps(self, pod: Raw) -> list[_Step]:
         _check_phase(pod)
@@ -161,6 +173,7 @@ class JobList:
             if ended is not None:
                 observed[DURATION] = f"{max(_SHORTEST_RUN, ended - started)}ns"
         keeps_node = _is_service(pod) and (_created(pod) <= self._zero or _belongs_to_node(pod))
+        pod = pod if keeps_node else self._workloads.without_flavors(pod)
         steps = [_Step(arrived, _as_submitted(pod, observed, keeps_node=keeps_node))]
         if bound is not None and (interruption := interruption_of(pod)):
             observed = {**observed, INTERRUPTED: interruption}
@@ -176,8 +189,7 @@ class JobList:
 
     def _caveats(self) -> Iterator[str]:
         yield _CANNOT_SHOW
-        with_pods = {text_at(controller_of(pod), "uid") for pod in self._pods}
-        has_finished = Counter(bool(final_status(job)[0]) for uid, job in self._jobs.items() if uid not in with_pods)
+        has_finished = Counter(bool(final_status(job)[0]) for job in self._workloads.jobs_without_pods())
         if count := has_finished[True]:
             yield f"finished Jobs whose pods are gone are left out, as their run times are unknown: {count:,}"
         if count := has_finished[False]:
@@ -233,6 +245,13 @@ def _belongs_to_node(pod: Raw) -> bool:
 
 def _is_service(pod: Raw) -> bool:
     return text_at(controller_of(pod), "kind") in SERVICE_OWNERS
+
+
+def _are_first_pods(job: Raw, created: Sequence[int]) -> bool:
+    """Whether the job wanted all these pods from its start. ``created`` has their creation times, in order."""
+    if job["kind"] == "Job":
+        return len(created) <= _pods_at_once(job)
+    return created[-1] <= created[0] + CONTROLLER_DELAY
 
 
 def _pods_at_once(job: Raw) -> int:

@@ -14,6 +14,7 @@ from gangsched.notes import as_warning
 from gangsched.traces.annotations import duration_of
 from gangsched.traces.events import CLUSTER_WIDE, Identity, TraceEvent, TraceHeader
 from gangsched.traces.history import as_submitted, with_submission
+from gangsched.traces.listed_workloads import is_listed_workload, workload_event
 from gangsched.traces.native_objects import NativeObjects, identity_in
 from gangsched.traces.reading import TraceText
 from gangsched.traces.times import parse_seconds
@@ -126,6 +127,8 @@ class NativeTrace:
             return
         if not isinstance(body, Mapping):
             raise found(describe(body), "an object of the Kubernetes API", verb)
+        if self._header.recorded and verb == "add" and is_listed_workload(body):
+            yield workload_event(time, line, body)
         try:
             for event in self._objects.apply(time, line, body, update=verb == "update"):
                 yield with_submission(event, body) if self._header.recorded else event

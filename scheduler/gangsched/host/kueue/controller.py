@@ -16,6 +16,7 @@ from heapq import heappop, heappush
 
 from attrs import evolve
 
+from gangsched.documents.errors import printable
 from gangsched.documents.kueue_configuration import KueueConfig
 from gangsched.host.controller import Gate, GateQueue, Obstacle
 from gangsched.host.kueue import dumps
@@ -299,7 +300,12 @@ class Kueue(Gate):
         if workload.timer is not None:
             return "its pods were not ready in time, so it backs off"
         if workload.priority_class and workload.priority_class not in self.catalog.priorities:
-            if not Facts(self._context.facts).is_dump:  # a dump often leaves the classes out
+            if self._takes_all:
+                name = printable(workload.priority_class)
+                self._context.tell(
+                    f"the input has no WorkloadPriorityClass {name}, so its jobs have their pods' priority"
+                )
+            elif not Facts(self._context.facts).is_dump:  # a dump often leaves the classes out
                 return f"the input has no WorkloadPriorityClass {workload.priority_class}"
         return self.queues.route(workload)[1]
 

@@ -5,19 +5,12 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 
-from gangsched.host.kueue.pod_sets import kind_of
 from gangsched.host.kueue.workload import PodSet, Workload
 from gangsched.host.needs import NEEDS, needs_of
-from gangsched_framework.objects import COMPOSITE_POD_GROUP, POD_GROUP, EntityKey, Group, Pod
+from gangsched_framework.objects import EntityKey, Group, Pod
 from gangsched_framework.task_minimums import task_of
 
 ONE_POD_SET = "Kueue shrinks only one pod set, so of a job's elastic roles only the one with the most GPUs may shrink"
-
-_GROUP_KINDS = (POD_GROUP, COMPOSITE_POD_GROUP)
-
-
-def is_group(workload: Workload) -> bool:
-    return kind_of(workload.key) in _GROUP_KINDS
 
 
 def set_minimum(

@@ -15,6 +15,7 @@ from gangsched.host.kueue.flavors import with_flavors
 from gangsched.host.kueue.pod_sets import (
     Marks,
     group_size_of,
+    is_group,
     kind_of,
     marks_of,
     marks_of_pod,
@@ -27,6 +28,7 @@ from gangsched.manifests.context import Context
 from gangsched.manifests.facts import has_server_uid
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.marks import KUEUE_DEFAULT_QUEUE, KUEUE_QUEUE
+from gangsched.manifests.own_annotations import JOB
 from gangsched_framework.objects import Pod
 from gangsched_framework.pod_spec import PodSpec
 from gangsched_framework.saved_state import State, detached
@@ -108,12 +110,14 @@ class Members:
     def _workload_of(self, pod: Pod) -> Workload | None:
         if belongs_to_node(pod):
             return None
+        recorded_job = pod.annotations.get(JOB)
         if (queued := self._queued_owner(pod)) is not None:
             owner, marks = queued
-            key, priority = workload_key_of(pod, owner), pod.priority
+            key, priority = recorded_job if recorded_job and not owner else workload_key_of(pod, owner), pod.priority
         elif self._takes_all:
             owner, marks = next(each for each in self._owners(pod) if not each[1].exemption)
-            key, priority = self._jobs.root_of(pod) or workload_key_of(pod, expansion_key(pod)), pod.priority
+            key = recorded_job or self._jobs.root_of(pod) or workload_key_of(pod, expansion_key(pod))
+            priority = pod.priority
             if key not in self.workloads:
                 marks = evolve(marks, local_queue=self._jobs.scheduler_queue_of(pod))
                 priority = self._jobs.priority_of(pod)
@@ -130,7 +134,7 @@ class Members:
 
     def allow_partial_admission(self, workload: Workload) -> None:
         """If the pending Workload is a group, let it be admitted with as few pods as the group's minimum."""
-        if workload.count > 1 and elastic.is_group(workload):
+        if workload.count > 1 and is_group(workload):
             if elastic.set_minimum(workload, self._pod_of, self._jobs.core.world.forest.group) > 1:
                 self._context.tell(elastic.ONE_POD_SET)
 

@@ -14,8 +14,9 @@ from gangsched.host.kueue.workload import PodSet, Workload, placement_of
 from gangsched.manifests.facts import dig, text_at
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.marks import KUEUE_QUEUE
+from gangsched.manifests.own_annotations import JOB, JOB_SIZE
 from gangsched.manifests.uncreated import is_suspended
-from gangsched_framework.objects import Pod
+from gangsched_framework.objects import COMPOSITE_POD_GROUP, POD_GROUP, Pod
 from gangsched_framework.pod_spec import PodSpec
 from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, MEMORY
 from gangsched_framework.task_minimums import task_of
@@ -97,6 +98,11 @@ def kind_of(key: str) -> str:
     return key.partition("/")[0]
 
 
+def is_group(workload: Workload) -> bool:
+    """Whether the Workload stands for a PodGroup or a tree of them, and not for a kind that Kueue knows."""
+    return kind_of(workload.key) in (POD_GROUP, COMPOSITE_POD_GROUP)
+
+
 def workload_key_of(pod: Pod, owner: str) -> str:
     """The key of the pod's Workload. ``owner`` is the key of the job with Kueue's labels, or '' if the pod has them."""
     kind = kind_of(owner)
@@ -110,13 +116,17 @@ def workload_key_of(pod: Pod, owner: str) -> str:
 
 
 def group_size_of(pod: Pod, workload_key: str) -> int:
-    """How many pods Kueue waits for, if the Workload is that of a group of plain pods. Otherwise 0."""
+    """How many pods Kueue waits for, if the Workload is that of a group of plain pods or of a history. Otherwise 0."""
+    if pod.annotations.get(JOB) == workload_key:
+        return _count(pod.annotations.get(JOB_SIZE, ""))
     return _count(pod.annotations.get(POD_GROUP_COUNT, "")) if kind_of(workload_key) == "Workload" else 0
 
 
 def pod_set_for(workload: Workload, pod: Pod, spec: PodSpec, marks: Marks) -> PodSet:
     """Find the Workload's pod set for the pod, or add one. ``spec`` is the pod's spec without flavors."""
-    role = next((pod.labels[name] for name in _ROLE_LABELS if name in pod.labels), task_of(pod))
+    role = next((pod.labels[name] for name in _ROLE_LABELS if name in pod.labels), "")
+    if not role and is_group(workload):
+        role = task_of(pod)
     if marks.has_leader_template and pod.labels.get(_LWS_WORKER) == "0":
         role = "leader"
     for pod_set in workload.pod_sets:

@@ -1,0 +1,92 @@
+"""Tells Kueue which pods of a history form one job.
+
+A history has no submission of a whole job: its pods arrive one by one, and two jobs may have one name. Without this,
+Kueue would admit the first pod alone, and evict it when the next one comes.
+"""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+
+from attrs import evolve
+
+from gangsched.host.kueue.pod_sets import kind_of, workload_key_of
+from gangsched.host.owners import belongs_to_node, owner_keys
+from gangsched.manifests.marks import KUEUE_QUEUE
+from gangsched.manifests.own_annotations import JOB, JOB_SIZE
+from gangsched.traces.events import Identity, TraceEvent
+from gangsched.traces.history import CONTROLLER_DELAY, is_service, submission_of
+from gangsched_framework.objects import EntityKey, Group, Pod
+
+
+def with_jobs_named(events: Sequence[TraceEvent]) -> Iterator[TraceEvent]:
+    """Annotate each pod with the key of its Workload, and a job's first pods with their number."""
+    jobs = _jobs(events)
+    first_pods = _first_pods(events, jobs)
+    sizes = Counter(jobs[position] for position in first_pods)
+    marks: dict[Identity, dict[str, str]] = {}
+    for position, event in enumerate(events):
+        if isinstance(pod := event.obj, Pod):
+            if event.verb == "add":
+                job = jobs.get(position, "")
+                size = {JOB_SIZE: str(sizes[job])} if position in first_pods else {}
+                marks[event.identity] = {JOB: job, **size} if job else {}
+            if own := marks.get(event.identity):
+                event = evolve(event, obj=evolve(pod, annotations={**pod.annotations, **own}))
+        yield event
+
+
+def _jobs(events: Sequence[TraceEvent]) -> dict[int, str]:
+    """The key of the Workload for each event that adds a pod, by its position. A reused name gets a number."""
+    parents = {event.obj.key: event.obj.parent_key for event in events if isinstance(event.obj, Group)}
+    submissions: defaultdict[str, dict[str, int]] = defaultdict(dict)
+    groups_named: Counter[str] = Counter()
+    jobs = {}
+    for position, event in enumerate(events):
+        if event.verb == "add" and isinstance(event.obj, Group):
+            groups_named[str(event.obj.key)] += 1
+        if event.verb != "add" or not isinstance(pod := event.obj, Pod) or belongs_to_node(pod):
+            continue
+        if kind_of(workload_key_of(pod, "")) == "Workload":
+            continue  # its labels name one of Kueue's own groups of pods
+        of_owner = workload_key_of(pod, next(reversed(owner_keys(pod)), ""))
+        is_alone = kind_of(of_owner) == "Pod"
+        # In a cluster, Kueue admits a job with its label whole and a Deployment pod by pod, whatever their groups.
+        follows_owner = is_service(pod) or (KUEUE_QUEUE in pod.labels and not is_alone)
+        if pod.group_key is not None and not follows_owner:
+            key = str(_root(pod.group_key, parents))
+            number = groups_named[key]
+        else:
+            key, known = of_owner, submissions[of_owner]
+            number = known.setdefault(submission_of(pod), len(known) + 1)
+        jobs[position] = f"{key}#{number}" if number > 1 else key
+    return jobs
+
+
+def _root(key: EntityKey, parents: Mapping[EntityKey, EntityKey | None]) -> EntityKey:
+    seen = {key}
+    while (parent := parents.get(key)) is not None and parent not in seen:
+        seen.add(key := parent)
+    return key
+
+
+def _first_pods(events: Sequence[TraceEvent], jobs: Mapping[int, str]) -> set[int]:
+    """The positions of the pods that their job starts with.
+
+    Kueue waits for all of them, so a pod that was withdrawn is none.
+    """
+    first_pods: set[int] = set()
+    latest_arrival: dict[str, int] = {}
+    added: dict[Identity, int] = {}
+    for position, event in enumerate(events):
+        if event.verb == "delete" and event.identity in added:
+            only_frees_name = any(each.identity == event.identity for each in events[position + 1 : position + 2])
+            if not only_frees_name:
+                first_pods.discard(added.pop(event.identity))
+        elif position in jobs and not event.after_pod_of:
+            job = jobs[position]
+            if event.time <= latest_arrival.get(job, event.time) + CONTROLLER_DELAY:
+                latest_arrival[job], added[event.identity] = event.time, position
+                first_pods.add(position)
+    return first_pods

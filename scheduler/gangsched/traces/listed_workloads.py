@@ -1,0 +1,211 @@
+"""What the workloads in a history say about their pods: their queues, their gangs and their rules for evictions."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Sequence
+
+from attrs import evolve
+
+from gangsched.documents.patch import apply_merge_patch
+from gangsched.manifests.context import Context
+from gangsched.manifests.facts import dig, items_at, key_of_manifest, text_at
+from gangsched.manifests.fields import Raw
+from gangsched.manifests.kinds import WORKLOAD_KINDS
+from gangsched.manifests.kueue.store import is_of_kueue
+from gangsched.manifests.marks import KUEUE_QUEUE, is_mark_of_kueue, warn_of_marks
+from gangsched.manifests.server import final_status
+from gangsched.manifests.uncreated import expand_apart, is_suspended
+from gangsched.manifests.workloads.gangs import total_requests
+from gangsched.traces.admissions import ADMITTED_FROM
+from gangsched.traces.events import Identity, Manifest, TraceEvent
+from gangsched.traces.history import controller_of, submission_of
+from gangsched.traces.native_objects import identity_in
+from gangsched_framework.errors import InputError
+from gangsched_framework.objects import Pod, PodGroup
+from gangsched_framework.task_minimums import task_of
+
+_LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
+_JOB_KINDS = ("Job", "JobSet", "SparkApplication")
+"""The endings of the kinds whose work ends."""
+_DEEPEST = 4
+"""The most owners above a pod. The bound ends a cycle of ownerReferences."""
+_SMALLER_GANGS = "gangs that have fewer pods in the list than their minimum start with those that it has: {:,}"
+_UNKNOWN_FLAVORS = (
+    "pods that Kueue admitted and whose nodeSelector may be a flavor's: {:,}; they keep it, "
+    "so list workloads.kueue.x-k8s.io too"
+)
+
+
+def is_listed_workload(manifest: Raw) -> bool:
+    """Whether this is a workload from a cluster, whose controller has created its pods there."""
+    kind = text_at(manifest, "apiVersion"), text_at(manifest, "kind")
+    return kind in WORKLOAD_KINDS and bool(_uid(manifest))
+
+
+def is_kueues_workload(manifest: Raw) -> bool:
+    return manifest.get("kind") == "Workload" and is_of_kueue(manifest)
+
+
+def workload_event(time: int, line: int, manifest: Raw) -> TraceEvent:
+    """Tells the engine about the workload."""
+    submitted = Manifest(_as_submitted(manifest), has_listed_pods=True)
+    return TraceEvent(time, line, "add", identity_in(manifest), manifest=submitted)
+
+
+def _as_submitted(manifest: Raw) -> Raw:
+    """The workload without what the cluster wrote: its status, which counts its retries, and Kueue's ``suspend``."""
+    own = {name: text for name, text in _mapping(manifest, "metadata", "annotations").items() if name != _LAST_APPLIED}
+    named = identity_in(manifest)
+    meta = {"name": named.name, "namespace": named.namespace, "labels": _labels(manifest), "annotations": own}
+    spec = _mapping(manifest, "spec")
+    if is_suspended(manifest):
+        spec = apply_merge_patch(spec, {"suspend": None} if spec.get("suspend") else {"runPolicy": {"suspend": None}})
+    return {"apiVersion": text_at(manifest, "apiVersion"), "kind": manifest["kind"], "metadata": meta, "spec": spec}
+
+
+class ListedWorkloads:
+    """The workloads of a list from kubectl."""
+
+    def __init__(self, manifests: Sequence[Raw]) -> None:
+        workloads = (each for each in manifests if each.get("kind") == "Job" or is_listed_workload(each))
+        self._by_uid = {_uid(each) or key_of_manifest(each): each for each in workloads}
+        self._owners = {_owner_uid(each) for each in manifests if each.get("kind") != "PodGroup"}
+        self._selected: dict[
+            str, set[str]
+        ] = {}  # by the uid of a job or pod: the nodeSelector keys that its user wrote
+        for workload in filter(is_kueues_workload, manifests):
+            templates = items_at(workload, "spec", "podSets")
+            keys = {key for each in templates for key in _mapping(each, "template", "spec", "nodeSelector")}
+            for owner in items_at(workload, "metadata", "ownerReferences"):
+                self._selected[text_at(owner, "uid")] = keys
+        flavors = [each for each in manifests if each.get("kind") == "ResourceFlavor"]
+        flavor_keys = {key for each in flavors for key in _mapping(each, "spec", "nodeLabels")}
+        self._flavor_keys = flavor_keys if flavors else None
+        self._caveats: Counter[str] = Counter()
+
+    def owner_of(self, manifest: Raw) -> Raw | None:
+        return self._by_uid.get(_owner_uid(manifest))
+
+    def _with_owners(self, manifest: Raw) -> list[Raw]:
+        """The object, then its controller, and so on up to the one that a user submitted."""
+        chain = [manifest]
+        while len(chain) <= _DEEPEST and (owner := self.owner_of(chain[-1])) is not None:
+            chain.append(owner)
+        return chain
+
+    def jobs_without_pods(self) -> Iterator[Raw]:
+        """The jobs that own neither a listed pod nor another listed job."""
+        return (
+            each for uid, each in self._by_uid.items() if each["kind"].endswith(_JOB_KINDS) and uid not in self._owners
+        )
+
+    def is_left_behind(self, group: Raw) -> bool:
+        """Whether the group's job has finished and its pods are gone. Volcano would keep room for such a group."""
+        job = self.owner_of(group)
+        return job is not None and _uid(job) not in self._owners and bool(final_status(job)[0])
+
+    def caveats(self) -> Iterator[str]:
+        """The warnings about the pods and groups that were read so far."""
+        return (text.format(count) for text, count in self._caveats.items())
+
+    def events(self, context: Context) -> Iterator[TraceEvent]:
+        """An event at time 0 for each workload.
+
+        It gets Kueue's labels from its topmost owner, because a pod names a RayCluster, say, and not its RayJob.
+        """
+        for manifest in self._by_uid.values():
+            top = self._with_owners(manifest)[-1]
+            marks = {key: text for key, text in _labels(top).items() if is_mark_of_kueue(key)}
+            if marks and top is not manifest:
+                manifest = {**manifest, "metadata": {**manifest["metadata"], "labels": {**_labels(manifest), **marks}}}
+            elif marks:
+                context.label = key_of_manifest(manifest)
+                warn_of_marks(context, manifest["kind"], marks)
+            yield workload_event(0, 0, manifest)
+
+    # --- flavors ------------------------------------------------------------------------------------------------------
+
+    def without_flavors(self, pod: Raw) -> Raw:
+        """The pod without the nodeSelector of its flavors. Only its Workload shows which keys the user wrote.
+
+        The flavors' tolerations stay, because without Kueue the pod would not get onto tainted nodes.
+        """
+        selector = _mapping(pod, "spec", "nodeSelector")
+        doubtful = selector.keys() if self._flavor_keys is None else selector.keys() & self._flavor_keys
+        if not doubtful:
+            return pod
+        chain = self._with_owners(pod)
+        own = next((self._selected[uid] for uid in map(_uid, chain) if uid in self._selected), None)
+        if own is None:
+            if ADMITTED_FROM in _labels(pod) or any(KUEUE_QUEUE in _labels(each) for each in chain):
+                self._caveats[_UNKNOWN_FLAVORS] += 1
+            return pod
+        kept = {key: text for key, text in selector.items() if key in own or key not in doubtful}
+        return {**pod, "spec": {**pod["spec"], "nodeSelector": kept}}
+
+    # --- gangs --------------------------------------------------------------------------------------------------------
+
+    def with_groups(self, events: Sequence[TraceEvent], context: Context) -> Iterator[TraceEvent]:
+        """The events, and the PodGroups that pods name and the list lacks. Operators delete those of finished jobs."""
+        listed = {event.identity for event in events}
+        members: defaultdict[Identity | None, list[Pod]] = defaultdict(list)
+        for event in events:
+            if isinstance(event.obj, Pod) and event.verb == "add":
+                members[_group_of(event)].append(event.obj)
+        for event in events:
+            if (named := _group_of(event)) is not None and named not in listed:
+                listed.add(named)
+                if (group := self._rebuilt(members[named], context)) is not None:
+                    yield TraceEvent(event.time, event.line, "add", named, group)
+            yield event
+
+    def _rebuilt(self, pods: Sequence[Pod], context: Context) -> PodGroup | None:
+        """The group that the pods' workload asks for. None if it is not listed, or asks for none or several."""
+        workload = self._by_uid.get(submission_of(pods[0]))
+        if workload is None:
+            return None
+        submitted = _as_submitted(workload)
+        submitted["metadata"]["creationTimestamp"] = dig(workload, "metadata", "creationTimestamp")
+        try:
+            objects = expand_apart(context, submitted, strict=False, from_server=True)
+        except InputError:
+            return None  # the warning about missing groups covers this
+        groups = [obj for obj in objects if isinstance(obj, PodGroup)]
+        if len(groups) != 1 or groups[0].parent_name:
+            return None
+        return self._within_reach(evolve(groups[0], name=pods[0].group_name), pods)
+
+    def _within_reach(self, group: PodGroup, pods: Sequence[Pod]) -> PodGroup:
+        """Lower the minimums to the listed pods. An operator deletes the pods that still run when their job ends."""
+        tasks = Counter(map(task_of, pods))
+        task_minimums = {task: min(count, tasks[task]) for task, count in group.min_task_member.items()}
+        if len(pods) >= group.required and task_minimums == group.min_task_member:
+            return group
+        self._caveats[_SMALLER_GANGS] += 1
+        minimum = min(group.required, len(pods))
+        resources = group.min_resources and total_requests(pods[:minimum])
+        return evolve(group, minimum=minimum, min_task_member=task_minimums, min_resources=resources)
+
+
+def _group_of(event: TraceEvent) -> Identity | None:
+    pod = event.obj
+    return Identity("PodGroup", pod.namespace, pod.group_name) if isinstance(pod, Pod) and pod.group_name else None
+
+
+def _uid(manifest: Raw) -> str:
+    return text_at(manifest, "metadata", "uid")
+
+
+def _owner_uid(manifest: Raw) -> str:
+    return text_at(controller_of(manifest), "uid")
+
+
+def _labels(manifest: Raw) -> Raw:
+    return _mapping(manifest, "metadata", "labels")
+
+
+def _mapping(manifest: Raw, *path: str) -> Raw:
+    """The mapping at ``path`` of an unchecked manifest. Anything else counts as empty."""
+    found = dig(manifest, *path)
+    return found if isinstance(found, dict) else {}
