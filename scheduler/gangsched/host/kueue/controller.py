@@ -520,6 +520,8 @@ class Kueue(Gate):
 
         A dump of one namespace lacks the Workloads of the other namespaces.
         """
+        if self._takes_all and not Facts(self._context.facts).is_dump:
+            return  # a replay may take its queues from a cluster, but not that cluster's jobs
         table = self._context.facts.get(KUEUE_OBJECTS, {})
         for name, queue in self.queues.all.items():
             if name not in self.elsewhere:
