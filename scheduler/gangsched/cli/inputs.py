@@ -14,7 +14,7 @@ from gangsched.manifests import read_files
 from gangsched.manifests.context import OperatorGangs
 from gangsched.manifests.facts import Facts
 from gangsched.manifests.observations import OBSERVED_KINDS
-from gangsched.manifests.times import epoch_nanoseconds
+from gangsched.manifests.times import SECOND, epoch_nanoseconds
 from gangsched.notes import NoteLog, as_warning, print_note
 from gangsched.why.input_notes import dump_summary, unheeded_by_volcano, unheeded_groups, unheeded_queues
 from gangsched_framework.objects import ClusterObject
@@ -44,6 +44,9 @@ def apply_files(
         from gangsched.traces.nodes import named_nodes
 
         made = named_nodes(nodes, decoder, print_note)
+    if cluster is not None:  # a snapshot's present is the time at which it is taken
+        taken = int(time.time()) * SECOND - epoch_nanoseconds(decoder.context.defaults.start)
+        Facts(decoder.context.facts).note_time(taken)
     progress = Progress()
     try:
         with engine.api_server.applying() as batch:
@@ -73,10 +76,8 @@ def apply_files(
 
 
 def _note_snapshot(engine: Engine, cluster: Snapshot) -> None:
-    """Record the snapshot's time, for forecasts, and the resources that could not be read, for caveats."""
-    context = engine.decoder.context
-    facts = Facts(context.facts)
-    facts.note_time(int(time.time()) * 10**9 - epoch_nanoseconds(context.defaults.start))
+    """Record the resources that could not be read, for caveats."""
+    facts = Facts(engine.decoder.context.facts)
     facts.note_snapshot()
     for each in cluster.unread:
         if each.kind in ("Node", "Pod"):

@@ -20,7 +20,13 @@ from gangsched.why.evidence.observed import without_unread_volumes
 from gangsched.why.evidence.obstacles import obstacles_of_pending
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.whatif import changes
-from gangsched.why.whatif.comparison import compare, disagreements, effects_document, effects_text
+from gangsched.why.whatif.comparison import (
+    compare,
+    disagreements,
+    effects_document,
+    effects_text,
+    unknown_restart_rules,
+)
 from gangsched.why.whatif.fit import fit
 from gangsched.why.wording import with_caveats
 
@@ -29,7 +35,7 @@ from gangsched.why.wording import with_caveats
 @cluster_options
 @click.option("--add", multiple=True, metavar="FILE", help="Create or update these objects.")
 @click.option("--add-nodes", multiple=True, metavar="N|NxNODE|NxSHAPE|FILE", help="Like 2, 2xgpu-7 or 2x8gpu.")
-@click.option("--delete", multiple=True, metavar="KIND/NAME|FILE", help="Delete a workload, group, pod, node or queue.")
+@click.option("--delete", multiple=True, metavar="KIND/NAME|FILE", help="Delete a workload or any other object.")
 @click.option("--drain", multiple=True, metavar="NODE", help="Cordon the node and evict its pods.")
 @click.option("--with-config", multiple=True, metavar="FILE", help="Use this configuration instead of -c.")
 @click.option("--fit", "workload", metavar="FILE", help="Count the copies of this workload that fit, after any change.")
@@ -63,18 +69,21 @@ def whatif(
     unchanged, changed = _engines(options, with_config, more_pods=bool(add or workload))
     told = len(changed.decoder.warnings)
     evicted: dict[str, str] = {}
-    for name in drain:
-        evicted |= changes.drain(changed, name)
-    for name in delete:
-        evicted |= changes.delete(changed, name, options.namespace)
-    for nodes in add_nodes:
-        changes.add_nodes(changed, nodes)
-    if add:
-        changes.add(changed, add)
+    with changed.api_server.admitting_later():
+        for name in drain:
+            evicted |= changes.drain(changed, name)
+        for name in delete:
+            evicted |= changes.delete(changed, name, options.namespace)
+        for nodes in add_nodes:
+            changes.add_nodes(changed, nodes)
+        if add:
+            changes.add(changed, add)
     rules = [*obstacles_of_pending(changed), *Caveats(changed).of_pending()]
     if Cluster(changed).lacks_volumes:
         unchanged, changed = without_unread_volumes(unchanged), without_unread_volumes(changed)
-    if any(map(Inspector(changed.core).has_disruption_budget, filter(None, map(unchanged.core.pod, evicted)))):
+    drained = list(filter(None, map(unchanged.core.pod, evicted)))
+    rules += unknown_restart_rules(unchanged, drained)
+    if any(map(Inspector(changed.core).has_disruption_budget, drained)):
         rules.append("a PodDisruptionBudget covers drained pods, and may delay the drain")
     effects = compare(unchanged, changed, evicted)
     rules += disagreements(unchanged)
@@ -91,15 +100,20 @@ def whatif(
 
 
 def _engines(options: ClusterOptions, other_config: tuple[str, ...], *, more_pods: bool) -> tuple[Engine, Engine]:
-    """Two engines with the same objects. The input is read once, as it may be a pipe."""
+    """Two engines with the same objects. The input is read once, as it may be a pipe.
+
+    The second has admitted no job yet, so that the changes come first.
+    """
     first = options.empty_engine()
-    objects = options.load(first, more_pods=more_pods)
-    if not other_config:
-        return first, first.fork()
+    with first.api_server.admitting_later():
+        objects = options.load(first, more_pods=more_pods)
+        if not other_config:
+            return first, first.fork()
     second = evolve(options, config=other_config).empty_engine()
     warn(second.config.warnings)
     restore_context(second.decoder.context, export_context(first.decoder.context))
     second.api_server.workloads.applied.update(first.cluster.workloads)
+    second.api_server.admits_later = True  # until the changes are made
     with second.api_server.applying() as batch:
         batch.add(objects, replace=True)
     return first, second

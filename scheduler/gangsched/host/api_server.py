@@ -23,7 +23,7 @@ from gangsched.engine.model.decisions import Evict
 from gangsched.host.daemon_sets import DaemonSets
 from gangsched.host.default import Host
 from gangsched.host.lifecycle import Lifecycle
-from gangsched.host.lookup import Found, find, suggestion, with_dependents
+from gangsched.host.lookup import Found, find, find_of_kueue, suggestion, with_dependents
 from gangsched.host.observer import Observer
 from gangsched.host.options import HostOptions
 from gangsched.host.owners import belongs_to_node, expansion_key, owner_keys
@@ -34,13 +34,15 @@ from gangsched.host.suspensions import Suspensions
 from gangsched.host.updates import merged, sharing_equal_parts, with_creation_time
 from gangsched.manifests import Decoder
 from gangsched.manifests.expansion import Earlier, Expansion, Expansions, expansion_key_of, identity_of
-from gangsched.manifests.facts import Facts, has_server_uid
-from gangsched.manifests.marks import has_kueue, note_kueue
+from gangsched.manifests.facts import Facts, has_server_uid, key_of_manifest
+from gangsched.manifests.kueue import store as kueue_store
+from gangsched.manifests.marks import KUEUE_OBJECTS, has_kueue, note_kueue
 from gangsched.manifests.observations import observe
 from gangsched.manifests.server import is_from_server
+from gangsched.manifests.uncreated import is_suspended
 from gangsched.manifests.workloads.job import has_later_completions
 from gangsched_framework.errors import GangschedError, InputError
-from gangsched_framework.objects import ClusterObject, EntityKey, Group, Node, Pod, ResourceQuota
+from gangsched_framework.objects import ClusterObject, EntityKey, Group, Node, Pod, PriorityClass, ResourceQuota
 from gangsched_framework.resources import NOTHING
 from gangsched_framework.saved_state import State
 
@@ -56,6 +58,17 @@ class Batch:
 
     def add(self, objects: Iterable[ClusterObject], *, replace: bool = False) -> None:
         self.entries += ((obj, replace) for obj in objects)
+
+
+@define
+class Deletion:
+    """The objects and the workloads that a request to delete names."""
+
+    objects: list[ClusterObject] = Factory(list)
+    workloads: list[str] = Factory(list)
+    """Their keys."""
+    finds_any: bool = False
+    """Whether the cluster has any of what the request names."""
 
 
 class ApiServer:
@@ -81,6 +94,8 @@ class ApiServer:
         self.kueue_config: KueueConfig | None = None
         self.queues_in_kueue = False
         """Whether Kueue admits every job, with or without its label."""
+        self.admits_later = False
+        """True inside ``admitting_later``."""
         self.requests = 0
         """Grows with each request, so that a caller can tell whether there was one."""
 
@@ -89,8 +104,9 @@ class ApiServer:
     def configure(self, options: HostOptions) -> None:
         """Follow a replay's options from now on, with the clock on."""
         self.lifecycle.configure(options)
+        context = self._decoder.context
+        Facts(context.facts).note_history()
         if options.start:
-            context = self._decoder.context
             context.defaults = evolve(context.defaults, start=options.start)
 
     def watch(self, observer: Observer) -> None:
@@ -110,14 +126,15 @@ class ApiServer:
     def update_kueue(self, *, start: bool = False) -> None:
         """Start Kueue when it is first needed, and pass it the changes to its objects."""
         context = self._decoder.context
-        if self.kueue is None and (start or self.queues_in_kueue or has_kueue(context)) and self.has_controllers:
+        is_new = self.kueue is None
+        if is_new and (start or self.queues_in_kueue or has_kueue(context)) and self.has_controllers:
             from gangsched.host.kueue.controller import Kueue  # most inputs never need it
 
             note_kueue(context)
             self.kueue = Kueue(self, context, self.kueue_config, takes_all=self.queues_in_kueue)
             self.lifecycle.add_controller(self.kueue)
         if self.kueue is not None and not start:
-            self.kueue.take_changes()
+            self.kueue.take_changes(is_new=is_new)
 
     def export_controllers(self) -> State:
         """The state of each controller that has any, by its name."""
@@ -142,6 +159,16 @@ class ApiServer:
         finally:
             lifecycle.is_busy = was_busy
         self._end_request()
+
+    @contextmanager
+    def admitting_later(self) -> Iterator[None]:
+        """Admit jobs only when the block ends, as if all its requests had been part of the input."""
+        self.admits_later = True
+        try:
+            yield
+        finally:
+            self.admits_later = False
+        self.request(self.admission.start_over)
 
     def put(self, obj: ClusterObject) -> None:
         """Create the object, or replace the one of its name whole."""
@@ -170,7 +197,9 @@ class ApiServer:
         """Cordon the node and evict its pods, as ``kubectl drain --force --ignore-daemonsets`` does. Returns those."""
         self._put(evolve(node, unschedulable=True), replace=True)
         pods = [pod for pod in self.jobs.by_node().pods(node.name) if not belongs_to_node(pod)]
-        self.evict(pods, EntityKey(f"node/{node.name}"))
+        # The workload of a terminating pod has dealt with its loss already.
+        self._remove([pod for pod in pods if pod.deleting and pod.key not in self.lifecycle.victims])
+        self.evict((pod for pod in pods if not pod.deleting), EntityKey(f"node/{node.name}"))
         return pods
 
     def fail_node(self, node: Node) -> None:
@@ -261,9 +290,35 @@ class ApiServer:
         for observer in self.lifecycle.observers:
             observer.workload_applied(key)
 
-    def record_edit(self, manifest: Mapping[str, Any], objects: Iterable[ClusterObject]) -> None:
-        """Remember a workload's edited manifest. The caller applies ``objects``, which hold the effect of the edit."""
+    def edit(
+        self, manifests: Sequence[Mapping[str, Any]], put: Sequence[ClusterObject], deleted: Sequence[ClusterObject]
+    ) -> None:
+        """Make a remedy's change as one request. ``put`` holds the effect of the workloads' edited ``manifests``.
+
+        A workload that loses its last pod is deleted.
+        """
+
+        def change() -> None:
+            for manifest in manifests:
+                self._record_edit(manifest, put)
+            for obj in put:
+                if isinstance(obj, PriorityClass):
+                    self._decoder.context.learn_priority_class(obj)
+            self.delete(deleted)
+            self.apply(put)
+            pods = (obj for obj in deleted if isinstance(obj, Pod) and obj.workload and not belongs_to_node(obj))
+            for key, pod in {expansion_key(pod): pod for pod in pods}.items():
+                if not self.jobs.by_workload().pods(self.jobs.workload_name_of(pod)):
+                    self._forget_workload(key)
+
+        self.request(change)
+        self.admission.start_over()
+
+    def _record_edit(self, manifest: Mapping[str, Any], objects: Iterable[ClusterObject]) -> None:
         observe(self._decoder.context, manifest, workload=True)
+        facts = Facts(self._decoder.context.facts)
+        if facts.is_suspended(key_of_manifest(manifest)) and not is_suspended(manifest):
+            facts.note_hold(key_of_manifest(manifest), "")
         key = expansion_key_of(manifest)
         if (old := self.workloads.applied.get(key)) is not None and not is_from_server(manifest):
             own = (obj for obj in objects if isinstance(obj, Pod | Group) and expansion_key(obj) == key)
@@ -313,9 +368,10 @@ class ApiServer:
             self.lifecycle.delete(*self._read("delete", sources))
             self._end_request()
             return
-        with self._decoder.reverting_classes():
-            objects, keys = self._to_delete(sources)
-        objects = [obj for obj in objects if identity_of(obj) not in spared]
+        self.carry_out(self.deletion_of(sources), spared=spared)
+
+    def carry_out(self, deletion: Deletion, *, spared: Container[object] = ()) -> None:
+        objects, keys = [obj for obj in deletion.objects if identity_of(obj) not in spared], deletion.workloads
         groups = {obj.key for obj in objects if isinstance(obj, Group)}
         for obj in objects:
             if isinstance(obj, Pod) and (obj.group_key in groups or any(key in keys for key in owner_keys(obj))):
@@ -334,26 +390,45 @@ class ApiServer:
         for observer in self.lifecycle.observers:
             observer.workload_deleted(key)
 
-    def _to_delete(self, sources: Iterable[Source | Iterable[Source]]) -> tuple[list[ClusterObject], list[str]]:
-        """Resolve ``sources`` to the objects to delete, and to the keys of the workloads to forget."""
-        objects: list[ClusterObject] = []
-        keys: list[str] = []
-        for source in flat(sources):
-            if isinstance(source, ClusterObject):
-                objects += self._read("delete", [source])
-            elif isinstance(source, str) and source != "-" and not os.path.exists(source):
-                found = self._find(source, "cannot be read: no such file or directory, and no object has this name")
-                objects += self._with_dependents(found)
-                keys += [found.key] if isinstance(found, Expansion) else []
-            else:
-                with self._collecting(Expansions(names_only=True)) as read:
-                    objects += self._read("delete", [source])
-                adopted = {} if read.latest.keys() <= self.workloads.applied.keys() else self.workloads.adopted()
-                for key in read.latest:
-                    if workload := self.workloads.applied.get(key) or adopted.get(key):
-                        objects += self._with_dependents(workload)
-                keys += read.latest
-        return objects, keys
+    def deletion_of(self, sources: Iterable[Source | Iterable[Source]], namespace: str | None = "default") -> Deletion:
+        """Resolve ``sources``. Reading a manifest makes the decoder forget it, so ``carry_out`` must follow.
+
+        ``namespace`` applies to a name without one. None means ``default``, or else any other.
+        """
+        deletion, facts = Deletion(), self._decoder.context.facts
+        of_kueue = len(facts.get(KUEUE_OBJECTS, ()))
+        with self._decoder.reverting_classes():
+            for source in flat(sources):
+                if isinstance(source, ClusterObject):
+                    deletion.objects += self._read("delete", [source])
+                elif isinstance(source, str) and source != "-" and not os.path.exists(source):
+                    self._add_named(deletion, source, namespace)
+                else:
+                    self._add_manifests(deletion, source)
+        deletion.finds_any |= len(facts.get(KUEUE_OBJECTS, ())) < of_kueue
+        deletion.finds_any |= any(map(self.admission.known, deletion.objects))
+        return deletion
+
+    def _add_named(self, deletion: Deletion, name: str, namespace: str | None) -> None:
+        context = self._decoder.context
+        if key := find_of_kueue(context.facts.get(KUEUE_OBJECTS, ()), name, namespace):
+            kueue_store.forget_key(context.facts, key)
+            context.forget_object(key)
+            return
+        found = self._find(name, "cannot be read: no such file or directory, and no object has this name", namespace)
+        deletion.objects += self._with_dependents(found)
+        deletion.workloads += [found.key] if isinstance(found, Expansion) else []
+        deletion.finds_any = True
+
+    def _add_manifests(self, deletion: Deletion, source: Source) -> None:
+        with self._collecting(Expansions(names_only=True)) as read:
+            deletion.objects += self._read("delete", [source])
+        adopted = {} if read.latest.keys() <= self.workloads.applied.keys() else self.workloads.adopted()
+        for key in read.latest:
+            if workload := self.workloads.applied.get(key) or adopted.get(key):
+                deletion.objects += self._with_dependents(workload)
+                deletion.finds_any = True
+        deletion.workloads += read.latest
 
     def finish(self, target: str | Pod | Group) -> None:
         if not isinstance(target, str | Pod | Group):
@@ -407,8 +482,8 @@ class ApiServer:
             except InputError as error:  # for example, the Job's PriorityClass has been deleted
                 self._decoder.tell(f"{key}: its next pod cannot be created: {error}")
 
-    def _find(self, name: str, problem: str) -> Found:
-        found = find(self._core, self.workloads, self.admission.held, name)
+    def _find(self, name: str, problem: str, namespace: str | None = "default") -> Found:
+        found = find(self._core, self.workloads, self.admission.held, name, namespace)
         if found is None:
             raise invalid(problem + suggestion(self._core, self.workloads, name), where=name)
         return found

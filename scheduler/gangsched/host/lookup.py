@@ -1,16 +1,18 @@
-"""Resolves ``[KIND/][NAMESPACE/]NAME`` for ``Engine.finish``, ``delete`` and ``explain``."""
+"""Resolves ``[KIND/][NAMESPACE/]NAME`` for ``Engine.finish``, ``delete`` and ``explain``, and for ``whatif``."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import cache
 from typing import get_args
 
 from gangsched.engine.scheduler import Scheduler
-from gangsched.host.names import VOLCANO_JOB, allows_kind, readings
+from gangsched.host.names import VOLCANO_JOB, Name, allows_kind, means, names_of, readings
 from gangsched.host.owners import expansion_key
 from gangsched.host.workloads import Workloads
 from gangsched.manifests.expansion import Expansion, identity_of
 from gangsched.manifests.kinds import KINDS
+from gangsched.manifests.kueue.store import CLUSTER_WIDE_KINDS
 from gangsched_framework.claims.devices import DeviceObject
 from gangsched_framework.claims.volumes import VolumeObject
 from gangsched_framework.errors import GangschedError, did_you_mean
@@ -19,15 +21,37 @@ from gangsched_framework.objects import COMPOSITE_POD_GROUP, POD_GROUP, ClusterO
 _WORKLOADS = tuple(dict.fromkeys(kind.shape for kind in KINDS if kind.expand))
 _STORED = {kind.__name__.lower(): kind for kind in get_args(VolumeObject | DeviceObject)}
 
+
 Found = ClusterObject | Expansion
 
 
-def find(core: Scheduler, workloads: Workloads, held: Mapping[str, Pod], text: str) -> Found | None:
-    """The namespace defaults to ``default``, as in kubectl. Raises GangschedError if several things have the name."""
-    found = list(_matches(core, workloads.applied, _WORKLOADS, held, text))
-    if not found:  # a dump's pods can have an owner of any kind
-        adopted = workloads.adopted()
-        found = list(_matches(core, adopted, (*_WORKLOADS, *(each.kind for each in adopted.values())), held, text))
+def find(
+    core: Scheduler, workloads: Workloads, held: Mapping[str, Pod], text: str, namespace: str | None = "default"
+) -> Found | None:
+    """Raises GangschedError if several things have the name.
+
+    ``namespace`` applies if ``text`` names none. None means ``default``, or else any other.
+    """
+    adopted = cache(workloads.adopted)
+
+    def search(namespaces: Sequence[str]) -> list[Found]:
+        names = _in_namespaces(text, namespaces)
+        if found := list(_matches(core, workloads.applied, _WORKLOADS, held, names)):
+            return found
+        kinds = dict.fromkeys((*_WORKLOADS, *(each.kind for each in adopted().values())))  # a dump has any owner
+        return list(_matches(core, adopted(), tuple(kinds), held, names))
+
+    found = search([namespace or "default"]) or _by_name_alone(core, held, text, namespace or "default")
+    if not found and namespace is None:
+        found = search(_namespaces(core, [*workloads.applied, *adopted()], held)) or _by_name_alone(
+            core, held, text, None
+        )
+    if not found and text in core.world.hypernodes:  # it often shares its name with a node, which wins
+        return core.world.hypernodes[text]
+    return _outermost(core, found, text)
+
+
+def _outermost(core: Scheduler, found: list[Found], text: str) -> Found | None:
     owners = {each.key for each in found if isinstance(each, Expansion)}
     groups = {each.key for each in found if isinstance(each, Group) and len(core.world.forest.pods(each.key)) == 1}
     # A workload often shares its name with its group, and a group with its only pod. The outermost one wins.
@@ -39,6 +63,22 @@ def find(core: Scheduler, workloads: Workloads, held: Mapping[str, Pod], text: s
         )
         raise GangschedError(f"{text} is ambiguous; name one of {', '.join(names)}")
     return found[0] if found else None
+
+
+def find_of_kueue(keys: Iterable[str], text: str, namespace: str | None = "default") -> str:
+    """Which of the ``keys`` of Kueue's objects ``text`` means, or ''. Queues share names, so it needs a kind."""
+    of_name = [key.split("/") for key in keys if key.endswith(f"/{text.rpartition('/')[2]}")]
+    given = [reading for reading in readings(text) if reading.kind]
+    found = {
+        own: f"{kind}/{own}/{name}"
+        for kind, own, name in of_name
+        for reading in given
+        if allows_kind(reading, kind.lower())
+        if kind in CLUSTER_WIDE_KINDS or (reading.namespace or namespace or own) == own
+    }
+    if len(found) > 1 and "default" not in found:
+        raise GangschedError(f"{text} is ambiguous; name one of {', '.join(found.values())}")
+    return found.get("default") or min(found.values(), default="")
 
 
 def with_dependents(
@@ -85,46 +125,70 @@ def suggestion(core: Scheduler, workloads: Workloads, text: str) -> str:
     return did_you_mean(last, (name.rpartition("/")[2] for name in names))
 
 
+def _namespaces(core: Scheduler, workloads: Iterable[str], held: Mapping[str, Pod]) -> list[str]:
+    world = core.world
+    objects = (*world.pods.values(), *held.values(), *world.forest.groups(), *world.resource_quotas.values())
+    return sorted({*(key.split("/")[1] for key in workloads), *(obj.namespace for obj in objects)})
+
+
+def _in_namespaces(text: str, namespaces: Sequence[str]) -> list[tuple[Name, str]]:
+    """Each reading of ``text``, with each namespace that it may mean."""
+    return [(name, each) for name in readings(text) for each in ([name.namespace] if name.namespace else namespaces)]
+
+
+def _by_name_alone(core: Scheduler, held: Mapping[str, Pod], text: str, namespace: str | None) -> list[Found]:
+    """What only its pods name: a ReplicaSet of a Deployment, a Job of a JobSet, or a group that the input lacks."""
+    owned: dict[Name, list[Pod]] = {}
+    for pod in (*core.world.pods.values(), *held.values()):
+        for name in dict.fromkeys(names_of(pod)):
+            if means(text, name, namespace):
+                owned.setdefault(name, []).append(pod)
+    return [Expansion(str(name), objects=tuple(pods)) for name, pods in owned.items()]
+
+
 def _matches(
-    core: Scheduler, workloads: Mapping[str, Expansion], kinds: Sequence[str], held: Mapping[str, Pod], text: str
+    core: Scheduler,
+    workloads: Mapping[str, Expansion],
+    kinds: Sequence[str],
+    held: Mapping[str, Pod],
+    names: Iterable[tuple[Name, str]],
 ) -> Iterator[Found]:
-    for reading in readings(text):
-        _, namespace, name = reading
-        key = f"{namespace or 'default'}/{name}"
+    for reading, namespace in names:
+        key, may_be_cluster_wide = f"{namespace}/{reading.name}", not reading.namespace
         named: dict[str, Found | None] = {own.lower(): workloads.get(f"{own}/{key}") for own in kinds}
-        named.update(_named(core, held, namespace, name))
+        named.update(_named(core, held, key, may_be_cluster_wide))
         if reading.kind in ("job", "jobs") and named["job"] is None:
             reading = reading._replace(kind=VOLCANO_JOB)
         # Services and claims often share their workload's name, so they match only if the kind is given.
         if reading.kind:
-            named = {**_others(core, namespace, name), **named}
+            named = {**_others(core, key, may_be_cluster_wide), **named}
         for kind, each in named.items():
             if each is not None and allows_kind(reading, kind):
                 yield each
 
 
-def _others(core: Scheduler, namespace: str, name: str) -> dict[str, Found | None]:
-    world, key = core.world, f"{namespace or 'default'}/{name}"
+def _others(core: Scheduler, key: str, may_be_cluster_wide: bool) -> dict[str, Found | None]:
+    world, name = core.world, key.partition("/")[2]
     others: dict[str, Found | None] = {
-        own: world.store.delivered(kind, key) or (None if namespace else world.store.delivered(kind, name))
+        own: world.store.delivered(kind, key) or (world.store.delivered(kind, name) if may_be_cluster_wide else None)
         for own, kind in _STORED.items()
     }
     others.update(
         service=world.selector_owners.get(f"Service/{key}"), poddisruptionbudget=world.disruption_budgets.get(key)
     )
-    if not namespace:
+    if may_be_cluster_wide:
         others.update(namespace=world.namespaces.get(name), hypernode=world.hypernodes.get(name))
     return others
 
 
-def _named(core: Scheduler, held: Mapping[str, Pod], namespace: str, name: str) -> dict[str, Found | None]:
-    world, key = core.world, f"{namespace or 'default'}/{name}"
+def _named(core: Scheduler, held: Mapping[str, Pod], key: str, may_be_cluster_wide: bool) -> dict[str, Found | None]:
+    world, (namespace, _, name) = core.world, key.partition("/")
     named: dict[str, Found | None] = {}
     for kind in (POD_GROUP, COMPOSITE_POD_GROUP):
-        named[kind] = world.forest.group(EntityKey.of(kind, namespace or "default", name))
+        named[kind] = world.forest.group(EntityKey.of(kind, namespace, name))
     named["pod"] = world.pods.get(key) or held.get(key)
     quotas = world.resource_quotas.values()
     named["resourcequota"] = next((each for each in quotas if f"{each.namespace}/{each.name}" == key), None)
-    if not namespace:
+    if may_be_cluster_wide:
         named.update(node=core.node(name), queue=world.queues.get(name), priorityclass=world.priority_classes.get(name))
     return named

@@ -36,6 +36,9 @@ _SHORT_NAMES = {
     "pv": "persistentvolume",
     "pvc": "persistentvolumeclaim",
     "sc": "storageclass",
+    "cq": "clusterqueue",
+    "lq": "localqueue",
+    "rf": "resourceflavor",
 }
 
 

@@ -12,11 +12,12 @@ from gangsched_framework.objects import ClusterObject, EntityKey, Pod
 
 
 class Requests(Protocol):
-    """A controller reads the three attributes, and changes the cluster only through the methods."""
+    """A controller reads the attributes, and changes the cluster only through the methods."""
 
     admission: Admission
     jobs: JobIndex
     workloads: Workloads
+    admits_later: bool
 
     @property
     def has_controllers(self) -> bool: ...

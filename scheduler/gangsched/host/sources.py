@@ -15,6 +15,8 @@ from gangsched.engine.scheduler import Scheduler
 from gangsched.manifests import Decoder, read_files
 from gangsched.manifests.context import GROUPS
 from gangsched.manifests.json_documents import Piece
+from gangsched.manifests.present import Present
+from gangsched.manifests.server import is_from_server
 from gangsched.manifests.sources import Source as Text
 from gangsched_framework.claims.devices import DeviceObject
 from gangsched_framework.claims.volumes import VolumeObject
@@ -46,7 +48,12 @@ def read_sources(
         allowed = "file names, manifests as dicts, and framework objects (of a builder: its .obj())"
         raise GangschedError(f"{call}: found a {type(sources[0]).__name__}, but expected {allowed}")
     if form == "dict" and len(sources) == 1 and sources[0].get("kind") in _READ_ALONE:
-        return decoder.decode(plain_document(sources[0]), now=now)
+        manifest = plain_document(sources[0])
+        if is_from_server(manifest):
+            present = Present(decoder.context, now, is_applied=decoder.is_applying)
+            with present.scanning():
+                present.note(manifest)
+        return decoder.decode(manifest, now=now)
     # The decoder has not seen the objects that were applied as framework objects, so tell it which volume and
     # device kinds exist.
     if store := core.world.store:

@@ -12,6 +12,7 @@ from gangsched.host.options import Returning
 from gangsched.host.owners import expansion_key
 from gangsched.host.restart_policy import Reaction, reaction_to
 from gangsched.host.workloads import Workloads
+from gangsched.manifests.facts import OF_DUMPED, stands_for_dumped
 from gangsched_framework.job_rules import has_minimum
 from gangsched_framework.objects import EntityKey, Pod, PodStatus
 from gangsched_framework.saved_state import State
@@ -153,7 +154,7 @@ class Victims:
         """A pending copy of ``old`` with a new uid. It keeps the name, so that users can follow it."""
         new = evolve(
             old,
-            uid=f"Pod|{old.key}#restart-{self.count}",
+            uid=f"Pod|{old.key}#restart-{self.count}{OF_DUMPED if stands_for_dumped(old) else ''}",
             creation_timestamp=max(self._jobs.core.now, old.creation_timestamp),
             deletion_timestamp=None,
             generation=1,

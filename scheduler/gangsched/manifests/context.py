@@ -23,7 +23,7 @@ from gangsched.manifests.facts import Facts, Tables, key_of, text_at
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.releases import REMOVED_FIELDS
 from gangsched.manifests.shapes import Shape, shape
-from gangsched.manifests.times import epoch_nanoseconds
+from gangsched.manifests.times import SECOND, epoch_nanoseconds
 from gangsched_framework.objects import PriorityClass
 
 BUILT_IN_CLASSES = (
@@ -62,7 +62,8 @@ They either concern no rule that is left out, or concern a rule that each pod re
 class Defaults:
     """How manifests become objects.
 
-    ``start``: RFC 3339 time of engine time zero. ``api_defaulting``: fill in what the API server fills in.
+    ``start``: RFC 3339 time of engine time zero. An engine moves it when it reads its first dump.
+    ``api_defaulting``: fill in what the API server fills in.
     ``merge_match_label_keys``: merge ``matchLabelKeys`` into selectors.
     """
 
@@ -134,6 +135,13 @@ class Context:
     def engine_time(self, text: str) -> int:
         """Engine nanoseconds of an RFC 3339 time."""
         return epoch_nanoseconds(text) - epoch_nanoseconds(self.defaults.start)
+
+    def creation_time(self, now: int) -> int:
+        """The creation time of an object that is submitted now: a whole second, and after all that was dumped."""
+        second = now // SECOND * SECOND
+        if "input" not in self.facts or (facts := Facts(self.facts)).read_at is None:
+            return second
+        return max(second, (facts.latest_time or 0) + 1)
 
     def warn_once(self, subject: str, message: str) -> None:
         """Warn about ``subject`` for the first object that has the problem. Later objects only add to a count."""

@@ -68,6 +68,11 @@ class Decoder:
         """Whether the feature gates enable pod groups."""
         return self._context.groups
 
+    @property
+    def is_applying(self) -> bool:
+        """Whether an engine is reading objects to apply them."""
+        return self.expansions is not None and not self.expansions.names_only
+
     def tell(self, warning: str) -> None:
         """Add a warning about objects that were read together."""
         self._context.tell(warning)
@@ -115,11 +120,13 @@ class Decoder:
 
     @contextmanager
     def reverting_classes(self) -> Iterator[None]:
-        """If the block raises, restore the remembered classes, runtimes, LimitRanges, Workloads and holds."""
+        """If the block raises, restore the remembered classes, runtimes, LimitRanges, Workloads, holds and date."""
         context = self._context
         classes = context.priority_classes.copy(), context.runtime_classes.copy(), context.training_runtimes.copy()
-        default = context.global_default
-        tables = {name: context.facts.get(name, {}).copy() for name in ("LimitRange", "holds", KUEUE_OBJECTS, *TABLES)}
+        default, defaults = context.global_default, context.defaults
+        names = ("LimitRange", "holds", "input", KUEUE_OBJECTS, *TABLES)
+        tables = {name: context.facts.get(name, {}).copy() for name in names}
+        was_dump = Facts(context.facts).is_dump
         had_kueue = has_kueue(context)
         try:
             yield
@@ -127,7 +134,9 @@ class Decoder:
             if not had_kueue:
                 context.facts.pop(KUEUE_IN_USE, None)
             context.priority_classes, context.runtime_classes, context.training_runtimes = classes
-            context.global_default = default
+            context.global_default, context.defaults = default, defaults
+            if not was_dump:
+                context.facts.pop("dump", None)
             context.facts.update((name, table) for name, table in tables.items() if name in context.facts)
             self._templates.forget()
             self._pods.defaulted.clear()

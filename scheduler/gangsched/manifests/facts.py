@@ -16,6 +16,8 @@ Tables = dict[str, dict[str, str]]
 SUSPENDED, ORDERED = "suspended", "ordered"
 SUSPENDED_BY_USER = "suspended by its user"
 """For an applied manifest. A dumped workload is only ``SUSPENDED``: Kueue may have done that, and may resume it."""
+OF_DUMPED = "-of-dumped"
+"""Ends the uid of a dumped pod's replacement."""
 
 
 def key_of(kind: str, namespace: str, name: str) -> str:
@@ -41,6 +43,11 @@ def keys_of(obj: Pod | Group) -> list[str]:
 def has_server_uid(obj: Pod | Group | Node) -> bool:
     """Whether an API server assigned the uid. Our readers and builders make uids like ``Kind|namespace/name#n``."""
     return "|" not in obj.uid
+
+
+def stands_for_dumped(obj: Pod | Group) -> bool:
+    """Whether a cluster has created the object, or the pod that it replaces after an eviction."""
+    return has_server_uid(obj) or obj.uid.endswith(OF_DUMPED)
 
 
 def dig(value: Any, *path: str) -> Any:
@@ -109,17 +116,35 @@ class Facts:
         """Whether a cluster holds the object, or the workload that will create it."""
         if not self.is_dump:
             return False
-        return has_server_uid(obj) or bool(obj.workload and self._get(obj.workload[0], workload_key(obj)))
+        return stands_for_dumped(obj) or bool(obj.workload and self._get(obj.workload[0], workload_key(obj)))
 
     @property
     def latest_time(self) -> int | None:
-        """The newest event or heartbeat, or the time of a live snapshot, in engine nanoseconds."""
+        """The newest time that the input shows, or the time of a live snapshot, in engine nanoseconds."""
         text = self._get("input", "time")
         return int(text) if text else None
 
     def note_time(self, time: int) -> None:
         if self.latest_time is None or time > self.latest_time:
             self._set("input", "time", str(time))
+
+    @property
+    def read_at(self) -> int | None:
+        """The engine's time when it read the dump that ends at ``latest_time``. None if it has read none."""
+        text = self._get("input", "read at")
+        return int(text) if text else None
+
+    def note_present(self, newest: int, now: int) -> None:
+        self._set("input", "time", str(newest))
+        self._set("input", "read at", str(now))
+
+    @property
+    def is_history(self) -> bool:
+        """Whether the input is a trace, whose own start is the date of time 0."""
+        return bool(self._get("input", "history"))
+
+    def note_history(self) -> None:
+        self._set("input", "history", "true")
 
     def note_condition(self, key: str, text: str) -> None:
         self._set("conditions", key, text)

@@ -20,6 +20,7 @@ from gangsched.manifests.links import Links
 from gangsched.manifests.lists import flattened, is_list, list_item
 from gangsched.manifests.marks import is_mark_of_kueue
 from gangsched.manifests.observations import note_ended_pod, warn_of_edit
+from gangsched.manifests.present import Present
 from gangsched.manifests.reference_checks import ReferenceChecks
 from gangsched.manifests.resource_quota import relate_quotas
 from gangsched.manifests.server import is_from_server
@@ -91,8 +92,9 @@ def read_files(
     warned, skipped = len(decoder.warnings), dict(decoder.skipped)
     reading = _Reading(decoder, now, progress)
     with _collector_paused():
-        for source in chain(first, open_sources(paths, stdin)):
-            reading.scan(source)
+        with reading.present.scanning():
+            for source in chain(first, open_sources(paths, stdin)):
+                reading.scan(source)
         if not reading.has_documents:
             raise invalid(
                 "found no object; give YAML or JSON with apiVersion and kind", where=", ".join(map(shown, paths))
@@ -115,6 +117,7 @@ class _Reading:
         self._entries: list[tuple[_Place, Raw | Pod] | None] = []
         self._latest: dict[str, tuple[int, object]] = {}
         """Kind, namespace and name -> the index in ``_entries`` and the uid."""
+        self.present = Present(decoder.context, now, is_applied=decoder.is_applying)
         self.has_documents = False
         self.is_dump = False
 
@@ -171,6 +174,7 @@ class _Reading:
     def _add(self, place: _Place, manifest: Raw, event: str) -> None:
         meta, kind, from_server = manifest.get("metadata"), manifest.get("kind"), is_from_server(manifest)
         self.is_dump |= from_server
+        self.present.note(manifest)
         entry: Raw | Pod = manifest
         if isinstance(meta, dict):
             key = f"{manifest.get('apiVersion')} {kind} {meta.get('namespace') or 'default'} {meta.get('name')}"
@@ -215,7 +219,7 @@ class _Reading:
             entries[index] = None  # each manifest is freed once its objects are there
             place, content = entry
             if isinstance(content, Pod):
-                decoded: list[ClusterObject] = [content]
+                decoded: list[ClusterObject] = [self.present.dated(content)]
             else:
                 decoded = classes[index] if index in classes else self._decode(place, content)
                 links.add(content, decoded, place.source.name)

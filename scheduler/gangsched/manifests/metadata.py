@@ -18,7 +18,6 @@ from gangsched.manifests.names import (
     validate_annotations,
     validate_labels,
 )
-from gangsched.manifests.times import SECOND
 from gangsched_framework.errors import InputError
 
 DEFAULT_NAMESPACE = "default"
@@ -82,7 +81,7 @@ def _decoded(context: Context, scope: Scope, raw: Raw, now: int, current: object
         uid or context.new_uid(scope.kind, f"{namespace}/{name}" if namespace else name),
         texts(raw, "labels"),
         texts(raw, "annotations"),
-        context.engine_time(created) if created else getattr(current, "creation_timestamp", now // SECOND * SECOND),
+        context.engine_time(created) if created else getattr(current, "creation_timestamp", context.creation_time(now)),
         context.engine_time(deleted) if deleted else None,
         generation if generation else getattr(current, "generation", 1),
         _controller(owners) if owners else None,

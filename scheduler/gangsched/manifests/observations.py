@@ -14,6 +14,8 @@ from gangsched_framework.objects import Pod
 
 KUEUE_API = "kueue.x-k8s.io/"
 _OF_KUEUE = ("LocalQueue", "ClusterQueue", "ResourceFlavor")
+_EVENT_APIS = ("v1", "events.k8s.io/v1", "events.k8s.io/v1beta1")
+_EVENT_TIMES = (("series", "lastObservedTime"), ("lastTimestamp",), ("deprecatedLastTimestamp",), ("eventTime",))
 _CREATION_REASONS = ("FailedCreate", "FailedCreatePod")
 _EVENT_REASONS = ("FailedScheduling", *_CREATION_REASONS, "Unschedulable", "PodGroupPending")
 _SCALING_REASONS = ("TriggeredScaleUp", "NotTriggerScaleUp")
@@ -36,11 +38,10 @@ def observe(context: Context, manifest: Raw, *, workload: bool) -> None:
     """Record the facts in a manifest of any kind but Pod. ``workload`` is true if its kind is expanded to pods."""
     facts, key = Facts(context.facts), key_of_manifest(manifest)
     api, kind = text_at(manifest, "apiVersion"), text_at(manifest, "kind")
-    if kind == "Event" and api in ("v1", "events.k8s.io/v1", "events.k8s.io/v1beta1"):
+    if kind == "Event" and api in _EVENT_APIS:
         _event(context, manifest)
     elif kind == "Node":
-        for condition in items_at(manifest, "status", "conditions")[-1:]:
-            _note_time(context, text_at(condition, "lastHeartbeatTime"))
+        _note_time(context, last_seen(manifest))
     elif api.startswith(KUEUE_API) and kind == "Workload":
         spec = {name: dig(manifest, "spec", name) for name in ("queueName", "active", "priority")}
         short, itself = {**_trimmed(manifest), "spec": spec}, {"kind": kind, "name": dig(manifest, "metadata", "name")}
@@ -58,6 +59,15 @@ def observe(context: Context, manifest: Raw, *, workload: bool) -> None:
         if workload and not (kind == "ReplicaSet" and dig(manifest, "metadata", "ownerReferences")):
             facts.keep(_trimmed(manifest))
     note_order(context, manifest)
+
+
+def last_seen(manifest: Raw) -> str:
+    """The time of an event, or of a node's last heartbeat. Any other manifest gives ''."""
+    kind = manifest.get("kind")
+    if kind == "Event" and manifest.get("apiVersion") in _EVENT_APIS:
+        return next(filter(None, (text_at(manifest, *path) for path in _EVENT_TIMES)), "")
+    conditions = items_at(manifest, "status", "conditions") if kind == "Node" else ()
+    return text_at(conditions[-1], "lastHeartbeatTime") if conditions else ""
 
 
 def _is_kept(api: str, kind: str, manifest: Raw) -> bool:
@@ -153,8 +163,7 @@ def _condition(facts: Facts, key: str, manifest: Raw) -> None:
 
 def _event(context: Context, event: Raw) -> None:
     """Record an event. Core v1 has ``involvedObject`` and ``message``; events.k8s.io has ``regarding`` and ``note``."""
-    paths = ("series.lastObservedTime", "lastTimestamp", "deprecatedLastTimestamp", "eventTime")
-    time = _note_time(context, next(filter(None, (text_at(event, *path.split(".")) for path in paths)), ""))
+    time = _note_time(context, last_seen(event))
     subject, message = event.get("involvedObject") or event.get("regarding"), event.get("message") or event.get("note")
     if not isinstance(message, str):
         return

@@ -1,9 +1,9 @@
-"""Converts RFC 3339 timestamps to integer nanoseconds, without floating point."""
+"""Converts between RFC 3339 timestamps and integer nanoseconds, without floating point."""
 
 from __future__ import annotations
 
 import re
-from datetime import date
+from datetime import date, datetime, timedelta
 from functools import lru_cache
 
 from gangsched.documents.errors import describe, found
@@ -33,3 +33,9 @@ def epoch_nanoseconds(text: str) -> int:
         offset = int(match[9]) * 3600 + int(match[10]) * 60
         seconds -= offset if match[8] == "+" else -offset
     return seconds * SECOND + int((match[7] or "")[:9].ljust(9, "0"))
+
+
+def rfc_3339(nanoseconds: int) -> str:
+    """The text that ``epoch_nanoseconds`` reads as this time."""
+    seconds, rest = divmod(nanoseconds, SECOND)
+    return f"{(datetime.fromordinal(_EPOCH) + timedelta(seconds=seconds)).isoformat()}.{rest:09d}Z"

@@ -88,12 +88,13 @@ def _place(cluster: Cluster, goal: Goal) -> Forecast:
 
 
 class _Ends:
-    """When pods end, in engine time. A dump's times are shifted so that its newest time is the engine's ``now``."""
+    """When pods end, in engine time. A dump's times are shifted so that it ends when the engine read it."""
 
     def __init__(self, given: Cluster) -> None:
         self._given, self._now = given, given.engine.now
         self._workloads: dict[tuple[str, ...], tuple[int, bool]] = {}
-        self._shift = 0 if given.dump_time is None else self._now - given.dump_time
+        read_at = self._now if given.facts.read_at is None else given.facts.read_at
+        self._shift = 0 if given.dump_time is None else read_at - given.dump_time
 
     def of(self, pod: Pod) -> int:
         """The end of a bound pod, or FOREVER."""

@@ -16,14 +16,12 @@ from gangsched.engine.scheduler import Scheduler
 from gangsched.host.api_server import ApiServer
 from gangsched.host.lifecycle import Lifecycle
 from gangsched.manifests import Decoder
-from gangsched.manifests.facts import Facts, key_of_manifest
-from gangsched.manifests.uncreated import is_suspended
 from gangsched.why.documents import manifest_of, reference
 from gangsched.why.wording import fitted, listed, not_modelled_text
 from gangsched_framework.accounting.shares import SharesView
 from gangsched_framework.durations import SECOND
 from gangsched_framework.errors import on_one_line
-from gangsched_framework.objects import ClusterObject, EntityKey, Pod, PriorityClass
+from gangsched_framework.objects import ClusterObject, EntityKey, Pod
 from gangsched_framework.registry import Registry
 
 Cause = Literal[
@@ -128,17 +126,7 @@ class Change:
         """Make the change in the engine."""
         for edit in self.configs[-1:]:
             engine.reconfigure(edit.config)
-        for workload in self.workloads:
-            engine.api_server.record_edit(workload.manifest, self.put)
-            facts, key = Facts(engine.decoder.context.facts), key_of_manifest(workload.manifest)
-            if facts.is_suspended(key) and not is_suspended(workload.manifest):
-                facts.note_hold(key, "")
-        for obj in self.add:
-            if isinstance(obj, PriorityClass):
-                engine.decoder.context.learn_priority_class(obj)
-        engine.delete(self.delete)
-        engine.apply(*self.put, *self.daemons)
-        engine.api_server.admission.start_over()
+        engine.api_server.edit([each.manifest for each in self.workloads], (*self.put, *self.daemons), self.delete)
 
     def document(self) -> dict[str, Any]:
         """For JSON and YAML."""

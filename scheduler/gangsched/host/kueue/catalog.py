@@ -9,17 +9,21 @@ from typing import Any
 
 from gangsched.documents.kueue_configuration import KueueConfig, read_kueue_configuration
 from gangsched.host.controller import GateQueue
-from gangsched.manifests.facts import items_at
+from gangsched.manifests.facts import items_at, text_at
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.kueue.objects import ClusterQueue, Cohort, Flavor, LocalQueue
 from gangsched.manifests.kueue.store import CONFIGURATION, READERS
 from gangsched.manifests.server import is_from_server
+
+_NAMESPACE_MISMATCH = "namespace doesn't match ClusterQueue selector"
+"""A part of Kueue's message."""
 
 
 class Catalog:
     """``table`` has each manifest as JSON under ``Kind/namespace/name``. Objects are held by name."""
 
     def __init__(self, table: Mapping[str, str]) -> None:
+        self._table = table
         self.config: KueueConfig | None = None
         self.flavors: dict[str, Flavor] = {}
         self.cohorts: dict[str, Cohort] = {}
@@ -74,6 +78,20 @@ class Catalog:
             if condition.get("type") == "Active":
                 return condition.get("status") == "True"
         return is_from_server(queue) and not self._has_flavors
+
+    def shown_match(self, namespace: str, local_queue: str, queue: str) -> bool | None:
+        """Whether the dumped Workloads show that the ClusterQueue selects the namespace. None if they do not tell."""
+        if not is_from_server(_parsed(self._table.get(f"ClusterQueue/default/{queue}", "{}"))):
+            return None  # the cluster has judged by another selector
+        verdict = None
+        for key, text in self._table.items():
+            if key.startswith(f"Workload/{namespace}/"):
+                workload = _parsed(text)
+                if _NAMESPACE_MISMATCH in text and text_at(workload, "spec", "queueName") == local_queue:
+                    return False
+                if text_at(workload, "status", "admission", "clusterQueue") == queue:
+                    verdict = True
+        return verdict
 
     def not_modelled(self, queue: ClusterQueue) -> list[str]:
         """Describe the settings of the ClusterQueue and of its flavors that are not modelled."""

@@ -25,19 +25,28 @@ from gangsched.host.kueue.catalog import Catalog
 from gangsched.host.kueue.cycle import run_cycle
 from gangsched.host.kueue.flavors import Assigner, Assignment, Progress, mismatch
 from gangsched.host.kueue.members import Members
-from gangsched.host.kueue.pod_sets import POD_GROUP_COUNT, count_with_quota, is_ready, pods_per_job
+from gangsched.host.kueue.pod_sets import (
+    POD_GROUP_COUNT,
+    count_with_quota,
+    is_ready,
+    pods_per_job,
+    replaces_deleted_pods,
+)
 from gangsched.host.kueue.queues import Queues
 from gangsched.host.kueue.quota import Queue, QuotaNode
 from gangsched.host.kueue.workload import Usage, Workload
 from gangsched.host.loops import EVICTIONS_IN_A_LOOP
+from gangsched.host.owners import expansion_key
 from gangsched.host.requests import Requests
+from gangsched.host.victims import has_controller
 from gangsched.manifests.context import Context
 from gangsched.manifests.facts import SUSPENDED, Facts, has_server_uid, workload_key
+from gangsched.manifests.fields import Raw
 from gangsched.manifests.kueue.objects import FlavorResource
 from gangsched.manifests.kueue.store import CHANGES
 from gangsched.manifests.marks import KUEUE_OBJECTS
 from gangsched_framework import objects
-from gangsched_framework.objects import ClusterObject, EntityKey, Namespace, Node, Pod
+from gangsched_framework.objects import ClusterObject, EntityKey, Group, Namespace, Node, Pod
 from gangsched_framework.saved_state import State, detached
 
 _GATE = "kueue.x-k8s.io/admission"
@@ -63,33 +72,51 @@ class Kueue(Gate):
         self._timers: list[tuple[int, str]] = []
         self._starting: dict[Workload, None] = {}  # admitted Workloads whose pods are not ready yet
         self._admissions = 0
-        self._evictions: Counter[Workload] = Counter()  # how often each was evicted in the current `reconcile`
+        self._evictions: Counter[str] = Counter()  # how often each Workload was evicted in the current `reconcile`
         self._is_stale = True
         self._read_catalog()
         self.queues = Queues(self.catalog, {})
 
     # --- Kueue's objects ----------------------------------------------------------------------------------------------
 
-    def take_changes(self) -> None:
-        """Apply the changes to Kueue's objects. Call it after manifests are read, and before their pods are added."""
-        changes = self._context.facts.pop(CHANGES, {})
+    def take_changes(self, *, is_new: bool = False) -> None:
+        """Apply the changes to Kueue's objects. Call it after manifests are read, and before their pods are added.
+
+        ``is_new`` means that this controller has seen none of the objects yet.
+        """
         table = self._context.facts.get(KUEUE_OBJECTS, {})
+        changes = {**(table if is_new else {}), **self._context.facts.pop(CHANGES, {})}
         if any(not key.startswith("Workload/") for key in changes):
             self._read_catalog()
             self._is_stale = True
         for key in changes:
             if key.startswith("Workload/") and key in table:
-                self.members.add_dumped(key, table[key])
+                self._add_dumped(key, json.loads(table[key]))
             elif (workload := self.members.dumped(key)) is not None:
                 self._delete_dumped(workload)
+
+    def _add_dumped(self, key: str, manifest: Raw) -> None:
+        if (workload := self.members.add_dumped(key, manifest)) is None:
+            return
+        dumps.resume_timeouts(workload, manifest, self._context, self.config, self._core.now)
+        if workload.timer is not None:
+            heappush(self._timers, (workload.timer, workload.key))
+        if workload.admitted_by and (workload.timer is not None or not workload.was_ready):
+            self._starting[workload] = None
+        if unseen := self.elsewhere.get(workload.admitted_by):  # its ClusterQueue came in an earlier read
+            self.elsewhere[workload.admitted_by] = dict(Counter(unseen) - Counter(workload.usage))
+            self._is_stale = True
 
     def _delete_dumped(self, workload: Workload) -> None:
         """A dumped Workload was deleted. If its job still exists, Kueue stops the job and creates a new Workload."""
         if not workload.pod_keys():
             self._remove(workload)
-        elif workload.admitted_by:
-            workload.is_dumped = False
-            self.members.changed[workload] = None
+            return
+        self.queues.dequeue(workload)
+        workload.timestamp, workload.is_dumped = self._core.now, False
+        self.members.changed[workload] = None
+        if workload.admitted_by:
+            self._evict(workload, _local_queue_key(workload))
 
     def _read_catalog(self) -> None:
         self.catalog = Catalog(self._context.facts.get(KUEUE_OBJECTS, {}))
@@ -119,7 +146,7 @@ class Kueue(Gate):
         for workload in self.members.workloads.values():
             if workload.admitted_by:
                 self.queues.charge(workload)
-                if not workload.is_dumped and self.queues.is_drained(workload):
+                if self.queues.is_drained(workload):
                     self.members.changed[workload] = None
             elif workload not in self.members.changed:
                 self._enqueue(workload, was_judged=workload.key in parked)
@@ -130,7 +157,17 @@ class Kueue(Gate):
         if isinstance(obj, Namespace) or (self._shares_by_weight and isinstance(obj, Node | objects.Queue)):
             self._is_stale = True
 
-    deleted = applied
+    def deleted(self, obj: ClusterObject) -> None:
+        self.applied(obj)
+        if isinstance(obj, Pod) and obj.key in self.members.of_pod:
+            workload, pod_set = self.members.of_pod[obj.key]
+            # A history deletes the pods whose work is over.
+            if pod_set.pods[obj.key] and replaces_deleted_pods(workload) and not self._takes_all:
+                pod_set.deleted += 1
+                self.members.leave(obj.key)
+        elif isinstance(obj, Group) and (owner := self.members.workloads.get(expansion_key(obj))) is not None:
+            owner.expect_no_replacement()
+            self.members.changed[owner] = None
 
     def workload_applied(self, key: str) -> None:
         self.members.read_marks_again([key])
@@ -140,6 +177,9 @@ class Kueue(Gate):
         if pod.terminal:
             self.pod_gone(pod.key)
             return pod
+        if pod.key in self._gone and self._admission.pod(pod.key) is None and has_controller(pod):
+            if (alone := self.members.workloads.get(f"Pod/{pod.key}")) is not None:
+                self._remove(alone)  # a replica's replacement gets a new Workload
         if pod.key not in self.members.of_pod:
             if self._core.pod(pod.key) is not None or (joined := self.members.join(pod)) is None:
                 return pod
@@ -149,7 +189,7 @@ class Kueue(Gate):
         workload, pod_set = self.members.of_pod[pod.key]
         if pod.node_name:
             self.pod_bound(pod.key)
-        elif pod_set.pods[pod.key] and not workload.is_dumped:  # it replaces a victim of the scheduler
+        elif pod_set.pods[pod.key] and not has_server_uid(pod):  # it replaces a victim of the scheduler
             workload.unready[pod.key] = None
             self.members.changed[workload] = None
         is_new = not (pod.node_name or has_server_uid(pod) or self._core.pod(pod.key))
@@ -222,17 +262,15 @@ class Kueue(Gate):
         if self._api.workloads.with_ended_pods:
             return  # a Job is about to start its next completion, and must keep its quota
         self._evictions.clear()
-        is_rebuilt = self._is_stale
-        if is_rebuilt:
+        if self._is_stale:
             self._rebuild()
-        self._catch_up()
-        if is_rebuilt:
             self._measure_dumped_queues()
+        self._catch_up()
         while (time := self.next_due()) is not None and time <= self._core.now:
             self._expire(self.members.workloads[heappop(self._timers)[1]])
         queues = self.queues
         # Kueue requeues parked Workloads a second after quota is released, so evaluate the current heads first.
-        while (queues.to_judge or queues.to_wake) and not self.is_blocked:
+        while (queues.to_judge or queues.to_wake) and not self.is_blocked and not self._api.admits_later:
             if queues.to_judge:
                 self._run_cycles(min(queues.to_judge, key=lambda root: root.name))
             else:
@@ -250,18 +288,22 @@ class Kueue(Gate):
             for key in gone:
                 pod = self._admission.pod(key)
                 if key in members.of_pod and (pod is None or self._admission.is_suspended(pod)):
+                    workload = members.of_pod[key][0]
                     members.leave(key)
+                    if not workload.count:  # its job has ended
+                        workload.expect_no_replacement()
             changed, members.changed = members.changed, {}
             for workload in changed:
                 self._update(workload)
 
     def _update(self, workload: Workload) -> None:
         # A dumped Workload may hold quota though neither its pods nor its pod sets are in the input.
-        if not workload.count and (workload.pod_sets or not workload.is_dumped):
+        is_listed_alone = workload.is_dumped and not workload.pod_sets
+        if not (workload.count or workload.deleted or is_listed_alone):
             self._remove(workload)
             return
         self._note_caveats(workload)
-        if not workload.admitted_by and not workload.admission and self._has_started(workload):
+        if self._has_started(workload):
             self._adopt(workload)
         if workload.admitted_by:
             self._update_admitted(workload)
@@ -274,15 +316,20 @@ class Kueue(Gate):
 
     def _note_caveats(self, workload: Workload) -> None:
         """Attach the unmodelled settings to the job as caveats, so that every answer about it lists them."""
-        for text in self.not_modelled(workload):
+        texts = self.not_modelled(workload)
+        if assumed := self.queues.assumed.get((workload.namespace, workload.local_queue)):
+            self._context.tell(assumed)
+        for text in texts:
             for key in {workload_key(pod) or f"Pod/{pod.key}": None for pod in self._each_pod(workload.pod_keys())}:
                 Facts(self._context.facts).note_caveat(key, text)
 
     def not_modelled(self, workload: Workload) -> list[str]:
-        """Describe the unmodelled settings of the Workload's ClusterQueue, its flavors, and the Configuration."""
+        """Describe the unmodelled settings of its ClusterQueue, flavors and Configuration, and what was assumed."""
         queue = self.queues.route(workload)[0]
         of_queue = () if queue is None else self.catalog.not_modelled(queue.spec)
-        return [*of_queue, *(f"{name} of Kueue's Configuration is not modelled" for name in self.config.not_modelled)]
+        of_config = (f"{name} of Kueue's Configuration is not modelled" for name in self.config.not_modelled)
+        assumed = self.queues.assumed.get((workload.namespace, workload.local_queue))
+        return [*of_queue, *of_config, *filter(None, [assumed])]
 
     def _enqueue(self, workload: Workload, *, was_judged: bool = False) -> None:
         if not self.refusal(workload):
@@ -363,11 +410,11 @@ class Kueue(Gate):
         If a victim has been evicted too often in this reconcile, the preemptions are looping. The preemptor is then
         parked instead.
         """
-        if any(self._evictions[victim.workload] >= EVICTIONS_IN_A_LOOP for victim in entry.victims):
+        if any(self._evictions[victim.workload.key] >= EVICTIONS_IN_A_LOOP for victim in entry.victims):
             return self.queues.park(entry.workload)
         entry.queue.line.preemptor = entry.workload
         for victim in entry.victims:
-            self._evictions[victim.workload] += 1
+            self._evictions[victim.workload.key] += 1
             self._evict(victim.workload, EntityKey(entry.workload.name))
         return True
 
@@ -375,16 +422,12 @@ class Kueue(Gate):
 
     def _update_admitted(self, workload: Workload) -> None:
         self.queues.charge(workload)
-        has_new_role = not workload.is_dumped and any(each.count and not each.admitted for each in workload.pod_sets)
-        has_grown = has_new_role or workload.count > workload.size > 0
-        if has_grown or (not workload.is_dumped and self.queues.is_drained(workload)):
+        if workload.is_dumped:
+            self._place_in_admission(workload)
+        has_new_role = any(each.count and not each.admitted for each in workload.pod_sets)
+        has_grown = has_new_role or workload.count > workload.size
+        if has_grown or self.queues.is_drained(workload):
             self._evict(workload, _local_queue_key(workload))
-        elif workload.is_dumped:
-            for pod_set in workload.pod_sets:
-                pod_set.pods = dict.fromkeys(pod_set.pods, True)
-                for pod in self._pods(pod_set.pods):
-                    self.members.find_flavors(workload, pod_set, pod)
-            self._admission.wake(workload.key)
         else:
             self._drop_surplus(workload)
             self._return_quota(workload)
@@ -395,7 +438,7 @@ class Kueue(Gate):
 
         The Job can then never run at its full size, so those pods would wait for ever.
         """
-        if workload.min_count and not workload.runs_surplus and workload.count < workload.size:
+        if workload.min_count and not workload.runs_surplus and workload.count + workload.deleted < workload.size:
             surplus = [key for each in workload.pod_sets for key, is_in in each.pods.items() if not is_in]
             self._api.drop_unneeded(self._pods(surplus))
             for key in surplus:
@@ -405,9 +448,12 @@ class Kueue(Gate):
         queue = self.queues.all.get(workload.admitted_by)
         counts = [count_with_quota(workload, each, self._each_pod(each.pods)) for each in workload.pod_sets]
         if queue is not None and counts != [pod_set.admitted for pod_set in workload.pod_sets]:
+            before = Counter(self._usage_of(workload, queue))
             for pod_set, count in zip(workload.pod_sets, counts, strict=True):
                 pod_set.admitted = count
-            self.queues.lower_usage(workload, self._usage_of(workload, queue))
+            # Subtract, because a dumped Workload may also hold quota for pods that the input lacks.
+            returned = before - Counter(self._usage_of(workload, queue))
+            self.queues.lower_usage(workload, dict(Counter(workload.usage) - returned))
 
     def _usage_of(self, workload: Workload, queue: Queue) -> Usage:
         usage: Counter[FlavorResource] = Counter()
@@ -447,6 +493,7 @@ class Kueue(Gate):
         self._starting.pop(workload, None)
         workload.unready, workload.was_ready, workload.timer, workload.is_dumped = {}, False, None, False
         workload.is_evicted = False
+        workload.expect_no_replacement()
         for pod_set in workload.pod_sets:
             pod_set.pods, pod_set.admitted, pod_set.flavors = dict.fromkeys(pod_set.pods, False), 0, {}
         self.members.changed[workload] = None
@@ -481,6 +528,8 @@ class Kueue(Gate):
             else:
                 self._set_timer(workload, min(config.backoff_base << (workload.timeouts - 1), config.backoff_max))
         self._catch_up()
+        if workload.is_dumped and (queue := self.queues.line_of.get(workload)) is not None:
+            self.queues.to_wake[queue.root] = None  # it was parked, but the cluster had not tried it
 
     # --- what a cluster has decided -----------------------------------------------------------------------------------
 
@@ -491,8 +540,31 @@ class Kueue(Gate):
         return any(holds.get(workload_key(pod)) == SUSPENDED for pod in self._pods(workload.pod_keys()[:1]))
 
     def _has_started(self, workload: Workload) -> bool:
+        """Whether the job has pods, though the input has no Workload for it and the simulation has not admitted it."""
+        if workload.admitted_by or workload.admission or workload.is_dumped:
+            return False
         pods = (self._core.pod(key) for key in workload.pod_keys())
-        return not workload.is_dumped and any(pod is not None and _GATE not in pod.scheduling_gates for pod in pods)
+        return any(pod is not None and _GATE not in pod.scheduling_gates for pod in pods)
+
+    def _place_in_admission(self, workload: Workload) -> None:
+        """Count the job's pods among those that the cluster has admitted.
+
+        The cluster's own pods are admitted, however many they are. Others are admitted up to the Workload's size.
+        """
+        facts, placed = Facts(self._context.facts), sum(sum(each.pods.values()) for each in workload.pod_sets)
+        for pod_set in workload.pod_sets:
+            outside = self._pods(key for key, is_in in pod_set.pods.items() if not is_in)
+            for pod in outside:
+                if placed < workload.size or has_server_uid(pod) or facts.is_observed(pod):
+                    placed += 1
+                    pod_set.pods[pod.key] = True
+                    self.members.find_flavors(workload, pod_set, pod)
+                    if workload in self._starting and not pod.node_name:
+                        workload.unready[pod.key] = None
+            pod_set.admitted = max(pod_set.admitted, sum(pod_set.pods.values()) or pod_set.declared)
+            if outside or not pod_set.pods_per_job:
+                pod_set.pods_per_job = pods_per_job(workload, self._each_pod(pod_set.pods))
+        workload.size = max(workload.size, placed)
 
     def _adopt(self, workload: Workload) -> None:
         """Treat a job as admitted if its pods exist but the input has no Workload for it.
@@ -504,6 +576,7 @@ class Kueue(Gate):
         workload.admitted_by = "?" if queue is None else queue.name
         workload.priority = self.catalog.priorities.get(workload.priority_class, workload.pod_priority)
         workload.admission, workload.is_dumped = workload.timestamp - 2**63, True
+        workload.size, workload.was_ready = workload.count, True
         if queue is None:
             return
         for pod_set in workload.pod_sets:
@@ -522,6 +595,10 @@ class Kueue(Gate):
         """
         if self._takes_all and not Facts(self._context.facts).is_dump:
             return  # a replay may take its queues from a cluster, but not that cluster's jobs
+        for workload in self.members.changed:  # their usage is known too, and no rule may lower it before it is counted
+            if self._has_started(workload):
+                self._adopt(workload)
+                self.queues.charge(workload)
         table = self._context.facts.get(KUEUE_OBJECTS, {})
         for name, queue in self.queues.all.items():
             if name not in self.elsewhere:

@@ -8,6 +8,7 @@ from contextlib import suppress
 
 from attrs import evolve
 
+from gangsched.documents.kueue_configuration import KueueConfig
 from gangsched.host.kueue.pod_sets import requests_of
 from gangsched.host.kueue.workload import PodSet, Usage, Workload
 from gangsched.manifests import Decoder
@@ -50,6 +51,31 @@ def read_workload(context: Context, key: str, manifest: Raw, serial: int) -> Wor
         workload.usage, workload.size, workload.was_ready = _usage(manifest, workload), workload.count, True
         workload.is_evicted = "Evicted" in holding
     return workload
+
+
+def resume_timeouts(workload: Workload, manifest: Raw, context: Context, config: KueueConfig, now: int) -> None:
+    """Give the Workload its state under ``waitForPodsReady``: its timeouts so far, its place in line and its timer.
+
+    A timeout that has passed already shows that the cluster has a longer one, so it is left out.
+    """
+    conditions = {text_at(each, "type"): each for each in items_at(manifest, "status", "conditions")}
+
+    def since(condition: str) -> int:
+        return _time(context, text_at(conditions.get(condition), "lastTransitionTime"))
+
+    workload.timeouts = max(0, _whole(dig(manifest, "status", "requeueState", "count"), 0))
+    ready, evicted = conditions.get("PodsReady", {}), conditions.get("Evicted", {})
+    end = now
+    if not workload.admitted_by:
+        has_timed_out = (evicted.get("status"), evicted.get("reason")) == ("True", "PodsReadyTimeout")
+        if has_timed_out and not config.requeues_by_creation:
+            workload.timestamp = since("Evicted")
+        end = _time(context, text_at(manifest, "status", "requeueState", "requeueAt"))
+    elif ready.get("status") == "False" and dig(conditions, "Admitted", "status") == "True":
+        workload.was_ready = ready.get("reason") == "WaitForRecovery"
+        if timeout := config.recovery_timeout if workload.was_ready else config.ready_timeout:
+            end = since("PodsReady" if workload.was_ready else "Admitted") + timeout
+    workload.timer = end if end > now else None
 
 
 def _pod_sets(manifest: Raw) -> Iterable[PodSet]:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Callable, Iterable
 
 from attrs import asdict, evolve
@@ -85,6 +84,7 @@ class Members:
         marks = self._marks_of(workload.owner) or _NO_MARKS
         pod_set = pod_set_for(workload, pod, self.submitted.get(pod.spec, pod.spec), marks)
         pod_set.pods[pod.key] = False
+        pod_set.deleted = max(0, pod_set.deleted - 1)
         if len(pod_set.pods) == 1 and workload.key == workload.owner and not self._was_dumped(workload):
             workload.pod_priority = self._priority_of(workload, marks, pod)
         self.of_pod[pod.key] = workload, pod_set
@@ -100,7 +100,7 @@ class Members:
 
     def _dumped_workload_of(self, pod: Pod) -> Workload | None:
         for owner in (f"Pod/{pod.key}", *owner_keys(pod)) if self._dumped else ():
-            if (workload := self.workloads.get(self._dumped.get(owner, ""))) is not None:
+            if (workload := self.dumped(owner)) is not None:
                 if not workload.owner and (marks := self._marks_of(owner)) is not None:
                     workload.owner = owner
                     workload.min_count, workload.runs_surplus = marks.min_count, marks.runs_surplus
@@ -206,6 +206,7 @@ class Members:
             self._marks.pop(key, None)
             if (workload := self.workloads.get(key)) is not None and (marks := self._marks_of(key)) is not None:
                 marks.give_to(workload)
+                workload.expect_no_replacement()  # the job now creates all the pods that it wants
                 self.changed[workload] = None
 
     # --- pods and Workloads that go -----------------------------------------------------------------------------------
@@ -242,32 +243,33 @@ class Members:
 
     # --- dumps --------------------------------------------------------------------------------------------------------
 
-    def add_dumped(self, key: str, text: str) -> None:
-        """Add a Workload from a dump. If it is known already, its simulated state is kept."""
-        manifest = json.loads(text)
+    def add_dumped(self, key: str, manifest: Raw) -> Workload | None:
+        """Add a Workload from a dump. None if it has finished, or if it is known and so keeps its simulated state."""
         owners = dumps.owners_of(key, manifest)
         own_key = owners[0] if len(owners) == 1 else key
         self._serial += 1
         if own_key in self.workloads:
-            return
+            return None
         if (workload := dumps.read_workload(self._context, own_key, manifest, self._serial)) is not None:
             self.workloads[own_key] = workload
             self.changed[workload] = None
             self._dumped.update(dict.fromkeys((key, *owners), own_key))
             self._own_keys[own_key] = [name for each in workload.pod_sets for name in each.spec.node_selector or ()]
+        return workload
 
     def _was_dumped(self, workload: Workload) -> bool:
         return workload.key in self._own_keys
 
     def dumped(self, key: str) -> Workload | None:
         """The Workload that was dumped under this key."""
-        return self.workloads.get(self._dumped.get(key, ""))
+        own_key = self._dumped.get(key, "")
+        return self.workloads[own_key] if own_key in self._own_keys else None
 
     def find_flavors(self, workload: Workload, pod_set: PodSet, pod: Pod) -> None:
         """Infer the flavors of a pod that a real cluster admitted, and the spec to restore after an eviction."""
         known = self.catalog.flavors
         pairs = [pair for pair in workload.usage if pair[0] in known and dumps.is_in_flavor(pod.spec, known[pair[0]])]
-        pod_set.flavors = pod_set.flavors or {resource: flavor for flavor, resource in pairs}
+        pod_set.flavors = pod_set.flavors or {resource: flavor for flavor, resource in (*workload.usage, *pairs)}
         if pod.spec not in self.submitted:
             own_keys = self._own_keys.get(workload.key, ())
             pod_set.spec = dumps.without_flavors(pod.spec, (known[flavor] for flavor, _ in pairs), own_keys)

@@ -179,11 +179,17 @@ def pods_per_job(workload: Workload, pods: Iterable[Pod]) -> int:
     return max(Counter(pod.owner for pod in pods).values(), default=0)
 
 
+def replaces_deleted_pods(workload: Workload) -> bool:
+    """Whether the Workload is that of a known job which returns quota as pods end, but not as they are deleted."""
+    return workload.key == workload.owner and kind_of(workload.key) in ("Job", *_MADE_OF_JOBS)
+
+
 def count_with_quota(workload: Workload, pod_set: PodSet, pods: Iterable[Pod]) -> int:
     """How many pods the pod set is still charged for, if only ``pods`` remain (ReclaimablePods)."""
     if kind_of(workload.key) in _KEEP_WHOLE_QUOTA:
         return pod_set.admitted
+    unfinished = pod_set.count + pod_set.deleted
     if pod_set.pods_per_job:
         unfinished_jobs = {pod.owner for pod in pods}
-        return min(pod_set.admitted, len(unfinished_jobs) * pod_set.pods_per_job)
-    return min(pod_set.admitted, pod_set.count)
+        unfinished = max(unfinished, len(unfinished_jobs) * pod_set.pods_per_job)
+    return min(pod_set.admitted, unfinished)

@@ -10,6 +10,9 @@ from gangsched.host.kueue.quota import Queue, QuotaNode, build_trees
 from gangsched.host.kueue.workload import Usage, Workload
 from gangsched.manifests.kueue.objects import HOLD_AND_DRAIN, LocalQueue
 from gangsched_framework.objects import Namespace
+from gangsched_framework.pod_spec import LabelSelector
+
+_NAME_LABEL = "kubernetes.io/metadata.name"
 
 
 class Queues:
@@ -23,6 +26,8 @@ class Queues:
         """The roots of the trees in which a head may be admitted now."""
         self.to_wake: dict[QuotaNode, None] = {}
         """The roots of the trees to which quota has returned."""
+        self.assumed: dict[tuple[str, str], str] = {}
+        """By namespace and LocalQueue: what ``route`` had to assume."""
         self._open: dict[QuotaNode, dict[Queue, None]] = {}  # by root: the queues that may have a head
         self._parked: dict[QuotaNode, dict[Queue, None]] = {}  # by root: the queues that have parked a Workload
         self._routes: dict[tuple[str, str], tuple[Queue | None, str]] = {}
@@ -60,11 +65,28 @@ class Queues:
             return ""
         if queue.spec.namespaces is None:
             return f"ClusterQueue {queue.name} has no namespaceSelector, so it admits no namespace; {{}} admits all"
-        namespace = self._namespaces.get(workload.namespace)
-        labels = {**(namespace.labels if namespace else {}), "kubernetes.io/metadata.name": workload.namespace}
-        if not queue.spec.namespaces.matches(labels):
+        if not self._selects(queue.name, queue.spec.namespaces, workload):
             return f"the namespaceSelector of ClusterQueue {queue.name} does not match namespace {workload.namespace}"
         return ""
+
+    def _selects(self, queue: str, selector: LabelSelector, workload: Workload) -> bool:
+        """Whether the selector matches the Workload's namespace. One that the input lacks has unknown labels."""
+        name = workload.namespace
+        if (namespace := self._namespaces.get(name)) is not None:
+            return selector.matches({**namespace.labels, _NAME_LABEL: name})
+        of_name = LabelSelector(
+            tuple(pair for pair in selector.match_labels if pair[0] == _NAME_LABEL),
+            tuple(line for line in selector.match_expressions if line.key == _NAME_LABEL),
+        )
+        if not of_name.matches({_NAME_LABEL: name}):
+            return False
+        shown = of_name == selector or self._catalog.shown_match(name, workload.local_queue, queue)
+        if shown is None:
+            self.assumed[name, workload.local_queue] = (
+                f"the input has no Namespace {name}, so the namespaceSelector of ClusterQueue {queue}"
+                " is assumed to match it"
+            )
+        return shown is not False
 
     def is_drained(self, workload: Workload) -> bool:
         local, queue = self.local_queue_of(workload), self.all.get(workload.admitted_by)

@@ -32,6 +32,8 @@ class PodSet:
     """Resource -> its flavor, while the Workload is admitted."""
     minimum: int = 0
     """The smallest size for a partial admission, if the pods' group allows one. Otherwise 0."""
+    deleted: int = 0
+    """The number of admitted pods that were deleted. Their quota is kept for their replacements."""
 
     @property
     def count(self) -> int:
@@ -81,7 +83,10 @@ class Workload:
     is_active: bool = True
 
     is_dumped: bool = False
-    """True if its state comes from a real cluster, and the simulation has not admitted or evicted it since."""
+    """True while its admission, or its wait, is a real cluster's decision. The same rules hold for it.
+
+    A dump does not tell which pod has which part of the admission, or why a Workload that fits still waits.
+    """
     is_evicted: bool = False
     """True if the real cluster has evicted it, but has not released its quota yet."""
 
@@ -98,6 +103,14 @@ class Workload:
     @property
     def count(self) -> int:
         return sum(pod_set.count for pod_set in self.pod_sets)
+
+    @property
+    def deleted(self) -> int:
+        return sum(pod_set.deleted for pod_set in self.pod_sets)
+
+    def expect_no_replacement(self) -> None:
+        for pod_set in self.pod_sets:
+            pod_set.deleted = 0
 
     def smallest_size(self, pod_set: PodSet) -> int:
         """The fewest pods of the pod set with which the Workload may be admitted."""

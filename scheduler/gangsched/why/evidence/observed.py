@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 from attrs import evolve
 
-from gangsched.manifests.facts import ORDERED, dig, has_server_uid, key_of, text_at, workload_key
+from gangsched.manifests.facts import ORDERED, dig, has_server_uid, key_of, stands_for_dumped, text_at, workload_key
 from gangsched.why.evidence.reports import refusal_to_create, reports
 from gangsched.why.evidence.victims import failure_lines
 from gangsched.why.model import Cause
@@ -69,7 +69,7 @@ def never_created(given: Cluster, job: Job, pending: Sequence[Pod]) -> bool:
 
     The cause is then their controller, not a scheduler.
     """
-    if not pending or any(map(has_server_uid, pending)) or not is_observed(given, job):
+    if not pending or any(map(stands_for_dumped, pending)) or not is_observed(given, job):
         return False
     # Ignore the pods that only wait for an earlier pod of their StatefulSet: they do not explain why that pod is
     # missing.
@@ -147,7 +147,9 @@ def _awaits_readiness(given: Cluster, goal: Goal) -> Finding | None:
 def notes(given: Cluster, after_run: Cluster, pods: Sequence[Pod], cause: Cause | None) -> list[str]:
     """Lines on pods that the count of bound pods does not describe: not created, not started, lost or leaving."""
     lines = []
-    if absent := sum(not has_server_uid(pod) and not pod.node_name and pod.key not in after_run.held for pod in pods):
+    if absent := sum(
+        not stands_for_dumped(pod) and not pod.node_name and pod.key not in after_run.held for pod in pods
+    ):
         text = f"The cluster has not created {counted(absent, 'pod')} yet"
         if not (given.engine.decoder.context.has_cluster_pods or given.facts.is_snapshot):
             text = "The input holds no pod of this or any other job"

@@ -191,6 +191,9 @@ class Cluster:
     @cached_property
     def dump_time(self) -> int | None:
         """The newest time that a dump shows."""
+        if self.facts.read_at is not None:
+            return self.facts.latest_time
+        # The dump has not set the present: the engine is a replay's, or comes from a checkpoint of an earlier release.
         times = [] if self.facts.latest_time is None else [self.facts.latest_time]
         for pod in filter(has_server_uid, self.view.pods.values()) if self.facts.is_dump else ():
             changes = (each.last_transition_time for each in pod.status.conditions)

@@ -11,9 +11,6 @@ from attrs import evolve
 
 from gangsched.api import Engine
 from gangsched.engine.inspection import Inspector
-from gangsched.host.names import Name, names_of, select
-from gangsched.host.owners import belongs_to_node
-from gangsched.host.victims import has_controller
 from gangsched.manifests import read_files
 from gangsched.traces.nodes import named_nodes
 from gangsched.why.documents import amounts_of
@@ -22,7 +19,7 @@ from gangsched.why.remedies.edit_nodes import MAX_NEW_NODES, copies_of
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.daemons import daemons_for, on_nodes
 from gangsched_framework.errors import GangschedError, did_you_mean
-from gangsched_framework.objects import ClusterObject, Node, Pod, PodStatus
+from gangsched_framework.objects import Node
 
 _COPIES = re.compile(r"([0-9]{1,20})(?:x(.+))?")
 
@@ -31,13 +28,6 @@ def add(engine: Engine, paths: Sequence[str]) -> None:
     """Create or update the objects in the files. An existing workload is resubmitted, which replaces its pods."""
     with engine.api_server.applying(resubmit=True) as batch:
         batch.add(read_files(paths, decoder=engine.decoder, now=engine.now).objects)
-
-
-def _pods_of_workloads(engine: Engine, objects: Sequence[ClusterObject]) -> list[Pod]:
-    """The engine's pods that share a workload with a pod of ``objects``. Generated names cannot be compared."""
-    made = (obj for obj in objects if isinstance(obj, Pod) and obj.workload and not obj.node_name)
-    workloads = {(pod.namespace, pod.workload) for pod in made}
-    return [pod for pod in Cluster(engine).pods.values() if (pod.namespace, pod.workload) in workloads]
 
 
 def add_nodes(engine: Engine, text: str) -> None:
@@ -94,59 +84,21 @@ def _node(engine: Engine, name: str, option: str) -> Node:
 
 
 def drain(engine: Engine, name: str) -> dict[str, str]:
-    """Cordon the node and evict its pods, as ``kubectl drain --force --ignore-daemonsets`` does.
-
-    A pod that has a controller is pending again afterwards; any other is gone. Returns pod key -> reason for each
-    evicted pod.
-    """
+    """Cordon the node and evict its pods. Returns pod key -> reason for each evicted pod."""
     node = _node(engine, name, "--drain")
-    engine.apply(evolve(node, unschedulable=True))
-    pods = [
-        pod for pod in Inspector(engine.core).pods.values() if pod.node_name == node.name and not belongs_to_node(pod)
-    ]
-    for pod in pods:
-        engine.delete(pod)
-        if has_controller(pod) and not pod.deleting:
-            engine.apply(evolve(pod, uid=f"{pod.uid}+", node_name="", status=PodStatus()))
-    return {pod.key: f"drain of {node.name}" for pod in pods}
+    return {pod.key: f"drain of {node.name}" for pod in engine.api_server.drain(node)}
 
 
 def delete(engine: Engine, text: str, namespace: str | None) -> dict[str, str]:
-    """Delete the objects in a file, or a named node, queue, pod, group or workload with its pods.
-
-    Returns the evicted pods, as ``drain`` does.
-    """
-    view = Inspector(engine.core)
-    evicted: dict[str, str] = {}
-    if os.path.exists(text):
-        objects = [*read_files([text], decoder=engine.decoder).objects]
-        objects += _pods_of_workloads(engine, objects)
-    else:
-        objects = _named(engine, text, namespace)
-    known = [found for obj in objects if (found := engine.api_server.admission.known(obj)) is not None]
-    if not known:
+    """Delete what ``Engine.delete`` takes. A node is drained first. Returns the evicted pods, as ``drain`` does."""
+    api = engine.api_server
+    deletion = api.deletion_of([text], namespace)
+    if not deletion.finds_any:
         raise GangschedError(f"--delete: none of the objects in {text} is in the cluster; name one as KIND/NAME")
-    for obj in known:
-        if isinstance(obj, Node):
-            evicted |= dict.fromkeys(drain(engine, obj.name), f"deletion of {obj.name}")
-            for pod in [pod for pod in view.pods.values() if pod.node_name == obj.name]:
-                engine.delete(pod)
-            engine.delete(obj)
-    engine.delete(known)
+    nodes = [node for obj in deletion.objects if isinstance(obj, Node) and (node := engine.core.node(obj.name))]
+    evicted: dict[str, str] = {}
+    for node in nodes:
+        evicted |= {pod.key: f"deletion of {node.name}" for pod in api.drain(node)}
+        deletion.objects += api.jobs.by_node().pods(node.name)
+    api.carry_out(deletion)
     return evicted
-
-
-def _named(engine: Engine, text: str, namespace: str | None) -> list[ClusterObject]:
-    view, forest = Inspector(engine.core), Inspector(engine.core).forest
-    index: dict[Name, list[ClusterObject]] = {Name("node", "", name): [node] for name, node in view.nodes.items()}
-    index |= {Name("queue", "", name): [queue] for name, queue in view.queues.items()}
-    index |= {Name("hypernode", "", name): [each] for name, each in view.hypernodes.items()}
-    index |= {Name("resourcequota", each.namespace, each.name): [each] for each in view.resource_quotas.values()}
-    for obj, key in (
-        *((p, p.group_key) for p in Cluster(engine).pods.values()),
-        *((g, g.parent_key) for g in forest.groups()),
-    ):
-        above = forest.climb(key, 4) if key else ()
-        for name in {*names_of(obj), *(names_of(group)[0] for group in above)}:
-            index.setdefault(name, []).append(obj)
-    return index[select(text, namespace, index)]

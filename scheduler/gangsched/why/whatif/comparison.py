@@ -2,19 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Container, Iterable, Mapping
 from typing import Any
 
 from attrs import frozen
 
 from gangsched.api import Engine
 from gangsched.documents.columns import fitted_columns
-from gangsched.host.owners import belongs_to_node
+from gangsched.host.owners import belongs_to_node, expansion_key
 from gangsched.why.ask import groups_with_pods, waiting_jobs
 from gangsched.why.model import Answer
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.jobs import Job
 from gangsched.why.wording import listed
+from gangsched_framework.objects import Pod
 
 _EFFECTS = {
     "starts": "starts",
@@ -38,20 +39,31 @@ class Effect:
     pods: int
     evicted: Mapping[str, str]
     answer: Answer | None
+    failure: str = ""
+    """Why an eviction ends its workload for good, or ''."""
 
     def document(self) -> dict[str, Any]:
         counts = {"boundBefore": self.before, "bound": self.after, "pods": self.pods}
         why = {"cause": self.answer.cause, "summary": self.answer.summary} if self.answer else {}
-        return {"job": self.job, **counts, **why, **({"evictedPods": dict(self.evicted)} if self.evicted else {})}
+        evicted = {"evictedPods": dict(self.evicted)} if self.evicted else {}
+        failure = {"fails": True, "summary": self.failure} if self.failure else {}
+        return {"job": self.job, **counts, **why, **evicted, **failure}
 
     def row(self) -> tuple[str, ...]:
         notes = [f"by {listed(dict.fromkeys(self.evicted.values()))}"] if self.evicted else []
-        if self.answer is not None:
+        if self.failure:
+            notes.append(self.failure)
+        elif self.answer is not None:
             notes.append(self.answer.brief)
         elif self.evicted and self.after >= self.before:
             notes.append("restarts on other nodes")
         effect = "gets fewer pods" if self.kind == "displaced" and self.after else _EFFECTS[self.kind]
-        return self.job, effect, f"{self.before} → {self.after}/{self.pods}", "; ".join(notes)
+        return (
+            self.job,
+            "fails" if self.failure else effect,
+            f"{self.before} → {self.after}/{self.pods}",
+            "; ".join(notes),
+        )
 
 
 def compare(unchanged: Engine, changed: Engine, drained: Mapping[str, str]) -> list[Effect]:
@@ -64,28 +76,54 @@ def compare(unchanged: Engine, changed: Engine, drained: Mapping[str, str]) -> l
     unchanged.run()
     changed.run()
     answers = {job.name: answer for job, answer in waiting_jobs(Cluster(changed), had_pods).items()}
-    victims = {key: str(by) for key, by in changed.evicted.items() if key not in unchanged.evicted} | dict(drained)
+    victims = {**_new_victims(unchanged, changed), **drained}
     effects = []
     for name in sorted(old | new):
-        keys = dict.fromkeys(pod.key for jobs in (old, new) if name in jobs for pod in jobs[name].pods)
+        keys = _pod_keys(old.get(name), new.get(name))
         before, after = _bound(unchanged, old.get(name)), _bound(changed, new.get(name))
         evicted = {key: victims[key] for key in keys if key in victims}
         if not evicted and name not in answers and name in new and any(map(belongs_to_node, new[name].pods)):
             continue  # such pods come and go with their nodes
-        if evicted:
+        failed_anyway = () if evicted else unchanged.lifecycle.victims.failed
+        failure = _failure(changed, old.get(name) or new[name], unless=failed_anyway)
+        is_gone = name not in new or bool(keys and not new[name].pods)
+        was_victim = not unchanged.evicted.keys().isdisjoint(keys)
+        if evicted or failure:
             kind = "evicted"
-        elif after > before:
-            kind = "starts" if unchanged.evicted.keys().isdisjoint(keys) else "spared"
-        elif name not in new or (keys and not new[name].pods) or (after < before and name not in answers):
-            kind = "deleted"
-        elif name in answers:
-            kind = "displaced" if after < before else "waiting"
-        else:
+        elif not (kind := _kind(after - before, waits=name in answers, is_gone=is_gone, was_victim=was_victim)):
             continue
-        effects.append(
-            Effect(name, kind, before, after, len((new.get(name) or old[name]).pods), evicted, answers.get(name))
-        )
+        pods = len((new.get(name) or old[name]).pods) or (len(keys) if failure else 0)
+        effects.append(Effect(name, kind, before, after, pods, evicted, answers.get(name), failure))
     return sorted(effects, key=lambda effect: list(_EFFECTS).index(effect.kind))
+
+
+def _new_victims(unchanged: Engine, changed: Engine) -> dict[str, str]:
+    return {key: str(by) for key, by in changed.evicted.items() if key not in unchanged.evicted}
+
+
+def _kind(more_pods: int, *, waits: bool, is_gone: bool, was_victim: bool) -> str:
+    """The effect on a job that the change does not evict, or ''. ``was_victim`` means without the change."""
+    if more_pods > 0:
+        return "spared" if was_victim else "starts"
+    if is_gone or (more_pods < 0 and not waits):
+        return "deleted"
+    if waits:
+        return "displaced" if more_pods < 0 else "waiting"
+    return ""
+
+
+def _failure(engine: Engine, job: Job, *, unless: Container[str]) -> str:
+    """Why an eviction has ended the job's workload, or ''. The workloads in ``unless`` give ''."""
+    key = expansion_key(job.pods[0]) if job.pods else ""
+    return "" if key in unless else engine.lifecycle.victims.failed.get(key, "").removeprefix(f"{key}: ")
+
+
+def unknown_restart_rules(engine: Engine, victims: Iterable[Pod]) -> list[str]:
+    """A caveat on the evicted Jobs of which the input has only the pods."""
+    keys = {expansion_key(pod) for pod in victims if pod.workload and pod.workload[0] == "Job"}
+    absent = sorted(key for key in keys if engine.lifecycle.workloads.manifest(key) is None)
+    text = f"the input lacks {listed(absent)}, so evicted pods are assumed to be replaced; the job may fail instead"
+    return [text] if absent else []
 
 
 def disagreements(unchanged: Engine) -> list[str]:
@@ -94,6 +132,10 @@ def disagreements(unchanged: Engine) -> list[str]:
     pods = filter(cluster.facts.is_observed, map(cluster.pods.__getitem__, unchanged.bindings))
     jobs = sorted({cluster.jobs.of_pod(pod).name for pod in pods})
     return [f"the model starts {listed(jobs)} without any change, but the cluster has not"] if jobs else []
+
+
+def _pod_keys(*jobs: Job | None) -> dict[str, None]:
+    return dict.fromkeys(pod.key for job in jobs if job for pod in job.pods)
 
 
 def _bound(engine: Engine, job: Job | None) -> int:
@@ -109,5 +151,7 @@ def effects_text(effects: list[Effect], width: int) -> str:
     starts, evicted = (sum(effect.kind == kind for effect in effects) for kind in ("starts", "evicted"))
     waiting = sum(effect.answer is not None for effect in effects)
     head = f"Jobs, compared with no change: {starts:,} started, {evicted:,} evicted, {waiting:,} waiting."
+    if failed := sum(bool(effect.failure) for effect in effects):
+        head += f" Of the evicted, {failed:,} {'fails' if failed == 1 else 'fail'}."
     rows = [("JOB", "EFFECT", "BOUND", "WHY"), *(effect.row() for effect in effects)]
     return f"{head}\n\n{fitted_columns(rows, width)}" if effects else head
