@@ -8,6 +8,7 @@ from gangsched.builder.board import Board, Item
 from gangsched.engine.inspection import Inspector
 from gangsched.engine.model.settings import SECOND
 from gangsched.engine.scheduler import Scheduler
+from gangsched.host.jobs import JobIndex
 from gangsched.host.observer import Observer
 from gangsched.host.owners import belongs_to_node
 from gangsched.why.documents import amounts_of
@@ -48,14 +49,26 @@ class ControllerChanges(Observer):
             show_objects(self._board, [obj])
 
     def deleted(self, obj: ClusterObject) -> None:
-        if isinstance(obj, Pod) and belongs_to_node(obj):
-            self._board.update(obj.entity_key, state="finished", node="")
+        if isinstance(obj, Pod | PodGroup) and (item := self._board.items.get(key_of(obj))) is not None:
+            if item["state"] != "evicted":
+                self._board.update(key_of(obj), state="finished", node="")
+
+    def unneeded(self, pod: Pod) -> None:
+        self.deleted(pod)
 
     def replaced(self, old: Pod, new: Pod) -> None:
         self._board.update(old.entity_key, state="pending", node="")
 
     def lost(self, pod: Pod) -> None:
         self._board.update(pod.entity_key, state="evicted", node="")
+
+
+def show_gate_queues(board: Board, jobs: JobIndex) -> None:
+    """Give each job its LocalQueue. A queue that a scheduler reads is a field of the job's form instead."""
+    for pod in filter(None, map(jobs.pod, jobs.keys())) if jobs.gates else ():
+        key = jobs.root_of(pod) or pod.entity_key
+        if key in board.items and (queue := jobs.gate_queue_of(pod)) is not None:
+            board.update(key, queue=str(queue))
 
 
 def show_between_cycles(board: Board, core: Scheduler) -> None:

@@ -13,6 +13,7 @@ from gangsched.builder.scenario import TIMING, Entry, fold, last_stage
 from gangsched.builder.simulation import Simulation
 from gangsched.documents.errors import invalid
 from gangsched.manifests.kinds import kind_of
+from gangsched.manifests.kueue.store import is_of_kueue
 from gangsched.manifests.lists import flattened, is_list, list_item
 from gangsched.manifests.sources import Source
 from gangsched_framework.errors import GangschedError, InputError
@@ -42,7 +43,7 @@ def import_sources(sources: Iterable[Source]) -> dict[str, Any]:
     # Secrets and other kinds that decide nothing must not end up in a shared address.
     if decoder.skipped:
         notes += [f"Left out, as they are not scheduled: {', '.join(sorted(decoder.skipped))}.", *warnings_of(decoder)]
-    entries = [_entry(manifest) for manifest in manifests if kind_of(decoder.context, manifest)]
+    entries = [_entry(each) for each in manifests if is_of_kueue(each) or kind_of(decoder.context, each)]
     if not entries:
         raise GangschedError(" ".join(["found no nodes, pods, groups or workloads to import.", *notes]))
     return {"rows": fold(entries), "notes": notes}

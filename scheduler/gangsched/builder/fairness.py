@@ -7,9 +7,10 @@ from typing import Any
 
 from attrs import asdict, evolve
 
-from gangsched.builder.scenario import Entry
+from gangsched.builder.scenario import Entry, decode
 from gangsched.builder.simulation import Observer, Simulation
 from gangsched.engine.model.report import CycleReport
+from gangsched.manifests import Decoder
 from gangsched_framework.objects import Pod
 from gangsched_framework.resources import PODS
 from gangsched_framework.volcano.tiers import VOLCANO
@@ -23,7 +24,7 @@ def fairness(entries: Sequence[Entry]) -> dict[str, Any]:
 def _under(policy: str, entries: Sequence[Entry]) -> dict[str, Any]:
     engine = Simulation(entries, policy=policy)
     engine.observer = starts = _Starts(engine)
-    for obj in engine.objects:
+    for obj in decode(entries, Decoder()):  # outside a request, so without Kueue and without suspended jobs
         # Send Volcano's pods to the default scheduler. A Volcano session would use its own configuration instead of
         # `policy`.
         if isinstance(obj, Pod) and obj.scheduler_name == VOLCANO:

@@ -11,17 +11,19 @@ from typing import Any
 from gangsched.builder import limits
 from gangsched.builder.documents import Manifest
 from gangsched.manifests import Decoder, read_files
+from gangsched.manifests.expansion import Expansions
 from gangsched.manifests.sources import STDIN
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import ClusterObject, CompositePodGroup, Node, Pod, PodGroup
 
 
 class LimitedDecoder(Decoder):
-    """Stops at the first object past a limit, so that large workloads are never expanded."""
+    """Reads as an engine's decoder does. It stops at the first object past a limit, so that it expands no more."""
 
     def __init__(self) -> None:
         super().__init__()
         self.context.max_pods = limits.MAX_PODS
+        self.expansions = Expansions()
         self._objects: list[ClusterObject] = []
 
     def decode(self, manifest: Mapping[str, Any], **options: Any) -> list[ClusterObject]:

@@ -7,7 +7,14 @@ from collections.abc import Sequence
 from typing import Any
 
 from gangsched.builder.board import Board, names
-from gangsched.builder.cluster_view import ControllerChanges, key_of, show_between_cycles, show_objects, show_queue
+from gangsched.builder.cluster_view import (
+    ControllerChanges,
+    key_of,
+    show_between_cycles,
+    show_gate_queues,
+    show_objects,
+    show_queue,
+)
 from gangsched.builder.pre_enqueue import show_pre_enqueue
 from gangsched.builder.scenario import Entry
 from gangsched.builder.simulation import Observer, Simulation
@@ -18,7 +25,7 @@ from gangsched.engine.model.report import SESSION, CycleReport, Refused
 from gangsched.engine.model.settings import SECOND
 from gangsched.why.wording import counted
 from gangsched_framework.infos import PoppedEntity, PoppedPodGroupInfo
-from gangsched_framework.objects import ClusterObject
+from gangsched_framework.objects import ClusterObject, Pod
 from gangsched_framework.queue_state import QueueState
 from gangsched_framework.status import Code, Status
 
@@ -47,7 +54,8 @@ def record(entries: Sequence[Entry]) -> dict[str, Any]:
 class Recorder(Observer):
     def __init__(self, engine: Simulation) -> None:
         self.board, self._core = Board(), engine.core
-        self._held = engine.lifecycle.admission.held
+        self._admission, self._jobs = engine.api_server.admission, engine.api_server.jobs
+        self._held = self._admission.held
         engine.api_server.watch(ControllerChanges(self.board))
         self._cycles = 0
         self._arrivals: tuple[Sequence[ClusterObject], QueueState] | None = None
@@ -59,6 +67,7 @@ class Recorder(Observer):
         for key in map(key_of, deleted):
             if board.items.get(key, {}).get("state") != "evicted":
                 board.update(key, state="finished", node="", note="")
+        show_gate_queues(board, self._jobs)
         self._prepare_cycle()
         if board.steps:
             parts = [f"{verb} {_kinds(objects)}" for verb, objects in (("adds", added), ("ends", deleted)) if objects]
@@ -69,7 +78,20 @@ class Recorder(Observer):
             show_queue(board, QueueState())  # the page fills the queue once it has shown PreEnqueue
             detail = "A tree is queued only when its root is ready. Step forwards to count from the leaves up."
             board.step("preenqueue", f"Start with {_kinds(added) or 'an empty cluster'}", detail)
+        self._show_held(added)
         show_pre_enqueue(board, self._core, added)
+
+    def _show_held(self, added: Sequence[ClusterObject]) -> None:
+        """A step for each reason why new pods are not created. Volcano's admission is a part of its session."""
+        rules = self._admission.rules()
+        by_reason: dict[str, list[Pod]] = {}
+        for pod in (self._held[obj.key] for obj in added if isinstance(obj, Pod) and obj.key in self._held):
+            if (obstacle := rules.obstacle(pod)) is not None and obstacle.kind != "enqueue":
+                by_reason.setdefault(obstacle.text, []).append(pod)
+        for reason, pods in by_reason.items():
+            title = f"Admission holds {names(*dict.fromkeys(map(self._jobs.name_of, pods)))}"
+            detail = f"The scheduler sees no pod that is not created. The reason: {reason}."
+            self.board.step("preenqueue", title, detail, map(key_of, pods))
 
     def popped(self, entity: PoppedEntity) -> None:
         board = self.board
@@ -109,6 +131,7 @@ class Recorder(Observer):
         """Add the last step. Returns the keys of the groups and single pods that still wait."""
         board, world = self.board, Inspector(self._core)
         show_between_cycles(board, self._core)
+        show_gate_queues(board, self._jobs)
         for pod in self._held.values():  # not created yet, but its job wants it
             board.update(pod.entity_key, state="pending", node="")
         for group in world.forest.groups():

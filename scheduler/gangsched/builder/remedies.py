@@ -5,13 +5,15 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from gangsched.builder import limits
 from gangsched.builder.documents import Manifest, get, put
 from gangsched.builder.rows import FIELDS, NAME, Row
 from gangsched.builder.scenario import Entry, expand, fold, last_stage
 from gangsched.builder.simulation import Simulation
 from gangsched.documents.patch import apply_merge_patch
 from gangsched.engine.inspection import Inspector
-from gangsched.why.model import Answer, Remedy
+from gangsched.host.jobs import workload_name
+from gangsched.why.model import Answer, Change, Remedy
 from gangsched_framework.errors import GangschedError
 
 
@@ -23,7 +25,7 @@ def why(entries: Sequence[Entry], name: str) -> dict[str, Any]:
 
 def _offer(entries: Sequence[Entry], answer: Answer, remedy: Remedy) -> dict[str, Any]:
     try:
-        rows = _edited(entries, remedy.change.document())
+        rows = _edited(entries, remedy.change)
         # `why` tested the remedy at the end of the scenario, but an edited field applies from the start. So test it
         # again.
         if _bound(Simulation(expand(rows)).play(), answer.job) <= answer.bound:
@@ -37,22 +39,29 @@ def _bound(engine: Simulation, key: str) -> int:
     """How many pods at or below ``key`` have a node."""
     world, count = Inspector(engine.core), 0
     for pod in world.pods.values():
-        above = world.forest.climb(pod.group_key, len(engine.objects)) if pod.group_key else []
-        count += bool(pod.node_name) and key in (pod.entity_key, *(group.key for group in above))
+        above = world.forest.climb(pod.group_key, limits.MAX_GROUPS) if pod.group_key else []
+        owners = pod.entity_key, workload_name(pod), *(group.key for group in above)
+        count += bool(pod.node_name) and key in owners
     return count
 
 
-def _edited(entries: Sequence[Entry], change: Mapping[str, Any]) -> list[Row]:
+def _edited(entries: Sequence[Entry], change: Change) -> list[Row]:
     """The rows with ``change`` applied. Patches edit existing rows; additions and deletions happen in a new stage."""
     stage, edited = str(last_stage(entries) + 1), list(entries)
-    for patch in change["patch"]:
+    document = change.document()
+    for edit in change.workloads:
+        at = _index(edited, edit.document())
+        edited[at] = Entry(dict(edit.manifest), edited[at].row)
+    if change.workloads:  # their controllers then make the changes to their pods and groups
+        document = {verb: [each for each in own if "workload" not in each] for verb, own in document.items()}
+    for patch in document["patch"]:
         at = _index(edited, patch)
         edited[at] = Entry(apply_merge_patch(edited[at].manifest, patch["patch"]), edited[at].row)
-    for reference in change["delete"]:
+    for reference in document["delete"]:
         if reference["kind"] == "Pod":  # deleting a group's pods is enough to free its resources
             at = _index(edited, reference)
             edited[at] = Entry(edited[at].manifest, {**edited[at].row, "until": stage})
-    for added in change["add"]:
+    for added in document["add"]:
         manifest = _new_member(entries, added) if added["kind"] == "Pod" else added
         edited.append(Entry(manifest, {"stage": stage}))
     return fold(edited)

@@ -11,8 +11,10 @@ from gangsched.builder import limits
 from gangsched.builder.reading import LimitedDecoder, warnings_of
 from gangsched.builder.scenario import Entry, decode, last_stage
 from gangsched.engine.model.report import SESSION, CycleReport
-from gangsched.manifests.facts import Facts
+from gangsched.manifests.expansion import Identity, identity_of
 from gangsched.manifests.kinds import WORKLOAD_KINDS
+from gangsched.manifests.kueue.store import is_of_kueue
+from gangsched_framework.errors import InputError
 from gangsched_framework.infos import PoppedEntity
 from gangsched_framework.objects import ClusterObject
 from gangsched_framework.saved_state import State
@@ -40,8 +42,9 @@ class Simulation(Engine):
         super().__init__(tracing=tracing, policy=policy)
         self._started = time.thread_time()
         self.entries = entries
+        self.decoder.context.max_pods = limits.MAX_PODS
         decoder = LimitedDecoder()
-        self.objects = decode(entries, decoder)
+        decode(entries, decoder)  # checks all stages before the first one runs
         self.input_warnings = warnings_of(decoder)
 
     def _added_attributes(self) -> State:
@@ -94,28 +97,31 @@ class Simulation(Engine):
         return self._add(entries)
 
     def _add(self, entries: Sequence[Entry]) -> Sequence[ClusterObject]:
-        objects = self._decode(entries)
-        self._keep_workloads(entries)
-        self.apply(*objects)
-        return objects
+        """Apply the entries' manifests, and return the objects that are new or replaced."""
+        try:
+            return self._apply(entries, resubmit=False)
+        except InputError as refusal:  # a stored link may repeat a workload with a template that cannot change
+            self.input_warnings.append(f"{refusal.label}: the update is refused, so it is submitted anew")
+            return self._apply(entries, resubmit=True)
 
-    def _keep_workloads(self, entries: Sequence[Entry]) -> None:
-        """Store the workloads' manifests. The engine gets only pods and groups, but needs these after an eviction."""
-        facts = Facts(self.decoder.context.facts)
-        for entry in filter(_is_workload, entries):
-            facts.keep(entry.manifest)
+    def _apply(self, entries: Sequence[Entry], *, resubmit: bool) -> Sequence[ClusterObject]:
+        added: dict[Identity, ClusterObject] = {}
+        with self.api_server.applying(resubmit=resubmit) as batch:
+            for obj in self._decode(entries):
+                is_update = not resubmit and getattr(obj, "workload", None) and self.api_server.admission.known(obj)
+                batch.add([obj], replace=not is_update)
+                if not is_update:
+                    added[identity_of(obj)] = obj
+        return list(added.values())
 
     def _end(self, entries: Sequence[Entry]) -> Sequence[ClusterObject]:
-        """Delete the entries' objects, and return them.
-
-        A workload is deleted by its manifest, because decoding it again would give its pods new names.
-        """
-        ended = list(self._decode([entry for entry in entries if not _is_workload(entry)]))
+        """Delete the entries' objects, and return them. A workload takes its pods and groups with it."""
+        ended = list(self._decode([entry for entry in entries if not _is_kept_as_manifest(entry)]))
         for obj in ended:
             self.delete(obj)
-        if workloads := [entry.manifest for entry in entries if _is_workload(entry)]:
+        if manifests := [entry.manifest for entry in entries if _is_kept_as_manifest(entry)]:
             before: list[ClusterObject] = [*self.cluster.groups.values(), *self.cluster.pods.values()]
-            self.delete(workloads)
+            self.delete(manifests)
             ended += [obj for obj in before if self.lifecycle.admission.known(obj) is None]
         return ended
 
@@ -123,5 +129,6 @@ class Simulation(Engine):
         return decode(entries, self.decoder, self.now)
 
 
-def _is_workload(entry: Entry) -> bool:
-    return (entry.manifest.get("apiVersion"), entry.manifest.get("kind")) in WORKLOAD_KINDS
+def _is_kept_as_manifest(entry: Entry) -> bool:
+    manifest = entry.manifest
+    return (manifest.get("apiVersion"), manifest.get("kind")) in WORKLOAD_KINDS or is_of_kueue(manifest)

@@ -2,6 +2,8 @@
 
 import pytest
 
+from gangsched.builder.actions import answer
+from tests import kueue_manifests as kueue
 from tests.scheduler.builder.scenarios import ask, imported, picture, result
 from tests.scheduler.host.test_lifecycle import HIGH, LOGS, URGENT, app
 from tests.scheduler.why.manifests import as_list, job, node, pod, vcjob
@@ -40,3 +42,52 @@ def test_a_victim_that_has_come_back_ends_with_its_workload():
 def test_a_workload_that_ends_frees_its_node(workload):
     host, first, later = rows_of(node("a"), workload, pod("later"))
     assert result([host, first | {"until": "2"}, later | {"stage": "2"}]) == {"default/later": "a"}
+
+
+def under_kueue():
+    return rows_of(
+        kueue.node(), kueue.flavor(), *kueue.queue("lab", 2), kueue.job("a", "lab", 2), kueue.job("b", "lab")
+    )
+
+
+def test_kueue_holds_a_job_until_another_ends():
+    *cluster, first, second = rows = under_kueue()
+    step, items = picture(rows, "Admission holds")
+    assert (step["title"], items["b-00000"]["queue"]) == ("Admission holds b", "lab")
+    assert set(result(rows)) == {"default/a-00000", "default/a-00001"}
+    assert ask("cycle", rows)["warnings"] == []
+    assert set(result([*cluster, first | {"until": "2"}, second])) == {"default/b-00000"}
+    assert imported(ask("export", rows)["yaml"]) == rows
+
+
+def test_a_remedy_edits_a_cluster_queue():
+    remedies = ask("why", under_kueue(), name="pod/default/b-00000")["remedies"]
+    raised = next(each for each in remedies if "nominalQuota" in each["text"])
+    assert len(result(raised["rows"])) == 3
+
+
+def test_a_bad_cluster_queue_is_blamed_on_its_row():
+    rows = under_kueue()
+    rows[2] |= {"extra": rows[2]["extra"].replace("nominalQuota: 2", "nominalQuota: many")}
+    assert answer("cycle", {"rows": rows})["problem"]["row"] == rows[2]["id"]
+
+
+def test_a_suspended_job_waits_until_a_remedy_or_a_stage_resumes_it():
+    host, held = rows = rows_of(node("a"), job("train", 1, suspend=True))
+    assert ask("cycle", rows)["waiting"] == ["podgroup/default/train"]
+    assert ask("fairness", rows)["drf"]["order"] == []
+    (resume,) = ask("why", rows, name="podgroup/default/train")["remedies"]
+    later = resume["rows"][1] | {"id": "later", "stage": "2"}
+    assert result(resume["rows"]) == result([host, held, later]) == {"default/train-00000": "a"}
+    assert result([host, resume["rows"][1], held | {"id": "later", "stage": "2"}]) == {}
+
+
+def test_a_scenario_that_repeats_a_job_with_another_template_opens():
+    host, first, second = rows_of(kueue.node(), *(unqueued_job(gpus) for gpus in (1, 2)))
+    rows = [host, first, second | {"stage": "2"}]
+    assert len(result(rows)) == 1
+    assert ask("cycle", rows)["warnings"][-1] == "Job/default/a: the update is refused, so it is submitted anew"
+
+
+def unqueued_job(gpus):
+    return kueue.job("a", "", gpus=gpus) | {"metadata": {"name": "a"}}

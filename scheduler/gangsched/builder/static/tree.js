@@ -57,6 +57,7 @@ export function revealFocus(panel) {
 function card(group, pods, detached, marks) {
   const facts = [
     group.minimum ? `gang, needs ${counted(group.minimum, group.composite ? "group" : "pod")}` : "basic",
+    group.queue && `queue ${group.queue}`,
     !group.parent && group.priority && `priority ${group.priority}`,
     group.topology &&
       (group.placement ? `${nameOf(group.topology)} ${group.placement}` : `one ${nameOf(group.topology)}`),
@@ -88,7 +89,8 @@ function podList(pods, marks) {
 function podLine(pod, marks) {
   const title = pod.node ? `${pod.name} on ${pod.node}` : pod.name;
   const attributes = { title, "data-key": pod.key, "data-focus": marks.focus.includes(pod.key) };
-  return el("div.pod.spread", attributes, el("span", pod.name), whyButton(pod, marks), badge(pod.state));
+  const name = el("span", pod.name, pod.queue && el("span.muted", ` in ${pod.queue}`));
+  return el("div.pod.spread", attributes, name, whyButton(pod, marks), badge(pod.state));
 }
 
 function whyButton({ key, name }, { waiting }) {
