@@ -238,7 +238,7 @@ class ApiServer:
         With ``resubmit``, a workload that exists is deleted and created again. If one update is rejected, none is made.
         An object whose identity is in ``spared`` is not deleted, and stays without its workload.
         """
-        workloads, batch, plan = self.workloads, Batch(), Plan()
+        workloads, batch, plan = self.workloads, Batch(), Plan(spared=spared)
         adopted, context = cache(workloads.adopted), self._decoder.context
 
         def known(key: str) -> Expansion | None:

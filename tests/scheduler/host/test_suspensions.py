@@ -144,3 +144,9 @@ def test_kueue_neither_admits_a_job_that_its_user_has_suspended_nor_keeps_its_qu
 def test_a_stored_trace_resumes_a_job_by_adding_it_again(tmp_path):
     run = replay(tmp_path, (0, "add", job(suspend=True)), (10, "add", job()))
     assert sorted(run.bindings) == ["default/train-00000", "default/train-00001"]
+
+
+def test_a_stored_trace_that_deletes_the_pods_itself_keeps_its_times(tmp_path):
+    deletions = [(40, "delete", {"kind": "Pod", "name": f"train-0000{number}"}) for number in (0, 1)]
+    run = replay(tmp_path, (0, "add", job()), (10, "update", job(suspend=True)), *deletions)
+    assert [(row["bound"], row["deleted"]) for row in run.pods] == [(0, 40), (0, 40)]
