@@ -57,6 +57,7 @@ nav:
   - docs/reference/inputs.md
   - docs/reference/claims.md
   - docs/reference/traces.md
+  - docs/reference/comparisons.md
   - docs/reference/volcano.md
   - docs/reference/kueue.md
   - docs/reference/choices.md

@@ -43,7 +43,15 @@ RESULTS = (
 _INTERNAL = (
     *("has_untried", "volcano_note", "share_watch", "with_decisions", "export_state", "restore_state"),
     *("lifecycle", "is_carrying_out", "on_victim", "on_carried_out", "report_new_outcomes"),
-    *("before_1_37", "requires_equal_priority", "beside_the_point", "titles", "titled", "tenant_override"),
+    *(
+        "before_1_37",
+        "requires_equal_priority",
+        "beside_the_point",
+        "titles",
+        "titled",
+        "seed_warnings",
+        "tenant_override",
+    ),
 )
 """A new member becomes public by being listed, so name the internal ones here before a release."""
 HIDDEN = f"!^(_|({'|'.join(_INTERNAL)})$)"

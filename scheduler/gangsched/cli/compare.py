@@ -19,6 +19,8 @@ from gangsched.config import parse_choices
 from gangsched.config.policies import POLICIES
 from gangsched.documents.errors import found
 from gangsched.experiments import comparison, sweeps
+from gangsched.experiments.finding import HEADLINE
+from gangsched.experiments.metrics import QUEUED
 from gangsched.experiments.policies import VARIED, Options, parse_policy
 from gangsched.gc_tuning import calm_collector
 from gangsched.replay.folder import write_csv
@@ -30,12 +32,15 @@ _OF_REPLAY = (
     *("lenient", "pod_per_gpu", "gangs", "evicted", "grace", "restart_cost", "resample", "full_engine"),
     *("job_gangs", "topology", "slowdown", "failures", "mtbf", "repair", "checkpoint"),
 )
+_OF_EFFECT = ("kind", "estimate", "ci_low", "ci_high", "direction")
+_OF_JUDGEMENT = ("by", "value", *(f"effect_{key}" for key in _OF_EFFECT), "goals_met")
 _HOW_TO_VARY = {
-    "nodes": "gangsched sweep takes several clusters, and a node table describes a mixed one",
+    **{name: f"vary it with --policy kube+{name}=…" for name in VARIED if name not in ("gangs", "restart-cost")},
+    "nodes": "gangsched sweep and --policy kube+nodes=… vary the cluster, and a node table describes a mixed one",
+    "by": "to group by two columns, join them in one column of the trace",
     **dict.fromkeys(("load", "seed"), "gangsched sweep takes several loads and seeds"),
     "retry": "compare retry modes with --policy kube --policy kube+on-release",
     "job_gangs": "compare them with --policy kube --policy kube+gangs=none",
-    **{name: f"vary it with --policy kube+{name}=…" for name in VARIED if name not in ("gangs", "restart-cost")},
 }
 
 
@@ -51,16 +56,16 @@ class _Experiment(Grouped):
         _, _, given = self.make_parser(ctx).parse_args(list(args))
         for option in given:
             takes_one = not option.multiple or isinstance(option, Assignments)
-            once = takes_one and (option in replay.params or option.name == "nodes")
+            once = takes_one and (option in replay.params or option.name in ("nodes", "by"))
             if once and given.count(option) > 1:
                 hint = _HOW_TO_VARY.get(option.name or "", "to vary it, compare the folders of replay --out")
                 raise click.UsageError(f"{option.opts[-1]} may be given once; {hint}", ctx)
         return super().parse_args(ctx, args)
 
 
-def _shared_options(*of_replay: str) -> list[click.Parameter]:
+def _shared_options(*of_replay: str, outputs: Sequence[str] = ("table", "json", "csv")) -> list[click.Parameter]:
     policy = f"One of {', '.join(POLICIES)}; a configuration file; or a mix like fifo+mine.py:Pack or "
-    policy += "kube+gangs=none. May be repeated."
+    policy += "kueue+queues=new.yaml. May be repeated."
     config = "A configuration under every policy. Repeat it to compare configurations."
     parallel = "How many replays run at once.  [default: about one for each CPU]"
     return [
@@ -68,7 +73,7 @@ def _shared_options(*of_replay: str) -> list[click.Parameter]:
         click.Option(["-c", "--config", "configs"], multiple=True, metavar="FILE", help=config),
         *(option for option in replay.params if option.name in (*_OF_REPLAY, *of_replay)),
         click.Option(["-j", "--processes"], type=click.IntRange(min=1), metavar="N", help=parallel),
-        click.Option(["-o", "--output"], type=Words(["table", "json", "csv"]), default="table", show_default=True),
+        click.Option(["-o", "--output"], type=Words(outputs), default="table", show_default=True),
     ]
 
 
@@ -92,22 +97,56 @@ def _is_run_folder(name: str) -> bool:
 
 def _print_csv(rows: Sequence[Row]) -> None:
     header = dict.fromkeys(name for row in rows for name in row)
-    write_csv(sys.stdout, list(header), (header | row for row in rows))
+    # A later row may have more size classes, and their columns keep their positions.
+    last = (*QUEUED, *_OF_JUDGEMENT)
+    names = [name for name in header if name not in last] + [name for name in last if name in header]
+    write_csv(sys.stdout, names, (header | row for row in rows))
 
 
-@click.command(cls=_Experiment, params=_shared_options("load", "seed"))
+def _csv_rows(result: comparison.Comparison) -> list[Row]:
+    """A row for each run, and then for each value of ``--by`` and run. Effects and verdicts are added as columns."""
+    extra: dict[tuple[str, object], Row] = {}
+    for effect in result.effects:
+        if effect["metric"] == HEADLINE:
+            extra[effect["run"], effect["value"]] = {f"effect_{key}": effect[key] for key in _OF_EFFECT}
+    for verdict in result.goals:
+        cells = extra.setdefault((result.runs[-1].name, verdict["value"]), {})
+        cells["goals_met"] = cells.get("goals_met", True) and verdict["met"]
+    if result.goals:
+        extra.setdefault((result.runs[-1].name, None), {})["goals_met"] = result.goals_met
+    return [row | extra.get((row["run"], row.get("value")), {}) for row in (*result.table, *result.by)]
+
+
+@click.command(cls=_Experiment, params=_shared_options("load", "seed", outputs=("table", "wide", "json", "csv")))
 @click.option("--nodes", metavar="FILE|COUNTxSHAPE", help="The cluster: manifests, a table, or such as 80x8gpu.")
 @click.argument("sources", metavar="[TRACE] [RUN_FOLDER]…", nargs=-1)
+@click.option("--by", metavar="COLUMN", help="Add a row for each queue, or each value of another column of the trace.")
+@click.option(
+    "--seeds",
+    type=click.IntRange(min=1),
+    metavar="N",
+    help="Also replay each policy on the same N resamples, to tell an effect from noise. They shuffle whole days, "
+    "unless --resample is given.",
+)
+@click.option(
+    "--require",
+    multiple=True,
+    metavar="'METRIC<=VALUE'",
+    help="A goal for the last run and each row of --by, such as 'queued_p90<=2h' or 'goodput>=60%'. May be repeated.",
+)
 @report_option
 @click.pass_context
-def compare(context: click.Context, /, sources: tuple[str, ...], output: str, report: str | None, **asked: Any) -> None:
+def compare(context: click.Context, /, sources: tuple[str, ...], output: str, report: str | None, **asked: Any) -> int:
     """Compare policies on one TRACE, or run folders that replay --out wrote.
 
-    For two runs, the first decision that differs is shown too. Exit code 0, or 2 for bad input.
+    Prints a finding and a short table; -o wide has every row. Exit code 0, 1 if a goal is missed, 2 for bad input.
 
     \b
     Examples:
       gangsched compare jobs.csv --nodes 64x8gpu --policy fifo --policy easy
+      gangsched compare jobs.csv --nodes 64x8gpu --by queue --seeds 8 \\
+        --policy kueue+queues=main.yaml --policy kueue+queues=pr.yaml \\
+        --require 'queued_p90<=2h'
       gangsched compare before/ after/ --report report.html
     """
     if not sources:
@@ -121,20 +160,26 @@ def compare(context: click.Context, /, sources: tuple[str, ...], output: str, re
         raise click.UsageError(f"compare takes one trace, not {len(traces)}; gangsched sweep takes several")
     for option in context.command.params:
         typed = context.get_parameter_source(option.name or "") is ParameterSource.COMMANDLINE
-        if typed and not traces and option.name in asked.keys() - {"processes"}:
+        if typed and not traces and option.name in asked.keys() - {"processes", "by", "require"}:
             raise click.UsageError(f"{option.opts[-1]} needs a TRACE, as run folders are not replayed")
+    if context.get_parameter_source("resample") is ParameterSource.DEFAULT:
+        del asked["resample"]  # --seeds has a default of its own
     with calm_collector():
         result = comparison.compare(*traces, runs=folders, causes=report is not None, **_arguments(**asked))
         told = {text for run in result.runs[len(folders) :] for text in run.summary.get("warnings", ())}
-        warn([text for text in result.warnings if text not in told])
+        warn([text for text in result.warnings if text not in {*told, *result.seed_warnings}])
         if report is not None:
             write_report(result, report)
     if output == "json":
         print_document(result.document(), "json")
     elif output == "csv":
-        _print_csv(result.table)
+        _print_csv(_csv_rows(result))
     else:
-        print_text(result.text(screen_width()))
+        print_text(result.text(screen_width(), wide=output == "wide"))
+    if not result.goals_met and output in ("json", "csv"):
+        missed = dict.fromkeys(verdict["goal"] for verdict in result.goals if not verdict["met"])
+        print_text(f"missed goals: {', '.join(missed)}", err=True)
+    return 0 if result.goals_met else 1
 
 
 def _factors(_context: click.Context, _option: click.Parameter, texts: tuple[str, ...]) -> list[float]:
@@ -187,7 +232,7 @@ def sweep(output: str, cache: str, no_cache: bool, per_run: bool, **asked: Any) 
         raise click.UsageError("--per-run needs -o csv")
     result = sweeps.sweep(cache=None if no_cache else cache, **_arguments(**asked))
     if output == "json":
-        tables = {"table": result.table, "runs": result.runs}
+        tables = {"table": result.table, "runs": result.runs, "effects": result.effects}
         print_document({**tables, "reused": result.reused, "warnings": result.warnings}, "json")
     elif output == "csv":
         _print_csv(result.runs if per_run else result.table)

@@ -76,7 +76,7 @@ _GROUPS = {
     "Scheduling": "--policy --retry --config --plugin --feature-gates --group-scheduling",
     "Gangs, racks and failures": "--gangs --topology --slowdown --failures --mtbf --repair --checkpoint",
     "Time and evictions": "--until --evicted --restart-cost --grace",
-    "Results": "--output --per-run --out --report",
+    "Results": "--by --require --output --per-run --out --report",
     "Running many replays": "--processes --scheduler --cache --no-cache",
     "Explaining and checking": "--why --explain --trace --verbose --check --full-engine",
 }
@@ -123,7 +123,8 @@ class Grouped(Reporting):
     type=Words(get_args(Resample)),
     default="jobs",
     show_default=True,
-    help="What a seed does: draw jobs with replacement, or shuffle whole weeks or days, which keeps the load.",
+    help="What a seed does: draw jobs with replacement, shuffle whole weeks or days, which keeps the load, "
+    "or none, to vary only the outages.",
 )
 @gangs_option
 @click.option(

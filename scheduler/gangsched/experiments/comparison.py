@@ -3,25 +3,23 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Iterable, Mapping, Sequence
-from contextlib import closing
+from collections.abc import Iterable, Mapping, Sequence
 from functools import cached_property
 from itertools import chain
+from textwrap import TextWrapper
 from typing import Any, Unpack
 
-from gangsched.documents.columns import columns
-from gangsched.documents.errors import found
+from gangsched.documents.errors import describe, found, invalid, not_one_of
 from gangsched.documents.writing import write_whole
-from gangsched.experiments.causes import causes_of_longest_waits
 from gangsched.experiments.difference import difference_lines, first_difference
-from gangsched.experiments.finding import finding
-from gangsched.experiments.inputs import rereadable, with_own_plugins
+from gangsched.experiments.figures import Figures, Value
+from gangsched.experiments.finding import HEADLINE, Finding, finding
+from gangsched.experiments.goals import Goal, Verdict
+from gangsched.experiments.grid import MOST_RUNS, distinct_seeds
 from gangsched.experiments.metrics import (
     DEFINITIONS,
-    GPU_TIME,
     METRICS,
-    SIZE_UNITS,
-    Metric,
+    OF_JOBS,
     as_recorded,
     gpus_or_pods,
     idle_warnings,
@@ -29,29 +27,97 @@ from gangsched.experiments.metrics import (
     measure_recorded,
     measure_recorded_waits,
     optional_metrics,
-    shown,
     size_columns,
     size_unit,
+    time_in_line,
     waits_by_size,
 )
-from gangsched.experiments.page import Best, check_report, report_page
+from gangsched.experiments.outcome import Outcome
+from gangsched.experiments.page import MOST_QUEUE_ROWS, check_report, report_page
 from gangsched.experiments.policies import Policies, listed, named_policies
+from gangsched.experiments.replays import Plan, Resamples, process_count, replay_all
 from gangsched.experiments.run import Run, read_run
-from gangsched.experiments.workers import in_processes, usable_cpus
-from gangsched.notes import NoteLog
+from gangsched.experiments.tables import by_table, goal_lines, in_blocks, metric_cells, short_by_table
 from gangsched.replay.options import File, ReplayKeywords, ReplayOptions, lists_options, merge_options
 from gangsched.replay.result_tables import Row
-from gangsched.replay.run import Replay, replay_trace
+from gangsched.replay.run import Replay
 from gangsched.replay.trees import whole_job_rows
 from gangsched_framework.errors import on_one_line
 
 
 class Comparison:
-    """Runs side by side. ``table`` and ``by_size`` are lists of dicts for ``pandas.DataFrame``; times are seconds."""
+    """Runs side by side. Each table is a list of dicts for ``pandas.DataFrame``, and times are seconds."""
 
-    def __init__(self, runs: Sequence[Run]) -> None:
+    def __init__(
+        self,
+        runs: Sequence[Run],
+        *,
+        by: str | None = None,
+        goals: Sequence[Goal] = (),
+        resamples: Resamples | None = None,
+    ) -> None:
         self.runs = list(runs)
         self._unit = size_unit([run.jobs for run in self.runs])
+        self._by, self._goals, self._resamples = by, goals, resamples or Resamples()
+
+    @cached_property
+    def _outcome(self) -> Outcome:
+        figures = [Figures.of(run, row, self._by) for run, row in zip(self.runs, self.table, strict=True)]
+        resampled = self._resamples.figures if self._resamples.seeds else [()] * len(figures)
+        return Outcome([run.name for run in self.runs], figures, resampled, self._by, self._goals)
+
+    @cached_property
+    def finding(self) -> Finding:
+        """The ``sentences`` that open the table, and the ``winner`` in ``metric``, if the resamples show one."""
+        return finding(self._outcome, self.recorded)
+
+    @cached_property
+    def by(self) -> list[Row]:
+        """One row per ``value`` of the column ``by`` and run, with the metrics of those jobs."""
+        outcome = self._outcome
+        return [
+            {"run": name, "by": self._by, "value": value, **run.by[value].metrics}
+            for value in outcome.values
+            for name, run in zip(outcome.names, outcome.runs, strict=True)
+            if value in run.by
+        ]
+
+    @cached_property
+    def resamples(self) -> list[Row]:
+        """One row per run and seed, with every metric."""
+        return [
+            {"run": run.name, "seed": seed, "resample": self._resamples.resample, **figures.whole.metrics}
+            for run, own in zip(self.runs, self._outcome.resamples, strict=True)
+            for seed, figures in zip(self._resamples.seeds, own, strict=True)
+        ]
+
+    @cached_property
+    def effects(self) -> list[Row]:
+        """How each later run differs from the first across the resamples, with a 95 % interval.
+
+        There is a row per run and metric. The rows for each ``value`` of ``by`` follow, for time in line and the goals.
+        """
+        outcome = self._outcome
+        of_goals = (goal.metric for goal in self._goals if goal.metric in OF_JOBS)
+        of_values = dict.fromkeys([HEADLINE, "queued_p90", *of_goals])
+        asked: list[tuple[Value | None, str]] = [(None, metric) for metric in METRICS]
+        asked += [(value, metric) for value in outcome.values for metric in of_values]
+        return [
+            {"run": outcome.names[index], "against": outcome.names[0], "value": value, **effect}
+            for value, metric in asked
+            for index in range(1, len(self.runs))
+            if (effect := outcome.effect(index, metric, value)) is not None
+        ]
+
+    @property
+    def goals(self) -> list[Verdict]:
+        """One row per goal of ``require`` and ``value`` of ``by``, judged on the last run."""
+        return self._outcome.verdicts
+
+    @property
+    def goals_met(self) -> bool:
+        """False if a goal is missed, which gives the command the exit code 1."""
+        return all(verdict["met"] for verdict in self.goals)
 
     @cached_property
     def by_size(self) -> list[Row]:
@@ -74,6 +140,7 @@ class Comparison:
                 **dict.fromkeys(chain(every_size, *optional)),
                 **size_columns(own_sizes),
                 **own_optional,
+                **time_in_line(run.summary, run.jobs),
             }
             for run, own_sizes, own_optional in zip(self.runs, sizes, optional, strict=True)
         ]
@@ -119,82 +186,63 @@ class Comparison:
         """What ``gangsched compare -o json`` prints."""
         tables = {"runs": self.table, "by_size": self.by_size, "first_difference": self.first_difference}
         recorded = {"recorded": self.recorded} if self.recorded else {}
-        return {**tables, **recorded, "warnings": self.warnings, "definitions": DEFINITIONS}
+        asked = {"by": self.by, "resamples": self.resamples, "effects": self.effects, "goals": self.goals}
+        judged = {"finding": self.finding, **asked, "goals_met": self.goals_met}
+        return {**tables, **recorded, **judged, "warnings": self.warnings, "definitions": DEFINITIONS}
+
+    @property
+    def seed_warnings(self) -> Sequence[str]:
+        """Those of ``warnings`` that say what the seeds could not vary."""
+        return self._resamples.warnings
 
     @property
     def warnings(self) -> list[str]:
         differ = self._traces_differ
         own = dict.fromkeys(chain(*([*idle_warnings(run.jobs), *run.summary.get("warnings", ())] for run in self.runs)))
+        own |= dict.fromkeys(self.seed_warnings)
         return ["these runs did not replay the same trace, or not the same part of it", *own] if differ else [*own]
 
     def write_report(self, path: File, command: str = "") -> None:
         """Write one self-contained HTML file. It names ``command`` as the way to reproduce it."""
         check_report(path)
-        notes = [*(f"Warning: {text}." for text in self.warnings), *self._remarks()]
-        opening, recorded = finding(self.table, self.recorded), [job["wait"] for job in self._recorded_jobs]
-        page = report_page(self.runs, opening, self._cells(), self.by_size, recorded, notes, command)
+        outcome, recorded = self._outcome, [job["wait"] for job in self._recorded_jobs]
+        notes = [*(f"Warning: {text}." for text in self.warnings), *self._matches(), *self._difference()]
+        opening = " ".join([*self.finding["sentences"], *goal_lines(outcome)])
+        cells = metric_cells(outcome, self.recorded, self.by_size, wide=True)
+        by = by_table(outcome, MOST_QUEUE_ROWS) if outcome.values else None
+        page = report_page(self.runs, opening, cells, by, self.by_size, recorded, notes, command)
         os.makedirs(os.path.dirname(os.path.abspath(path)), exist_ok=True)
         write_whole(os.fspath(path), page.encode())
 
-    def text(self, width: int = 120) -> str:
-        """The table for people. Runs that do not fit in ``width`` continue in another block."""
-        titles, *runs = zip(*self._cells(), strict=True)
+    def text(self, width: int = 120, *, wide: bool = False) -> str:
+        """The finding and a short table, for people. ``wide`` adds every metric and every value of ``by``.
 
-        def block(part: list[tuple[str, ...]]) -> str:
-            return columns(list(zip(titles, *part, strict=True)), right=range(1, len(part) + 1))
+        Runs that do not fit in ``width`` continue in another block.
+        """
 
-        parts = [runs[:1]]
-        for run in runs[1:]:
-            if block([*parts[-1], run]).index("\n") > width:
-                parts.append([])
-            parts[-1].append(run)
-        return "\n\n".join(filter(None, [*map(block, parts), "\n".join(map(on_one_line, self._remarks()))]))
+        def wrapped(lines: Iterable[str]) -> str:
+            wrapper = TextWrapper(width, subsequent_indent="  ", break_long_words=False, break_on_hyphens=False)
+            return "\n".join(wrapper.fill(on_one_line(line)) for line in lines)
+
+        outcome = self._outcome
+        parts = [wrapped(self.finding["sentences"])]
+        parts.append(in_blocks(metric_cells(outcome, self.recorded, self.by_size, wide=wide), width))
+        if outcome.values:
+            table = by_table(outcome, None) if wide else short_by_table(outcome, width)
+            footnote = f"\n{table.footnote}; -o wide shows all" if table.footnote else ""
+            parts.append(f"{wrapped([table.title])}\n{in_blocks(table.cells, width)}{footnote}")
+        parts += [wrapped([*self._matches(), *self._difference()]), wrapped(goal_lines(outcome))]
+        return "\n\n".join(filter(None, parts))
 
     def __repr__(self) -> str:
         return self.text()
 
-    def _remarks(self) -> list[str]:
+    def _matches(self) -> list[str]:
         matches = {run.name: run.summary.get("recorded", {}).get("match") for run in self.runs}
-        return [*(f"{name}: {match}" for name, match in matches.items() if match), *self._difference()]
+        return [f"{name}: {match}" for name, match in matches.items() if match]
 
     def _difference(self) -> list[str]:
         return difference_lines(self.first_difference) if len(self.runs) == 2 else []
-
-    def _cells(self) -> list[list[str]]:
-        records = [*self.table, *([{"run": "recorded", **self.recorded}] if self.recorded else [])]
-        lines = [["", *(row["run"] for row in records)]]
-        wastes_gpus = any(row.get("gpu_held") or row.get("gpu_lost") for row in records)
-        for name, metric in METRICS.items():
-            if name in GPU_TIME and not wastes_gpus:
-                continue  # without waste, these rows repeat the utilisation
-            values = [row.get(name) for row in records]
-            not_asked_for = metric.unit == "part" and not any(values)
-            if any(value is not None for value in values) and not not_asked_for:
-                lines.append(self._line(metric, values, [0] * len(values)))
-        for size in dict.fromkeys(row["size"] for row in self.by_size):
-            counts = {row["jobs"] for row in self.by_size if row["size"] == size}
-            title = f"mean wait, {size} {SIZE_UNITS[self._unit]}{'s' * (size != '1')}"
-            title += f" (n={min(counts):,})" if len(counts) == 1 else ""
-            waits = [row.get(f"wait_mean_{size}_{self._unit}") for row in records]
-            starved = [row.get(f"never_placed_{size}_{self._unit}") or 0 for row in records]
-            lines.append(self._line(Metric(title, "seconds"), waits, starved))
-        return lines
-
-    def _line(self, metric: Metric, values: Sequence[float | None], starved: Sequence[int]) -> list[str]:
-        """One row of the table.
-
-        If the runs differ, mark the ``Best`` value among the runs that starve the fewest jobs.
-        """
-        cells = [
-            shown(value, metric.unit) + (f" ({count:,} never)" if count else "")
-            for value, count in zip(values, starved, strict=True)
-        ]
-        sign, runs = -1 if metric.best == "most" else 1, len(self.runs)
-        ranks = {cells[at]: (starved[at], sign * value) for at, value in enumerate(values[:runs]) if value is not None}
-        if metric.best is not None and len(ranks) > 1:
-            best = min(ranks, key=ranks.__getitem__)
-            cells[:runs] = [Best(cell) if cell == best else cell for cell in cells[:runs]]
-        return [metric.title, *cells]
 
 
 def _replay_one_history(runs: Sequence[Run]) -> bool:
@@ -219,6 +267,9 @@ def compare(
     *,
     policies: Policies | None = None,
     runs: Iterable[File] | Mapping[str, File | Replay] = (),
+    by: str | None = None,
+    seeds: int | Iterable[int] | None = None,
+    require: str | Iterable[str] = (),
     causes: bool = False,
     processes: int | None = 1,
     options: ReplayOptions | None = None,
@@ -229,23 +280,49 @@ def compare(
     ``options`` and the keywords of ``replay_trace`` apply to every replay. Without ``policies`` there is one replay,
     under ``policy``. ``causes`` replays each policy again to explain its longest waits, for the report.
     ``processes=None`` uses every CPU. Raises GangschedError.
+
+    ``by`` is ``queue`` or a column of the trace, and adds metrics for each of its values. ``seeds=8`` also replays
+    every policy on the same 8 resamples, of whole days unless ``resample`` is given. ``require`` holds goals for the
+    last run, such as ``"queued_p90<=2h"``; see ``Comparison.goals_met``.
     """
     options = merge_options(compare, options, keywords, trace=trace, nodes=nodes)
+    goals = list({goal.text: goal for goal in map(Goal.parse, listed(require))}.values())
+    if not isinstance(by, str | None):
+        raise found(describe(by), "the name of one column", "by")
     given = runs.items() if isinstance(runs, Mapping) else [(None, each) for each in listed(runs)]
     finished = [_finished(None if name is None else str(name), each) for name, each in given]
+    for run in finished:
+        if by is not None and run.jobs and by not in run.jobs[0]:
+            raise not_one_of(by, run.jobs[0], "--by")
+    if seeds is not None and finished:
+        raise invalid("finished runs cannot be resampled; give only a trace and its policies", "--seeds")
+    resamples = None
     if options.trace is not None:
         if options.out is not None:
             raise found("one folder for all policies", 'one for each: policies={"a": {"out": …}}', "out")
         named = named_policies(policies, options)
-        if processes is None and len(named) == usable_cpus() + 1 > 2:
-            processes = len(named)  # otherwise the last replay would run alone, beside idle CPUs
-        finished += _replay_all(named, causes, process_count(processes), options.note)
+        process_count(processes)
+        resample = options.resample if "resample" in {*keywords, *options.keywords()} else None
+        plan = Plan(by=by, seeds=_seeds(seeds, named), resample=resample, causes=causes, processes=processes)
+        replayed, by, resamples = replay_all(named, plan, options)
+        finished += replayed
     if not finished:
         raise found("nothing to compare", "a trace, finished runs, or both")
     for number, run in enumerate(finished):
         while run.name in [earlier.name for earlier in finished[:number]]:
             run.name += f" ({number + 1})"
-    return Comparison(finished)
+    return Comparison(finished, by=by, goals=goals, resamples=resamples)
+
+
+def _seeds(given: int | Iterable[int] | None, named: Mapping[str, ReplayOptions]) -> list[int]:
+    if given is None:
+        return []
+    seeds = [seed for seed in distinct_seeds(given) if seed is not None]
+    if not 1 <= len(seeds) * len(named) <= MOST_RUNS:
+        raise found("too many runs" if seeds else "no seed", f"1 to {MOST_RUNS:,}", "--seeds")
+    if any(options.seed is not None for options in named.values()):
+        raise invalid("leave out --seed, since the figures and the goals are those of the unchanged trace", "--seeds")
+    return seeds
 
 
 def _finished(name: str | None, given: object) -> Run:
@@ -254,51 +331,3 @@ def _finished(name: str | None, given: object) -> Run:
     run = Run.of("replay", {}, given) if isinstance(given, Replay) else read_run(given)
     run.name = run.name if name is None else str(name)
     return run
-
-
-def _replay_all(
-    named: dict[str, ReplayOptions], causes: bool, processes: int, tell: Callable[[str], None]
-) -> list[Run]:
-    done: dict[int, Run] = {}
-    log = NoteLog(tell)
-    log(f"replaying under {', '.join(named)}")
-    with rereadable(list(named.values())) as every:
-        tasks = [(name, options, causes) for name, options in zip(named, every, strict=True)]
-        if min(processes, len(tasks)) > 1:
-            outcomes = in_processes(_replay_one, tasks, processes)
-        else:
-            outcomes = ((index, _replay_one(*task)) for index, task in enumerate(tasks))
-        with closing(outcomes):
-            for index, outcome in outcomes:
-                if isinstance(outcome, Exception):
-                    raise outcome
-                run, notes = outcome
-                done[index], run.options = run, named[run.name].keywords()
-                log.add_lines(notes)
-                log(f"[{len(done)}/{len(tasks)}] {run.name}")
-    return [done[index] for index in sorted(done)]
-
-
-def _replay_one(name: str, options: ReplayOptions, causes: bool) -> tuple[Run, list[str]]:
-    replay, notes = replay_with_shares(options)
-    run = Run.of(name, {}, replay)
-    if causes:
-        run.causes = causes_of_longest_waits(run, with_own_plugins(options).keywords())
-    return run, notes
-
-
-def replay_with_shares(options: ReplayOptions) -> tuple[Replay, list[str]]:
-    """Replay, and measure the queues' shares under any policy. Returns the replay and its lines for stderr."""
-    notes: list[str] = []
-    replay = replay_trace(options=with_own_plugins(options), queues=options.queues or [], on_note=notes.append)
-    trace = replay.summary["trace"]
-    skipped = [f"skipped lines: {trace['skipped']:,}; the first: {trace['first_skipped']}"] if trace["skipped"] else []
-    return replay, notes + skipped
-
-
-def process_count(asked: object) -> int:
-    if asked is None:
-        return usable_cpus()
-    if not isinstance(asked, int) or asked < 1:
-        raise found(repr(asked), "a whole number from 1", "processes")
-    return asked

@@ -1,49 +1,88 @@
-"""The one or two sentences that open the report."""
+"""The few sentences that open the table and the report."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from typing import TypedDict
 
+from gangsched.experiments.effects import change_text, evidence_text
 from gangsched.experiments.metrics import shown
+from gangsched.experiments.outcome import Outcome
 from gangsched.replay.result_tables import Row
 
+HEADLINE = "queued_mean"
+_MOST_RUNS_NAMED = 4
 
-def finding(table: Sequence[Row], recorded: Row | None) -> str:
-    """Say which run has the shortest mean wait, and add the most important caveat."""
-    ranked = sorted((row for row in table if row["wait_mean"] is not None), key=lambda row: row["wait_mean"])
-    if not ranked:
-        return "No job was placed."
-    best, worst = ranked[0], ranked[-1]
-    if len(ranked) == 1:
-        first = f"Under {best['run']}, jobs wait {_time(best)} on average and at most {_time(best, 'wait_max')}"
-    elif _time(best) == _time(worst):
-        first = f"The mean wait is {_time(best)} under {_names(ranked)}"
+
+class Finding(TypedDict):
+    """What a comparison shows about ``metric``. ``winner`` is the run that is clearly better than each other one."""
+
+    metric: str
+    winner: str | None
+    sentences: list[str]
+
+
+def finding(outcome: Outcome, recorded: Row | None) -> Finding:
+    """Say how the runs differ in the mean time in line, and add what could make that misleading."""
+    best = outcome.best(HEADLINE)
+    if all(run.metric(HEADLINE) is None for run in outcome.runs):
+        sentences = ["No job arrived."]
+    elif outcome.seed_count and len(outcome.runs) > 1:
+        sentences = [*_effects(outcome), *_unserved(outcome)]
     else:
-        winners = _names([row for row in ranked if _time(row) == _time(best)])
-        first = f"The mean wait is shortest under {winners}: {_time(best)}, against {_time(worst)} under {worst['run']}"
+        sentences = [_of_one_run(outcome), *_unserved(outcome)]
+    if best is not None and len(outcome.runs) > 2:
+        sentences.insert(0, f"Jobs clearly spend the least time in line under {outcome.labels[best]}.")
     if recorded is not None:
-        first += f"; the trace recorded a mean of {_time(recorded)}"
-    return f"{first}. {_caveat(table, ranked)}".strip()
+        sentences.append(f"The trace recorded a mean wait of {shown(recorded['wait_mean'], 'seconds')}.")
+    return {"metric": HEADLINE, "winner": None if best is None else outcome.names[best], "sentences": sentences}
 
 
-def _caveat(table: Sequence[Row], ranked: Sequence[Row]) -> str:
-    if starving := [row for row in table if row["never_placed"]]:
-        counts = ", ".join(f"{row['never_placed']:,} of {row['jobs']:,} under {row['run']}" for row in starving)
-        return f"That leaves out the jobs that were never placed: {counts}."
-    if ranked[0]["evictions"]:
-        times = ", ".join(f"{_time(row, 'completion_mean')} under {row['run']}" for row in ranked)
-        return f"That leaves out the waits after an eviction; the mean time to completion is {times}."
-    best, safest = ranked[0], min(ranked, key=lambda row: row["wait_max"])
-    longest, shortest = _time(best, "wait_max"), _time(safest, "wait_max")
-    if longest == shortest:
-        return ""
-    return f"But the longest wait is {longest} under {best['run']}, against {shortest} under {safest['run']}."
+def _of_one_run(outcome: Outcome) -> str:
+    means = [shown(run.metric(HEADLINE), "seconds") for run in outcome.runs]
+    if len(set(means)) == 1:
+        times = f"{means[0]}" + (f" under {_joined(outcome.labels)}" if len(means) <= _MOST_RUNS_NAMED else "")
+    elif len(means) <= _MOST_RUNS_NAMED:
+        times = _joined([f"{mean} under {label}" for mean, label in zip(means, outcome.labels, strict=True)])
+    else:
+        known = [mean for run in outcome.runs if (mean := run.metric(HEADLINE)) is not None]
+        times = f"between {shown(min(known), 'seconds')} and {shown(max(known), 'seconds')}"
+    return f"The mean time in line is {times}, in this one run."
 
 
-def _time(row: Row, metric: str = "wait_mean") -> str:
-    return shown(row[metric], "seconds")
+def _effects(outcome: Outcome) -> Iterator[str]:
+    first = outcome.labels[0]
+    for index, label in enumerate(outcome.labels[1:], start=1):
+        if (effect := outcome.effect(index, HEADLINE)) is None:
+            yield f"No resample has jobs under both {label} and {first}."
+        elif effect["direction"] is None:
+            yield f"There is no clear difference in time in line between {label} and {first} ({evidence_text(effect)})."
+        else:
+            change = f"jobs spend {change_text(effect)} time in line than under {first}"
+            yield f"Under {label}, {change} ({evidence_text(effect)})."
+            longest = outcome.effect(index, "queued_max")
+            if longest is not None and longest["direction"] not in (None, effect["direction"]):
+                yield f"But its longest time in line is {change_text(longest)}."
 
 
-def _names(rows: Sequence[Row]) -> str:
-    *others, last = (str(row["run"]) for row in rows)
+def _unserved(outcome: Outcome) -> Iterator[str]:
+    """Such jobs make a run look better: they lighten its load, and their time in line is cut off."""
+    wholes = [run.whole for run in outcome.runs]
+    kinds = {
+        "never started": [whole.metrics["never_placed"] for whole in wholes],
+        "failed or never restarted": [whole.stopped for whole in wholes],
+    }
+    for what, counts in kinds.items():
+        if len(counts) > 1 and len(set(counts)) == 1 and counts[0]:
+            yield f"Jobs that {what}: {counts[0]:,} in each run."
+        elif any(counts):
+            each = [f"{count:,} under {label}" for count, label in zip(counts, outcome.labels, strict=True) if count]
+            yield f"Jobs that {what} make a run look better: {_joined(each)}."
+    in_resamples = {outcome.unserved(index) for index in range(len(wholes))}
+    if len(in_resamples) > 1 and len({whole.unserved for whole in wholes}) == 1:
+        yield "In the resamples, the runs differ in how many jobs never started or failed."
+
+
+def _joined(items: Sequence[str]) -> str:
+    *others, last = items
     return f"{', '.join(others)} and {last}" if others else last

@@ -20,7 +20,7 @@ from gangsched.traces.tables.variation import Variation
 from gangsched_framework.objects import Node
 
 MOST_RUNS = 100_000
-_SET_BY_SWEEP = ("trace", "nodes", "load", "seed", "out")
+_SET_BY_SWEEP = ("trace", "load", "seed", "out")
 _MANIFEST_KEYS = ("apiVersion", "metadata", "items")
 _SIZES = re.compile(r"([0-9]{1,9})\.\.([0-9]{1,9})(?::([0-9]{1,9}))?(x.+)")
 
@@ -41,21 +41,26 @@ def grid(traces: Any, policies: Mapping[str, ReplayOptions], nodes: Any, loads: 
             raise invalid(f"remove the option {clash[0]}; {fix}", "sweep")
     trace_of = _by_name(traces, "trace")
     nodes_of = _by_name(nodes, "nodes") or {None: None}
+    if len(nodes_of) > 1 and any(options.nodes is not None for options in policies.values()):
+        raise invalid("give several clusters with --nodes, or one to each policy with +nodes=, but not both", "sweep")
     distinct_loads = dict.fromkeys(Variation(load=load).load for load in listed(loads))
-    axes: list[Any] = [trace_of, policies, nodes_of, distinct_loads, _distinct_seeds(seeds)]
+    axes: list[Any] = [trace_of, policies, nodes_of, distinct_loads, distinct_seeds(seeds)]
     count = math.prod(map(len, axes))
     if not 1 <= count <= MOST_RUNS:
         raise found("too many runs" if count else "no run", f"1 to {MOST_RUNS:,}", "sweep")
-    return [
-        Point(
-            labels={"trace": trace, "policy": policy, "nodes": cluster, "load": load, "seed": seed},
-            options=evolve(policies[policy], trace=trace_of[trace], nodes=nodes_of[cluster], load=load, seed=seed),
-        )
-        for trace, policy, cluster, load, seed in product(*axes)
-    ]
+    points = []
+    for trace, policy, cluster, load, seed in product(*axes):
+        labels = {"trace": trace, "policy": policy, "nodes": cluster, "load": load, "seed": seed}
+        options = evolve(policies[policy], trace=trace_of[trace], load=load, seed=seed)
+        if options.nodes is None:
+            options = evolve(options, nodes=nodes_of[cluster])
+        else:
+            labels["nodes"] = str(options.nodes) if is_path(options.nodes) else f"<nodes of {policy}>"
+        points.append(Point(labels, options))
+    return points
 
 
-def _distinct_seeds(seeds: Any) -> list[int | None]:
+def distinct_seeds(seeds: Any) -> list[int | None]:
     """The seeds, without repeats. A repeated seed would make the confidence intervals too narrow."""
     if seeds is not None and not isinstance(seeds, Iterable):
         last = Variation(seed=seeds).seed or 0

@@ -14,11 +14,16 @@ CONFIDENCE = 0.95
 
 def mean_interval(values: Sequence[float]) -> dict[str, float | None]:
     """The mean and Student's t interval. One value gives no interval."""
-    count, mean = len(values), fmean(values)
-    if count == 1:
+    count, (mean, half) = len(values), mean_and_margin(values)
+    if half is None:
         return {"n": 1, "mean": mean, "ci_low": None, "ci_high": None}
-    half = critical_t(count - 1) * stdev(values) / math.sqrt(count)
     return {"n": count, "mean": round(mean, 6), "ci_low": round(mean - half, 6), "ci_high": round(mean + half, 6)}
+
+
+def mean_and_margin(values: Sequence[float]) -> tuple[float, float | None]:
+    """The mean, and half the width of its interval."""
+    count = len(values)
+    return fmean(values), critical_t(count - 1) * stdev(values) / math.sqrt(count) if count > 1 else None
 
 
 @cache

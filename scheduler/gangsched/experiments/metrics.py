@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Mapping, Sequence
 from statistics import fmean
 from typing import Any, Literal, NamedTuple
@@ -10,6 +11,7 @@ from gangsched.documents.columns import duration
 from gangsched.replay.queue_summary import jain
 from gangsched.replay.result_tables import Row
 from gangsched.replay.spread import SLOWDOWN_BOUND, Spread
+from gangsched.replay.time_in_line import queued_column_in
 from gangsched.replay.trees import whole_job_rows
 
 Unit = Literal["count", "seconds", "part", "ratio", "index"]
@@ -46,7 +48,15 @@ METRICS = {
     "gpu_held": Metric("GPU time held", "part"),
     "gpu_lost": Metric("GPU time lost", "part"),
     "failed": Metric("failed", "count"),
+    **{f"queued_{name}": Metric(f"time in line, {name}", "seconds") for name in ("mean", "p50", "p90", "p99", "max")},
 }
+QUEUED = tuple(name for name in METRICS if name.startswith("queued_"))
+"""The metrics of time in line. They end each row, because scripts read the earlier columns by position."""
+OF_JOBS = (
+    *("jobs", "never_placed", "unfinished", "failed", "slowdown_mean"),
+    *(name for name, metric in METRICS.items() if metric.unit == "seconds"),
+)
+"""The metrics that any set of jobs has. The others describe the cluster."""
 GPU_TIME = {"goodput": "useful", "gpu_idle": "idle", "gpu_held": "held", "gpu_lost": "lost"}
 """Each of these metrics is a part of the summary's ``gpu_seconds``, divided by the capacity."""
 OPTIONAL = ("cpu_utilisation_until_last_arrival", "memory_utilisation_until_last_arrival", *GPU_TIME, "failed")
@@ -57,11 +67,14 @@ have GPUs. It has ``failed`` unless it is a run folder of 0.3.0 or earlier.
 """
 
 SIZE_UNITS = {"gpus": "GPU", "cpus": "CPU", "pods": "pod"}
+_OF_SIZE = re.compile(rf"(wait_mean|never_placed)_[0-9]+(-[0-9]+)?_({'|'.join(SIZE_UNITS)})")
 
 DEFINITIONS = {
     "job": "A tree of groups, a PodGroup by itself, or a pod without one.",
     "wait": "From a job's arrival until its minimum number of pods runs. Jobs that were never placed are counted "
     "separately, so read the two together.",
+    "time in line": "All time between a job's arrival and its end in which it lacks its minimum, so also after an "
+    "eviction or a failure. For a job that never starts, it lasts until the replay ends. Its keys begin with queued.",
     "completion": "From a job's arrival to the end of its last pod, for jobs that finished.",
     "placed, not finished": "Jobs that still ran when the replay ended, or were evicted or deleted for good. "
     "Completion and slowdown leave them out.",
@@ -84,8 +97,48 @@ DEFINITIONS = {
 }
 
 
+def is_metric(name: str) -> bool:
+    return name in METRICS or _OF_SIZE.fullmatch(name) is not None
+
+
+def metric_named(name: str) -> Metric:
+    """One of ``METRICS``, or that of a size class, such as ``wait_mean_5-8_gpus``."""
+    of_size = _OF_SIZE.fullmatch(name)
+    return METRICS[of_size[1] if of_size else name]
+
+
+def every_metric(summary: Mapping[str, Any], jobs: Sequence[Row]) -> dict[str, float | None]:
+    """All metrics of a run by itself, in the order of their columns."""
+    metrics = measure(summary, jobs) | size_columns(waits_by_size(jobs, gpus_or_pods([jobs])))
+    return metrics | optional_metrics(summary, jobs, size_unit([jobs])) | time_in_line(summary, jobs)
+
+
+def time_in_line(summary: Mapping[str, Any], jobs: Sequence[Row]) -> dict[str, float | None]:
+    """The ``QUEUED`` metrics. They come from ``jobs`` if the summary lacks them, as that of an older release does."""
+    spread = summary.get("queued_seconds")
+    if spread is None:
+        spread = _spread(whole_job_rows(jobs), queued_column_in(jobs[0]) if jobs else "")
+    return {name: spread[name.removeprefix("queued_")] if spread["count"] else None for name in QUEUED}
+
+
+def measure_jobs(jobs: Sequence[Row]) -> Row:
+    """The ``OF_JOBS`` metrics of some of a run's jobs, except ``failed``."""
+    values = measure(_summary_of(jobs), jobs)
+    return {name: value for name, value in values.items() if name in OF_JOBS} | time_in_line({}, jobs)
+
+
+def _summary_of(jobs: Sequence[Row]) -> Row:
+    """The part of a summary that ``measure`` needs."""
+    spreads = {"waiting_seconds": _spread(jobs, "wait"), "completion_seconds": _spread(jobs, "completion")}
+    return {**spreads, "utilisation": {}}
+
+
+def _spread(jobs: Sequence[Row], column: str) -> dict[str, float | int]:
+    return Spread.of(round(job[column] * 1e9) for job in jobs if job[column] is not None).document()
+
+
 def measure(summary: Mapping[str, Any], jobs: Sequence[Row]) -> dict[str, float | None]:
-    """A value for each of ``METRICS`` that is not optional; None where the run has nothing to measure."""
+    """A value for each of ``METRICS`` that is not ``OPTIONAL`` or ``QUEUED``; None if nothing is measured."""
     jobs = whole_job_rows(jobs)
     waits: dict[str, list[float]] = {}
     for job in jobs:
@@ -103,9 +156,8 @@ def measure(summary: Mapping[str, Any], jobs: Sequence[Row]) -> dict[str, float 
     }
     for prefix, spread in (("wait", summary["waiting_seconds"]), ("completion", summary["completion_seconds"])):
         values |= {f"{prefix}_{name}": value for name, value in spread.items() if spread["count"]}
-    return {
-        name: None if values.get(name) is None else round(values[name], 6) for name in METRICS if name not in OPTIONAL
-    }
+    names = (name for name in METRICS if name not in OPTIONAL and name not in QUEUED)
+    return {name: None if values.get(name) is None else round(values[name], 6) for name in names}
 
 
 def optional_metrics(summary: Mapping[str, Any], jobs: Sequence[Row], unit: str) -> dict[str, float | None]:
@@ -133,14 +185,10 @@ def as_recorded(jobs: Sequence[Row]) -> list[Row]:
 
 def measure_recorded(jobs: Sequence[Row], unit: str) -> Row:
     """The metrics that can be computed from recorded times. ``jobs`` comes from ``as_recorded``."""
-    waits, completions = (
-        Spread.of(round(job[time] * 1e9) for job in jobs if job[time] is not None).document()
-        for time in ("wait", "completion")
-    )
-    summary = {"waiting_seconds": waits, "completion_seconds": completions, "utilisation": {}}
+    summary = _summary_of(jobs)
     known = ("jobs", "wait_", "completion_", "slowdown_", "jain_waiting")
     values = {name: value for name, value in measure(summary, jobs).items() if name.startswith(known)}
-    return {"waiting_seconds": waits, **values, **size_columns(waits_by_size(jobs, unit))}
+    return {"waiting_seconds": summary["waiting_seconds"], **values, **size_columns(waits_by_size(jobs, unit))}
 
 
 def measure_recorded_waits(waits: Mapping[str, Any]) -> Row:

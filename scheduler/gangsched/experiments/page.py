@@ -13,12 +13,14 @@ from gangsched.documents.errors import found
 from gangsched.experiments.metrics import DEFINITIONS, shown, size_unit
 from gangsched.experiments.policies import Options, listed
 from gangsched.experiments.run import Run
+from gangsched.experiments.tables import Best, ByTable, Cells
 from gangsched.extras import missing_extra
 from gangsched.replay.result_tables import Row
 from gangsched.replay.run import File
 from gangsched_framework.errors import on_one_line
 
-_MOST_QUEUE_ROWS = 1000
+MOST_QUEUE_ROWS = 1000
+_MARKS = "The figures are those of the unchanged trace. A marked run is clearly the best across the resamples."
 _FLAGS = (
     *("nodes", "policy", "retry", "config", "plugins", "queues", "format", "columns", "pod_per_gpu", "load", "seed"),
     *("lenient", "until", "evicted", "grace", "operator_gangs", "feature_gates", "group_scheduling"),
@@ -55,12 +57,6 @@ pre { padding: .7rem; white-space: pre-wrap; font-size: .85rem }
 </style>"""
 
 
-class Best(str):
-    """The text of a cell that holds the best value of its row."""
-
-    __slots__ = ()
-
-
 def check_report(path: File) -> None:
     """Raise GangschedError now if the report could not be written after the replays."""
     name = os.fspath(path)
@@ -78,7 +74,8 @@ def check_report(path: File) -> None:
 def report_page(
     runs: Sequence[Run],
     finding: str,
-    cells: list[list[str]],
+    cells: Cells,
+    by: ByTable | None,
     by_size: Sequence[Row],
     recorded: Sequence[float],
     notes: Sequence[str],
@@ -103,7 +100,8 @@ def report_page(
         _tag("h1", title),
         _tag("p", finding),
         _table(cells, "figures"),
-        _tag("p", "Where the runs differ, the best value of the row is marked.") if len(runs) > 1 else "",
+        _tag("p", _MARKS) if any(isinstance(cell, Best) for row in cells for cell in row) else "",
+        _tag("p", by.title) + _table(by.cells, "figures") + _tag("p", by.footnote) if by else "",
         _tag("pre", *notes) if notes else "",
         _chart(
             "Waiting time",
@@ -168,7 +166,7 @@ def _queues(runs: Sequence[Run], start: float, end: float) -> Iterator[str]:
     if not used or not sizes:
         yield _tag("h2", title) + _tag("p", "These runs did not record the shares of queues.")
         return
-    names = [name for name, _ in sizes.most_common(_MOST_QUEUE_ROWS)]
+    names = [name for name, _ in sizes.most_common(MOST_QUEUE_ROWS)]
     drawn = names[: charts.MOST_QUEUES]
     text = "Solid: what each queue held. Dotted: what it deserved."
     text += f" The {len(drawn)} largest of {len(sizes):,} queues are drawn." if len(drawn) < len(sizes) else ""

@@ -13,13 +13,17 @@ from gangsched.config.policies import POLICIES, RETRIES
 from gangsched.documents.errors import closest, describe, found
 from gangsched.notes import as_warning
 from gangsched.replay.options import ReplayOptions
+from gangsched.traces.nodes import nodes_of
 
 Options = dict[str, Any]
 """Keywords of ``replay_trace``."""
 Policies = str | Iterable[str] | Mapping[str, ReplayOptions | Mapping[str, Any]]
 
 
-VARIED = ("gangs", "topology", "slowdown", "failures", "mtbf", "repair", "checkpoint", "evicted", "restart-cost")
+VARIED = (
+    *("queues", "nodes", "gangs", "topology", "slowdown"),
+    *("failures", "mtbf", "repair", "checkpoint", "evicted", "restart-cost"),
+)
 """The options that a policy's text may set, as in ``kube+gangs=none``."""
 
 
@@ -58,7 +62,11 @@ def parse_policy(given: object) -> Options:
         name, equals, value = part.partition("=")
         if equals and name in VARIED and not os.path.isfile(part):
             option = name.replace("-", "_")
-            options[option] = value or fields_dict(ReplayOptions)[option].default
+            _require_file(option, value)
+            if option == "nodes" and value and options.get(option):  # as --nodes does when it is repeated
+                options[option] = [*listed(options[option]), value]
+            else:
+                options[option] = value or fields_dict(ReplayOptions)[option].default
         elif part in POLICIES or part in RETRIES:
             kind = "policy" if part in POLICIES else "retry"
             if options.setdefault(kind, part) != part:
@@ -71,3 +79,12 @@ def parse_policy(given: object) -> Options:
             allowed = f"{', '.join(POLICIES)}, a configuration file, FILE.py:CLASS or an option such as gangs=none"
             raise found(describe(part), allowed, "--policy", hint=closest(part, POLICIES))
     return options
+
+
+def _require_file(option: str, value: str) -> None:
+    """Refuse a missing file now. Its replay would do so only after those of the earlier policies."""
+    if option not in ("queues", "nodes", "failures") or value in ("", "-") or os.path.exists(value):
+        return
+    if option != "nodes" or nodes_of(value) is None:
+        allowed = "a file, or a count and a shape such as 80x8gpu" if option == "nodes" else "a file"
+        raise found(f"{option}={describe(value)}, which does not exist", allowed, "--policy")

@@ -6,14 +6,15 @@ import csv
 import json
 import math
 import os
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
+from functools import cached_property
 from pathlib import Path
 from typing import Any
 
 from attrs import define, field
 
-from gangsched.experiments.metrics import measure
+from gangsched.experiments.metrics import measure, time_in_line
 from gangsched.experiments.policies import Options
 from gangsched.replay.records import Span
 from gangsched.replay.result_tables import GROUP_COLUMNS, POD_COLUMNS, Row, own_column
@@ -30,7 +31,7 @@ _OWN_COLUMNS = frozenset({*GROUP_COLUMNS, *POD_COLUMNS})
 _NEVER_EMPTY = frozenset({"pod", "created", "pods", "time", "resource", "allocated", "deserved"})
 
 
-@define(repr=False)
+@define(repr=False, slots=False)
 class Run:
     """The summary and tables of ``Replay``. ``causes`` says, by job, why the longest waits happened."""
 
@@ -42,10 +43,29 @@ class Run:
     shares: list[Row]
     causes: dict[str, list[Row]] = field(factory=dict)
     trace_sha256: str | None = None
+    failed: frozenset[str] = field(default=frozenset(), kw_only=True)
+    """The jobs that have failed, each by the key of its root."""
 
     @classmethod
     def of(cls, name: str, options: Options, replay: Replay) -> Run:
-        return cls(name, options, replay.summary, replay.jobs, replay.pods, replay.shares)
+        failed = frozenset(job.root or job.key for job in replay.figures.records.jobs if job.failed)
+        return cls(name, options, replay.summary, replay.jobs, replay.pods, replay.shares, failed=failed)
+
+    def count_failed(self, jobs: Iterable[Row]) -> int:
+        """How many of these whole jobs have failed."""
+        return sum(job["finished"] is None and _key(job) in self.failed for job in jobs)
+
+    def count_stopped(self, jobs: Iterable[Row]) -> int:
+        """How many of these whole jobs had started, and then failed or were still waiting for a restart at the end."""
+        unfinished = [_key(job) for job in jobs if job["placed"] is not None and job["finished"] is None]
+        return sum(key in self.failed or key in self._awaiting_restart for key in unfinished)
+
+    @cached_property
+    def _awaiting_restart(self) -> set[str]:
+        """The jobs that lost a pod, and at the end have pods that wait and none that runs."""
+        interrupted = {_key(pod) for pod in self.pods if None not in (pod["bound"], pod["deleted"])}
+        left = [pod for pod in self.pods if pod["finished"] is None and pod["deleted"] is None]
+        return (interrupted & set(map(_key, left))) - {_key(pod) for pod in left if pod["bound"] is not None}
 
     @property
     def end(self) -> float:
@@ -66,6 +86,11 @@ class Run:
         return sorted(waits, key=lambda wait: wait[0]["created"] - wait[1])[:count]
 
 
+def _key(row: Row) -> str:
+    """The whole job that a row of ``jobs`` or ``pods`` belongs to. Older run folders have no root column."""
+    return root_of(row) or str(row["job"])
+
+
 def read_run(path: File) -> Run:
     """Read a folder that ``replay --out`` wrote. Raises InputError."""
     folder, name = Path(path), os.path.normpath(path)
@@ -83,6 +108,7 @@ def read_run(path: File) -> Run:
         measure(summary, [])
         # Fail now, with the file's name, if a key that the report needs is missing or malformed.
         _ = float(summary["end_seconds"]), dict(summary["definitions"]), summary["decisions_hash"].lower()
+        _ = [float(value or 0) for value in time_in_line(summary, []).values()]
         "".join(summary.get("warnings", ()))
         if summary.get("recorded"):
             _ = [float(summary["recorded"]["waiting_seconds"][name]) for name in ("count", "mean")]
@@ -90,7 +116,16 @@ def read_run(path: File) -> Run:
             raise InputError(name, None, "groups.csv or pods.csv does not have the rows that summary.json counts")
     columns = ("time", "queue", "resource", "allocated", "deserved")
     shares = _table(folder / "queues.csv", *columns) if "queues" in summary else []
-    return Run(name, options, summary, _jobs(groups, pods, summary), pods, shares, trace_sha256=digest)
+    jobs = _jobs(groups, pods, summary)
+    return Run(name, options, summary, jobs, pods, shares, trace_sha256=digest, failed=_failed(jobs, pods, summary))
+
+
+def _failed(jobs: list[Row], pods: list[Row], summary: Row) -> frozenset[str]:
+    """A folder only counts its failed jobs. If it has any, take those that started and have no pod left, unfinished."""
+    if not summary.get("failed", "preemption" in summary or "failures" in summary):
+        return frozenset()
+    unfinished = {_key(job) for job in jobs if job["placed"] is not None and job["finished"] is None}
+    return frozenset(unfinished - {_key(pod) for pod in pods if pod["finished"] is None and pod["deleted"] is None})
 
 
 @contextmanager

@@ -6,50 +6,46 @@ import json
 import os
 import tempfile
 import threading
-import time
 from collections import Counter
 from collections.abc import Callable, Generator, Iterable, Mapping
 from contextlib import closing
 from functools import cached_property
 from pathlib import Path
-from typing import Any, Unpack
+from typing import Any, Unpack, cast
 
 from attrs import evolve, frozen
 
 from gangsched.documents.columns import columns
 from gangsched.documents.errors import invalid
 from gangsched.documents.writing import write_whole
-from gangsched.experiments.comparison import process_count, replay_with_shares
+from gangsched.experiments.effects import Effect, change_text, evidence_text, paired_effect
+from gangsched.experiments.finding import HEADLINE
 from gangsched.experiments.grid import Point, grid
-from gangsched.experiments.inputs import Packed, Packer, code_digest, installed_plugins, is_path, rereadable
+from gangsched.experiments.inputs import Packed, Packer, code_digest, installed_plugins, rereadable
 from gangsched.experiments.intervals import mean_interval
 from gangsched.experiments.metrics import (
     METRICS,
     OPTIONAL,
-    gpus_or_pods,
+    every_metric,
     idle_warnings,
-    measure,
-    optional_metrics,
     shown,
-    size_columns,
-    size_unit,
-    waits_by_size,
 )
 from gangsched.experiments.policies import Policies, named_policies
+from gangsched.experiments.preview import Preview
+from gangsched.experiments.progress import Countdown
+from gangsched.experiments.replays import process_count, replay_with_shares
 from gangsched.experiments.workers import in_processes, on_dask
 from gangsched.notes import Note, NoteLog, as_warning, warnings_in
 from gangsched.replay.options import File, ReplayKeywords, ReplayOptions, lists_options, merge_options
 from gangsched.replay.result_tables import Row
-from gangsched.traces.complaints import Complaints
-from gangsched.traces.formats import open_trace
 from gangsched_framework.errors import GangschedError
 
 AXES = ("trace", "policy", "nodes", "load")
 TABLE_COLUMNS = (*AXES, "metric", "n", "mean", "ci_low", "ci_high")
 
 _HEADLINES = {
-    "wait_mean": "MEAN WAIT",
-    "wait_p90": "P90 WAIT",
+    "queued_mean": "MEAN IN LINE",
+    "queued_p90": "P90 IN LINE",
     "slowdown_mean": "SLOWDOWN",
     "gpu_utilisation_until_last_arrival": "GPU USE",
     "cpu_utilisation_until_last_arrival": "CPU USE",
@@ -88,6 +84,25 @@ class Sweep:
                     samples.setdefault((*_setting(run), name), []).append(value)
         return [dict(zip(TABLE_COLUMNS, key, strict=False)) | mean_interval(each) for key, each in samples.items()]
 
+    @cached_property
+    def effects(self) -> list[Row]:
+        """How each setting differs from the one that it is ``against``, seed by seed, as in ``Comparison.effects``.
+
+        That is the first policy on the same trace, cluster and load. With one policy, it is the trace's first setting.
+        """
+        by_seed: dict[tuple[Any, ...], dict[int, Row]] = {}
+        for run in self.runs:
+            if run["seed"] is not None:
+                by_seed.setdefault(_setting(run), {})[run["seed"]] = run
+        effects = []
+        for setting, baseline in _baselines(list(by_seed)).items():
+            pairs = [(by_seed[baseline][seed], run) for seed, run in by_seed[setting].items()]
+            labels = dict(zip(AXES, setting, strict=True)) | {"against": dict(zip(AXES, baseline, strict=True))}
+            for metric in METRICS:
+                effect = paired_effect(metric, *([pair[side].get(metric) for pair in pairs] for side in (0, 1)))
+                effects += [] if effect is None else [labels | effect]
+        return effects
+
     def __repr__(self) -> str:
         axes = [axis for axis in AXES if axis == "policy" or len({run[axis] for run in self.runs}) > 1]
         cells = {(_setting(row), row["metric"]): row for row in self.table}
@@ -100,7 +115,40 @@ class Sweep:
             count = cells.get((setting, "jobs"), {"n": 0})["n"]
             figures = (_with_interval(cells.get((setting, name))) for name in headlines)
             lines.append([*(str(run[axis]) for axis in axes), str(count), *figures])
-        return columns(lines, right=range(len(axes), len(lines[0])))
+        parts = [columns(lines, right=range(len(axes), len(lines[0])))]
+        if len(lines) > 2:
+            parts.append(self._finding(axes))
+        return "\n\n".join(filter(None, parts))
+
+    def _finding(self, axes: list[str]) -> str:
+        if all(run["seed"] is None for run in self.runs):
+            return "These are the figures in this one run; --seeds tells whether a difference is noise."
+        lines = [[*map(str.upper, axes), "AGAINST", "MEAN TIME IN LINE"]]
+        for row in self.effects:
+            if row["metric"] == HEADLINE:
+                against = ", ".join(str(row["against"][axis]) for axis in axes if row["against"][axis] != row[axis])
+                effect = cast(Effect, row)
+                change = f"{change_text(effect)} ({evidence_text(effect)})"
+                lines.append([*(str(row[axis]) for axis in axes), against, change])
+        return columns(lines) if len(lines) > 1 else ""
+
+
+def _baselines(settings: list[tuple[Any, ...]]) -> dict[tuple[Any, ...], tuple[Any, ...]]:
+    """The setting that each other one is compared with."""
+    first_policy = settings[0][1] if settings else None
+    has_one_policy = all(policy == first_policy for _, policy, _, _ in settings)
+    known = set(settings)
+    firsts: dict[object, tuple[Any, ...]] = {}
+    baselines = {}
+    for setting in settings:
+        trace, _, nodes, load = setting
+        first = firsts.setdefault(trace if has_one_policy else (trace, load), setting)
+        same_cluster = trace, first_policy, nodes, load
+        # With +nodes=, the first policy has run on another cluster only.
+        baseline = same_cluster if same_cluster in known and not has_one_policy else first
+        if baseline != setting:
+            baselines[setting] = baseline
+    return baselines
 
 
 def _setting(row: Row) -> tuple[Any, ...]:
@@ -150,16 +198,18 @@ def sweep(
     uncached = store.warnings(runs)
     for warning in uncached:
         options.note(warning)
-    progress = _Progress(len(missing), options.note)
+    log = NoteLog(options.note)
+    progress = Countdown(len(missing), log)
     for result in results.values():
-        progress.tell_notes(result)
+        log.add_lines(result["notes"])
 
     with closing(_replay_all(missing, blobs, processes, scheduler, options.note)) as finished:
         for run, result in finished:
             results[run.key] = result
             if result["row"]["error"] is None:
                 store.write(run, result)
-            progress.ended(run.labels, result)
+            log.add_lines(result["notes"])
+            progress.ended(_title(run.labels), result["row"]["error"])
 
     rows = [run.labels | results[run.key]["row"] for run in runs]
     notes = (Note.from_line(line) for run in runs for line in results[run.key]["notes"])
@@ -188,9 +238,7 @@ def _check_headers(runs: Iterable[ReplayOptions]) -> None:
     """Read each trace's header once, so that a bad one or wrong ``columns`` stop the sweep before any run."""
     readings = {(id(run.trace), run.format, repr(run.columns), run.lenient): run for run in runs}
     for run in readings.values():
-        name, rows = (str(run.trace), None) if is_path(run.trace) else ("<rows>", run.trace)
-        complaints = Complaints(name, lenient=bool(run.lenient))
-        open_trace(complaints, None if run.format == "auto" else run.format, columns=run.columns, rows=rows)
+        Preview(run)
 
 
 def _replay_all(
@@ -224,9 +272,7 @@ def _run(packed: Packed, *blobs: bytes) -> Row:
             replay, notes = replay_with_shares(options)
         except GangschedError as problem:
             raise GangschedError(with_own_paths(str(problem))) from None
-    sizes = waits_by_size(replay.jobs, gpus_or_pods([replay.jobs]))
-    metrics = measure(replay.summary, replay.jobs) | size_columns(sizes)
-    metrics |= optional_metrics(replay.summary, replay.jobs, size_unit([replay.jobs]))
+    metrics = every_metric(replay.summary, replay.jobs)
     row = {"error": None, "decisions_hash": replay.summary["decisions_hash"], **metrics}
     idle = [str(as_warning(text)) for text in idle_warnings(replay.jobs)]
     return {"row": row, "notes": [*map(with_own_paths, notes[:100]), *idle]}
@@ -271,21 +317,6 @@ class _Cache:
             write_whole(str(self._folder / f"{run.key}.json"), json.dumps(result).encode())
 
 
-class _Progress:
-    """One line for each run that ends. Notes that many runs share are shown once."""
-
-    def __init__(self, total: int, tell: Callable[[str], None]) -> None:
-        self._total, self._tell = total, NoteLog(tell)
-        self._done, self._start = 0, time.monotonic()
-
-    def tell_notes(self, result: Row) -> None:
-        self._tell.add_lines(result["notes"])
-
-    def ended(self, run: Row, result: Row) -> None:
-        self.tell_notes(result)
-        self._done += 1
-        left = round((time.monotonic() - self._start) / self._done * (self._total - self._done))
-        parts = [os.path.basename(run["trace"]), run["policy"], run["nodes"], f"load {run['load']:g}"]
-        name = ", ".join(filter(None, [*parts, "" if run["seed"] is None else f"seed {run['seed']}"]))
-        error, rest = result["row"]["error"], f" (about {shown(left, 'seconds')} left)" if left else ""
-        self._tell(f"[{self._done}/{self._total}] {name}{rest if error is None else f' FAILED: {error}'}")
+def _title(run: Row) -> str:
+    parts = [os.path.basename(run["trace"]), run["policy"], run["nodes"], f"load {run['load']:g}"]
+    return ", ".join(filter(None, [*parts, "" if run["seed"] is None else f"seed {run['seed']}"]))

@@ -73,9 +73,9 @@ class ReplayOptions:
     load: float = 1
     """The jobs of a table arrive this many times as fast."""
     seed: int | None = None
-    """Resample the jobs of a table with this seed."""
+    """Resample the jobs of a table or a list with this seed."""
     resample: Resample = "jobs"
-    """Whether a seed draws ``jobs`` with replacement, or shuffles whole ``weeks`` or ``days``."""
+    """Whether a seed draws ``jobs`` with replacement, shuffles whole ``weeks`` or ``days``, or changes ``none``."""
     lenient: bool = False
     """Skip and count bad lines."""
 

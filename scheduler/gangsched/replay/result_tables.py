@@ -25,11 +25,15 @@ _OWN_COLUMNS = frozenset({*GROUP_COLUMNS, *POD_COLUMNS, *SHARE_COLUMNS, "priorit
 
 
 def extra_columns(records: Records) -> list[str]:
+    return names_in_results(records.extra_columns)
+
+
+def names_in_results(trace_columns: Sequence[str]) -> list[str]:
     """The names of the trace's other columns. A name that clashes with a result column gets the prefix ``trace_``."""
     names = []
-    for own in records.extra_columns:
+    for own in trace_columns:
         name = own
-        while name in _OWN_COLUMNS or (name != own and name in records.extra_columns):
+        while name in _OWN_COLUMNS or (name != own and name in trace_columns):
             name = f"trace_{name}"
         names.append(name)
     return names

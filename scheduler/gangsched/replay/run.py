@@ -46,6 +46,7 @@ from gangsched.traces.cluster import cluster_nodes, cluster_queues
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.events import EventSource, TraceHeader
 from gangsched.traces.formats import open_trace
+from gangsched.traces.job_list import JobList
 from gangsched.traces.nodes import with_shared_gpus
 from gangsched.traces.reading import sha256_of
 from gangsched.traces.tables.node_list import files_in
@@ -59,7 +60,7 @@ from gangsched_framework.volcano.tiers import VOLCANO
 LONG_REPLAY = 5000
 """For a table of at least this many jobs, a note says why the faster job-level path was not used."""
 
-_FOR_TABLES_ONLY = "applies to job tables only; leave it out for a native trace"
+_FOR_TABLES_ONLY = "applies to job tables and lists of Jobs only; leave it out for a native trace"
 _SKIPPED_LOOPS = (
     f"after {LOOP_EVICTIONS_PLAYED:,} evictions in loops, the replay jumped over each loop to the next arrival or end, "
     "so it counts too few victims; change the configuration, or use --evicted lost"
@@ -264,7 +265,10 @@ def _play_events(
 
 def _vary(source: EventSource, options: ReplayOptions) -> None:
     variation = Variation(options.load, options.seed, options.resample)
-    if isinstance(source, TableTrace):
+    if isinstance(source, JobList) and variation.draws_jobs and options.mtbf is not None:
+        source.variation = evolve(variation, resample="none")  # released programs get only other outages from this
+        options.note(as_advice("with --mtbf, a seed moves the jobs of a list only under --resample days or weeks"))
+    elif isinstance(source, TableTrace | JobList):
         source.variation = variation
     elif options.seed is not None and options.mtbf is None:  # with `mtbf`, the seed is for the outages
         raise invalid(_FOR_TABLES_ONLY, "seed")
@@ -322,7 +326,7 @@ def _publish(folder: RunFolder, replay: Replay, engine: Engine, source: EventSou
     named += [plugin.rpartition(":")[0] or plugin for plugin in options["plugins"]]
     files = [file for name in named if name for file in _files(name)]
     inputs = {options["trace"]: source.sha256(), **{file: sha256_of(file) for file in files}}
-    variation = source.variation if isinstance(source, TableTrace) else Variation()
+    variation = source.variation if isinstance(source, TableTrace | JobList) else Variation()
     run = {
         "gangsched": version("gangsched"),
         "inputs": [{"path": path, "sha256": digest} for path, digest in inputs.items()],

@@ -35,7 +35,9 @@ from gangsched.traces.history import (
 from gangsched.traces.listed_workloads import ListedWorkloads, is_kueues_workload
 from gangsched.traces.native_objects import NativeObjects
 from gangsched.traces.reading import TraceText
+from gangsched.traces.tables.variation import LONGER_WAITS, Variation
 from gangsched.traces.unlisted import without_unlisted
+from gangsched.traces.varied_list import Submission, submissions, varied
 from gangsched_framework.durations import SECOND
 from gangsched_framework.errors import GangschedError, InputError
 from gangsched_framework.objects import Pod
@@ -77,12 +79,9 @@ class JobList:
 
     def __init__(self, text: TraceText) -> None:
         self._text, self._complaints = text, text.complaints
+        self.variation = Variation()
         try:
-            manifests = list(_manifests(text))
-            self._workloads = ListedWorkloads(manifests)
-            self._pods = sorted((each for each in manifests if each.get("kind") == "Pod"), key=_created)
-            self._others = list(filter(self._is_other, manifests))
-            self._arrivals = self._arrival_times()
+            self._take(list(_manifests(text)))
             work = [self._arrivals[_uid(pod)] for pod in self._pods if not _is_service(pod)]
             if not work:
                 expected = "the output of kubectl get jobs,pods -A -o json; give a list of nodes to --nodes"
@@ -96,6 +95,21 @@ class JobList:
         self.decoder.context.has_cluster_pods = True
         self._nodes = {text_at(each, "metadata", "name") for each in self._others if each.get("kind") == "Node"}
 
+    def _take(self, manifests: list[Raw]) -> None:
+        self._manifests = manifests
+        self._workloads = ListedWorkloads(manifests)
+        self._pods = sorted((each for each in manifests if each.get("kind") == "Pod"), key=_created)
+        self._others = list(filter(self._is_other, manifests))
+        self._arrivals = self._arrival_times()
+
+    def submissions(self) -> list[Submission]:
+        """The jobs that a resample moves, by arrival."""
+
+        def arrival_of(each: Raw) -> int | None:
+            return self._arrivals[_uid(each)] if each.get("kind") == "Pod" and not _is_service(each) else None
+
+        return submissions(self._manifests, arrival_of)
+
     def sha256(self) -> str:
         return self._text.sha256()
 
@@ -103,11 +117,16 @@ class JobList:
         for text in self._caveats():
             self._complaints.tell(as_warning(text))
         context, tell = self.decoder.context, self._complaints.tell
+        if self.variation.changes_jobs:
+            self._take(varied(self._manifests, self.submissions(), self.variation))
+        if self.variation.draws_jobs:
+            tell(as_warning(LONGER_WAITS))
         events = list(self._decoded())
         events = [*self._workloads.events(context), *self._workloads.with_groups(events, context)]
         for text in self._workloads.caveats():
             tell(as_warning(text))
-        return iter(as_submitted(without_unlisted(events, tell), tell))
+        submitted = as_submitted(without_unlisted(events, tell), tell)
+        return map(_without_recorded_wait, submitted) if self.variation.changes_jobs else iter(submitted)
 
     def _is_other(self, manifest: Raw) -> bool:
         """False for pods, for the kinds that only ``ListedWorkloads`` reads, and for the groups of jobs left out."""
@@ -201,6 +220,14 @@ class JobList:
             yield f"finished pods that show no start or no end are left out: {count:,}"
         if not self._nodes:
             self._complaints.tell(as_advice("the list has no nodes, so only those of --nodes run its jobs"))
+
+
+def _without_recorded_wait(event: TraceEvent) -> TraceEvent:
+    """The recorded waits belong to the original workload."""
+    if not isinstance(event.obj, Pod):
+        return event
+    annotations = {key: text for key, text in event.obj.annotations.items() if key != RECORDED_WAIT}
+    return evolve(event, obj=evolve(event.obj, annotations=annotations))
 
 
 def _manifests(text: TraceText) -> Iterator[Raw]:

@@ -33,7 +33,7 @@ def test_metrics_and_the_first_difference():
 
 def test_table_and_csv_of_a_piped_trace():
     trace = Path("jobs.csv").read_text()
-    text = gangsched("compare", "-", *TWO, "-j", "1", stdin=trace).stdout
+    text = gangsched("compare", "-", *TWO, "-j", "1", "-o", "wide", stdin=trace).stdout
     assert "- (1 never)" in text
     assert "strict-fifo binds it to node-1 at 150 s" in text
     rows = csv.DictReader(gangsched("compare", "-", *TWO, "-j", "1", "-o", "csv", stdin=trace).stdout.splitlines())
@@ -84,7 +84,7 @@ def test_a_job_that_never_fits_is_listed_even_if_the_replay_ends_at_once():
 def test_the_table_counts_the_jobs_behind_its_means():
     result = compare("jobs.csv", "1x8gpu", policies="fifo", until=150)
     assert [result.table[0][key] for key in ("never_placed", "unfinished", "completion_mean")] == [2, 1, 100]
-    assert "mean wait, 3-4 GPUs (n=2)" in repr(result)
+    assert "mean wait, 3-4 GPUs (n=2)" in result.text(wide=True)
 
 
 def test_a_folder_with_other_arrivals_gets_a_warning():

@@ -6,7 +6,6 @@ import pytest
 
 from gangsched import GangschedError, compare, replay_trace, sweep
 from gangsched.experiments import charts
-from gangsched.experiments.finding import finding
 from gangsched.experiments.page import replay_command
 
 LOG = "submit,duration,cpu,start,user\n0,100,4,10,a\n0,100,8,110,b\n10,50,1,220,a\n"
@@ -23,7 +22,7 @@ def test_recorded_waits_stand_beside_the_runs(result):
     recorded = result.document()["recorded"]
     assert (recorded["wait_mean"], recorded["wait_mean_1_cpus"], recorded["completion_p99"]) == (110, 210, 260)
     assert recorded["waiting_seconds"] == result.runs[0].summary["recorded"]["waiting_seconds"]
-    assert result.text().split()[:3] == ["easy", "strict-fifo", "recorded"]
+    assert result.text().split("\n\n")[1].split()[:3] == ["easy", "strict-fifo", "recorded"]
     assert compare("log.csv", "1xcpu=8", load=2).recorded is None
     replay_trace("log.csv", "1xcpu=8", out="run")
     stored = compare(runs="run")
@@ -49,24 +48,16 @@ def test_a_sweep_shows_the_resource_that_the_jobs_ask_for(result):
     assert row.split()[-3:] == ["1.33", "50.0%", "0"]
 
 
-def test_the_report_opens_with_its_finding_and_marks_the_best(result):
+def test_the_report_opens_with_its_finding_and_marks_no_winner_of_one_run(result):
     result.write_report("r.html")
     page = Path("r.html").read_text(encoding="utf-8")
-    assert "</h1>\n<p>The mean wait is shortest under easy: 33" in page
-    assert "the trace recorded a mean of 1m 50s." in page
-    assert "<td>wait, max</td><td><mark>1m 40s</mark></td><td>3m 10s</td><td>3m 30s</td>" in page
-    assert "<td>CPU utilisation</td><td><mark>78.1%</mark></td><td>62.5%</td>" in page
+    assert "</h1>\n<p>The mean time in line is 33s under easy and 1m 36s under strict-fifo, in this one run." in page
+    assert "The trace recorded a mean wait of 1m 50s." in page
+    assert "<td>wait, max</td><td>1m 40s</td><td>3m 10s</td><td>3m 30s</td>" in page
+    assert "<td>CPU utilisation</td><td>78.1%</td><td>62.5%</td>" in page
     assert "<td>evictions</td><td>0</td>" in page
     assert ">recorded</text>" in page
-
-
-@pytest.mark.parametrize(
-    "never, caveat", [(0, "But the longest wait is 50s under a, against 9s under b."), (2, "placed: 2 of 5 under a.")]
-)
-def test_the_finding_names_the_price_of_a_short_mean(never, caveat):
-    keys = ("run", "wait_mean", "wait_max", "jobs", "never_placed")
-    table = [dict(zip(keys, row, strict=True), evictions=0) for row in (("a", 1, 50, 5, never), ("b", 2, 9, 5, 0))]
-    assert finding(table, None).endswith(caveat)
+    assert "<mark>" not in page
 
 
 def test_the_timeline_keeps_to_the_jobs_around_the_longest_wait():

@@ -200,7 +200,7 @@ def test_a_comparison_of_run_folders_shows_the_recorded_waits_of_all_jobs(record
     comparison = compare(runs=[tmp_path / "kube", tmp_path / "fifo"])
     assert [comparison.recorded[name] for name in ("jobs", "wait_mean", "wait_max")] == [2, 6, 10]
     assert comparison.recorded.items() <= compare(whole, policies=["kube"]).recorded.items()
-    assert comparison.text(width=999).splitlines()[0].split()[-1] == "recorded"
+    assert comparison.text(width=999).split("\n\n")[1].splitlines()[0].split()[-1] == "recorded"
 
 
 def test_a_full_disk_ends_the_recording_with_a_plain_message(tmp_path, monkeypatch):

@@ -5,7 +5,6 @@ import random
 import pytest
 
 from gangsched import GangschedError, compare, replay_trace
-from gangsched.experiments.finding import finding
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.formats import open_trace
 
@@ -209,5 +208,6 @@ def test_a_limit_that_may_decide_the_result_is_in_the_answer(rows, nodes, policy
 
 
 def test_the_finding_does_not_hide_the_waits_of_evicted_jobs():
-    table = compare([job(gpus=8), job(gpus=8, submit=10, duration=10)], "1x8gpu", policies=["fifo", "srtf"]).table
-    assert finding(table, None).endswith("completion is 1m under srtf, 1m 40s under fifo.")
+    result = compare([job(gpus=8), job(gpus=8, submit=10, duration=10)], "1x8gpu", policies=["fifo", "srtf"])
+    assert result.table[1]["wait_mean"] == 0
+    assert "and 5s under srtf" in result.finding["sentences"][0]

@@ -91,6 +91,11 @@ class JobReader:
         self._first_cells: tuple[int, dict[str, str]] = 0, {}
         self.left_out: Counter[str] = Counter()
 
+    @property
+    def names(self) -> dict[str, str]:
+        """The table's own name for each field that it has."""
+        return {field: column.name for field, column in self._columns.items()}
+
     def read(self, pools: Pools | None = None) -> list[Job]:
         """The jobs by arrival, then row, and numbered in that order. ``pools`` are those of the cluster."""
         jobs: list[Job] = []

@@ -27,7 +27,7 @@ from gangsched.traces.tables.reader import JobReader
 from gangsched.traces.tables.roles import join_roles, roles_of
 from gangsched.traces.tables.rows import Table
 from gangsched.traces.tables.topology import Topology
-from gangsched.traces.tables.variation import Variation
+from gangsched.traces.tables.variation import LONGER_WAITS, Variation
 from gangsched_framework.containers import ContainerPort
 from gangsched_framework.errors import InputError
 from gangsched_framework.gpus import GPU, GPU_MILLI
@@ -174,8 +174,8 @@ class TableTrace:
             is_made_up = self._layout.nodes == LAYOUTS[self._layout.name].nodes
             if is_made_up and any(job.recorded_wait is not None for job in jobs):
                 yield as_warning("the recorded waits come from another cluster than the default nodes; give --nodes")
-        if self.variation.seed is not None and self.variation.resample == "jobs":
-            yield as_warning("drawing jobs with replacement lengthens waits; --resample weeks keeps the load")
+        if self.variation.draws_jobs:
+            yield as_warning(LONGER_WAITS)
         if not self.shares_gpus and (shared := sum(count for size, count in sizes.items() if size.gpu_milli)):
             yield as_warning(f"jobs that ask for part of a GPU and get a whole one: {shared:,}")
             yield "(--plugin GPUSharing lets them share, except in Volcano sessions)"

@@ -1,0 +1,83 @@
+"""A look at a trace before its first replay, so that a bad ``by`` or ``seeds`` costs no waiting."""
+
+from __future__ import annotations
+
+import math
+import re
+from functools import cached_property
+
+from gangsched.documents.errors import not_one_of
+from gangsched.experiments.inputs import is_path
+from gangsched.notes import Tell, as_warning
+from gangsched.replay.options import ReplayOptions
+from gangsched.replay.result_tables import names_in_results
+from gangsched.traces.complaints import Complaints
+from gangsched.traces.formats import open_trace
+from gangsched.traces.job_list import JobList
+from gangsched.traces.reading import TraceText
+from gangsched.traces.tables.trace import TableTrace
+from gangsched.traces.tables.variation import PERIODS, Resample, Variation
+from gangsched_framework.job_columns import COLUMN
+
+JOB_COLUMNS = ("queue", "cluster_queue", "workload", "name", "priority", "pods", "minimum", "gpus", "cpus", "duration")
+"""The columns of ``Replay.jobs`` that describe a job, whatever its trace."""
+
+_ANNOTATION = re.compile(re.escape(COLUMN.removesuffix("/")) + r"\\?/([^\"':]+)")
+
+
+class Preview:
+    """The constructor reads the trace's header, and the rest is read on demand. Raises InputError."""
+
+    def __init__(self, options: ReplayOptions) -> None:
+        self._name, rows = (str(options.trace), None) if is_path(options.trace) else ("<rows>", options.trace)
+        complaints = Complaints(self._name, lenient=bool(options.lenient))
+        known = None if options.format == "auto" else options.format
+        self._source = open_trace(complaints, known, columns=options.columns, rows=rows)
+
+    @cached_property
+    def _arrivals(self) -> list[int] | None:
+        """The sorted arrival times of the jobs. None for a trace that cannot be resampled."""
+        if isinstance(self._source, TableTrace):
+            return [job.submit for job in self._source.reader.read()]
+        return [job.arrival for job in self._source.submissions()] if isinstance(self._source, JobList) else None
+
+    def column(self, by: str) -> str:
+        """The column of ``Replay.jobs`` that ``by`` means: one of its own, or a column of the trace."""
+        if by in JOB_COLUMNS:
+            return by
+        if isinstance(self._source, TableTrace):
+            _ = self._arrivals  # the table's other columns are known once its rows are read
+            fields = {name: field for field, name in self._source.reader.names.items() if field in JOB_COLUMNS}
+            others = self._source.extra_columns
+        else:
+            lines = TraceText(Complaints(self._name)).table_lines()
+            fields, others = {}, tuple({name: None for _, line in lines for name in _ANNOTATION.findall(line)})
+        in_results = names_in_results(others)
+        known = (
+            {name: name for name in (*JOB_COLUMNS, *in_results)} | fields | dict(zip(others, in_results, strict=True))
+        )
+        if by not in known:
+            raise not_one_of(by, known, "--by")
+        return known[by]
+
+    def resample(self, asked: Resample | None, seeds: int, has_outages: bool, tell: Tell) -> Resample:
+        """What ``seeds`` seeds do to the trace: as ``asked``, and by default they shuffle its days if it has enough."""
+        arrivals, resample = self._arrivals, asked or "days"
+        if arrivals is None:
+            tell(as_warning("only job tables and lists of Jobs can be resampled, so the seeds vary only the outages"))
+            return "none"
+        if resample == "jobs" and has_outages and isinstance(self._source, JobList):
+            tell(as_warning("with --mtbf, the jobs of a list are not drawn, so the seeds vary only the outages"))
+            return "none"
+        if resample not in PERIODS:
+            return resample
+        periods = (arrivals[-1] - arrivals[0]) // PERIODS[resample] if arrivals else 0
+        if periods < 2 and asked is None:
+            short = "the trace has fewer than two whole days to shuffle, so the seeds vary only the outages"
+            tell(as_warning(f"{short}; --resample jobs draws its jobs instead"))
+            return "none"
+        Variation(seed=0, resample=resample).arrivals(arrivals)  # raises now what each resample would raise
+        if periods >= 2 and (orders := math.factorial(min(periods, 10))) < seeds:
+            few = f"the trace's {periods} whole {resample} have only {orders} orders, so some resamples are equal"
+            tell(as_warning(f"{few}, and the interval says little about other {resample}"))
+        return resample

@@ -1,0 +1,195 @@
+"""The tables of a comparison for people, as rows of text. The terminal and the report show the same cells."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from gangsched.documents.columns import columns, listed
+from gangsched.experiments.effects import Effect, change_text
+from gangsched.experiments.figures import Value
+from gangsched.experiments.goals import Verdict
+from gangsched.experiments.metrics import GPU_TIME, METRICS, OF_JOBS, SIZE_UNITS, metric_named, shown
+from gangsched.experiments.outcome import Outcome
+from gangsched.replay.result_tables import Row
+
+Cells = list[list[str]]
+
+_MOST_ROWS = 10
+"""How many values of ``by`` the short table shows."""
+_SHORTEST_NAME = 15
+
+_SHORT = ("jobs", "queued_mean", "queued_p90", "queued_max", "wait_mean", "completion_mean", "goodput")
+_SHORT_UNLESS_ZERO = ("never_placed", "failed", "evictions")
+_UTILISATIONS = [f"{resource}_utilisation_until_last_arrival" for resource in ("cpu", "gpu", "memory")]
+
+
+class Best(str):
+    """The text of a cell whose run is clearly the best in its row."""
+
+    __slots__ = ()
+
+
+class ByTable(NamedTuple):
+    """The table with a row for each value of ``by``. ``footnote`` says what it leaves out."""
+
+    title: str
+    cells: Cells
+    footnote: str
+
+
+def metric_cells(outcome: Outcome, recorded: Row | None, by_size: Sequence[Row], *, wide: bool) -> Cells:
+    """A column for each run, and one for the recorded times. Only a ``wide`` table has a row for every metric."""
+    records = [*(run.whole.metrics for run in outcome.runs), *([recorded] if recorded else [])]
+    lines = [["", *outcome.labels, *(["recorded"] if recorded else [])]]
+    for name in _shown_metrics(outcome, records, wide):
+        metric = metric_named(name)
+        cells = [shown(row.get(name), metric.unit) for row in records]
+        lines.append([metric.title, *_marked(cells, outcome.best(name))])
+    for unit, size in dict.fromkeys((row["unit"], row["size"]) for row in by_size) if wide else ():
+        counts = {row["jobs"] for row in by_size if row["size"] == size}
+        title = f"mean wait, {size} {SIZE_UNITS[unit]}{'s' * (size != '1')}"
+        title += f" (n={min(counts):,})" if len(counts) == 1 else ""
+        wait, never = f"wait_mean_{size}_{unit}", f"never_placed_{size}_{unit}"
+        cells = [
+            shown(row.get(wait), "seconds") + (f" ({row[never]:,} never)" if row.get(never) else "") for row in records
+        ]
+        lines.append([title, *_marked(cells, outcome.best(wait))])
+    return lines
+
+
+def _shown_metrics(outcome: Outcome, records: Sequence[Row], wide: bool) -> list[str]:
+    def is_nonzero(name: str) -> bool:
+        return any(row.get(name) for row in records)
+
+    measured = [name for name in METRICS if any(row.get(name) is not None for row in records)]
+    measured = [name for name in measured if METRICS[name].unit != "part" or is_nonzero(name)]
+    if not is_nonzero("gpu_held") and not is_nonzero("gpu_lost"):  # without waste, these repeat the utilisation
+        measured = [name for name in measured if name not in GPU_TIME]
+    measured.sort(key=lambda name: 0 if METRICS[name].unit == "count" else 1 if name.startswith("queued_") else 2)
+    if wide:
+        return measured
+    utilisation = [name for name in _UTILISATIONS if name in measured][:1]
+    chosen = {*_SHORT, *filter(is_nonzero, _SHORT_UNLESS_ZERO), *utilisation, *(goal.metric for goal in outcome.goals)}
+    return [name for name in measured if name in chosen]
+
+
+def _marked(cells: list[str], best: int | None) -> list[str]:
+    return [Best(cell) if index == best else cell for index, cell in enumerate(cells)]
+
+
+def short_by_table(outcome: Outcome, width: int) -> ByTable:
+    """A few rows. To fit ``width``, it shortens the names, and then keeps only the first and the last run."""
+
+    def room_for_names(table: ByTable) -> int:
+        return width - max(map(len, columns([["", *row[1:]] for row in table.cells]).splitlines()))
+
+    table = by_table(outcome, _MOST_ROWS)
+    if room_for_names(table) < min(_SHORTEST_NAME, max(len(row[0]) for row in table.cells)):
+        table = by_table(outcome, _MOST_ROWS, ends_only=True)
+    longest = max(room_for_names(table), _SHORTEST_NAME)
+    return table._replace(cells=[[_shortened(name, longest), *cells] for name, *cells in table.cells])
+
+
+def by_table(outcome: Outcome, most: int | None, *, ends_only: bool = False) -> ByTable:
+    """Each run's value of the first goal's metric, or else of the p90 time in line, for at most ``most`` rows."""
+    every_run = range(len(outcome.runs))
+    runs = sorted({0, every_run[-1]}) if ends_only else every_run
+    goals = [goal for goal in outcome.goals if goal.metric in OF_JOBS]
+    name = goals[0].metric if goals else "queued_p90"
+    verdicts = {(each["goal"], each["value"]): each for each in outcome.verdicts}
+    has_effects = outcome.seed_count > 0 and len(outcome.runs) > 1
+    header = [str(outcome.by).upper(), "JOBS", *(outcome.labels[index] for index in runs), *["EFFECT"] * has_effects]
+    lines = [[*header, *("GOAL" if len(goals) == 1 else goal.text for goal in goals)]]
+    values = _most_telling(outcome, name, most)
+    for value in values:
+        jobs = next(run.by[value].metrics["jobs"] for run in reversed(outcome.runs) if value in run.by)
+        cells = [_value_text(value), f"{jobs:,}"]
+        cells += [shown(outcome.runs[index].metric(name, value), METRICS[name].unit) for index in runs]
+        if has_effects:
+            cells.append(_effect_text(outcome.effect(runs[-1], name, value)))
+        lines.append([*cells, *(_verdict_text(verdicts.get((goal.text, value))) for goal in goals)])
+    title = f"{METRICS[name].title}, by {outcome.by}"
+    title += f" (EFFECT: {outcome.labels[-1]} against {outcome.labels[0]}, in the resamples):" if has_effects else ":"
+    hidden = {"rows": len(outcome.values) - len(values), "runs": len(every_run) - len(runs)}
+    counts = ", ".join(f"{count:,} {what[:-1] if count == 1 else what}" for what, count in hidden.items() if count)
+    return ByTable(title, lines, counts and f"not shown: {counts}")
+
+
+def _effect_text(effect: Effect | None) -> str:
+    if effect is None:
+        return "-"
+    return change_text(effect) if effect["direction"] else "unclear"
+
+
+def _most_telling(outcome: Outcome, metric: str, most: int | None) -> list[Value]:
+    """All values if they are few. Else those that miss a goal, and then those that change most."""
+    if most is None or len(outcome.values) <= most:
+        return outcome.values
+    missed = {each["value"] for each in outcome.verdicts if not each["met"]}
+
+    def rank(value: Value) -> tuple[bool, float, float]:
+        before, after = (outcome.runs[index].metric(metric, value) or 0 for index in (0, -1))
+        return value not in missed, -abs(after - before), -after
+
+    return sorted(outcome.values, key=rank)[:most]
+
+
+def _value_text(value: Value | None) -> str:
+    return "<none>" if value in (None, "") else str(value)
+
+
+def _verdict_text(verdict: Verdict | None) -> str:
+    if verdict is None:
+        return "-"
+    word = "met" if verdict["met"] else "MISSED"
+    if not verdict["resamples"]:
+        return word
+    return f"{word}; {'' if verdict['met'] else 'met '}in {verdict['met_in']:,} of {verdict['resamples']:,}"
+
+
+def goal_lines(outcome: Outcome) -> Iterator[str]:
+    """A sentence for each goal, which says who misses it and why."""
+    for goal in outcome.goals:
+        verdicts = [each for each in outcome.verdicts if each["goal"] == goal.text]
+        missed, first = [each for each in verdicts if not each["met"]], verdicts[0]
+        opening = f"Goal {goal.text} is {'MISSED' if missed else 'met'} under {outcome.labels[-1]}"
+        if first["value"] is None:
+            resamples = f"; met in {first['met_in']:,} of {first['resamples']:,} resamples"
+            yield f"{opening}: {_evidence(first)}{resamples if first['resamples'] else ''}."
+        elif missed:
+            rows = (f"{_value_text(each['value'])} ({_evidence(each)})" for each in missed)
+            yield f"{opening} in {len(missed):,} of {len(verdicts):,} rows: {listed(rows)}."
+        else:
+            yield f"{opening} for every {outcome.by}."
+
+
+def _evidence(verdict: Verdict) -> str:
+    if verdict["never_placed"]:
+        return f"jobs that never started: {verdict['never_placed']:,}"
+    if verdict["stopped"]:
+        return f"jobs that failed or never restarted: {verdict['stopped']:,}"
+    if verdict["measured"] is None:
+        return f"there is no {verdict['metric']} to measure"
+    return shown(verdict["measured"], metric_named(verdict["metric"]).unit)
+
+
+def in_blocks(cells: Cells, width: int) -> str:
+    """The table as text. Columns that do not fit in ``width`` continue in another block, beside the first column."""
+    longest = max(width // 2 - 3, 10)
+    titles, *others = zip(*([_shortened(cell, longest) for cell in row] for row in cells), strict=True)
+
+    def block(part: list[tuple[str, ...]]) -> str:
+        return columns(list(zip(titles, *part, strict=True)), right=range(1, len(part) + 1))
+
+    parts = [others[:1]]
+    for column in others[1:]:
+        if max(map(len, block([*parts[-1], column]).splitlines())) > width:
+            parts.append([])
+        parts[-1].append(column)
+    return "\n\n".join(map(block, parts))
+
+
+def _shortened(text: str, longest: int) -> str:
+    half = (longest - 3) // 2
+    return text if len(text) <= longest else f"{text[:half]}...{text[-half:]}"
