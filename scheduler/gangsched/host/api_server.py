@@ -40,7 +40,7 @@ from gangsched.manifests.marks import KUEUE_OBJECTS, has_kueue, note_kueue
 from gangsched.manifests.observations import observe
 from gangsched.manifests.server import is_from_server
 from gangsched.manifests.uncreated import is_suspended
-from gangsched.manifests.workloads.job import has_later_completions
+from gangsched.manifests.workloads.job.pods import has_later_completions
 from gangsched_framework.errors import GangschedError, InputError
 from gangsched_framework.objects import ClusterObject, EntityKey, Group, Node, Pod, PriorityClass, ResourceQuota
 from gangsched_framework.resources import NOTHING

@@ -10,9 +10,9 @@ from gangsched.host.daemon_sets import pinned
 from gangsched.host.jobs import JobIndex
 from gangsched.host.options import Returning
 from gangsched.host.owners import expansion_key
-from gangsched.host.restart_policy import Reaction, reaction_to
 from gangsched.host.workloads import Workloads
 from gangsched.manifests.facts import OF_DUMPED, stands_for_dumped
+from gangsched.manifests.workloads.lost_pods import Reaction
 from gangsched_framework.job_rules import has_minimum
 from gangsched_framework.objects import EntityKey, Pod, PodStatus
 from gangsched_framework.saved_state import State
@@ -102,7 +102,10 @@ class Victims:
 
     def _reaction_to(self, victim: Pod) -> Reaction:
         key = expansion_key(victim)
-        return reaction_to(victim, self._workloads.manifest(key) if key else None)
+        manifest = self._workloads.manifest(key) if key else None
+        if manifest is None:
+            return Reaction()
+        return self._workloads.kinds.of_manifest(manifest).on_lost_pod(victim, manifest)
 
     def _uses_last_retry(self, victim: Pod, reaction: Reaction) -> bool:
         """Count the loss of this pod against its workload's retries. Returns True if that ends the workload."""

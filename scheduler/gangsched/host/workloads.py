@@ -31,6 +31,7 @@ class Workloads:
 
     def __init__(self, core: Scheduler, admission: Admission, context: Context) -> None:
         self._core, self._admission, self._context = core, admission, context
+        self.kinds = context.kinds
         self.applied: dict[str, Expansion] = {}
         self._succeeded: dict[str, dict[str, None]] = {}
         self.suspended: dict[str, None] = {}

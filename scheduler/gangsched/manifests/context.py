@@ -24,6 +24,7 @@ from gangsched.manifests.fields import Raw
 from gangsched.manifests.releases import REMOVED_FIELDS
 from gangsched.manifests.shapes import Shape, shape
 from gangsched.manifests.times import SECOND, epoch_nanoseconds
+from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched_framework.objects import PriorityClass
 
 BUILT_IN_CLASSES = (
@@ -101,6 +102,7 @@ class Context:
 
     defaults: Defaults
     strict: bool
+    kinds: WorkloadKinds
     gates: Mapping[str, bool] = {}
     where: str = ""
     label: str = ""
@@ -166,6 +168,7 @@ class Context:
         return Context(
             self.defaults,
             strict,
+            self.kinds,
             self.gates,
             priority_classes={**self._implied_classes, **self.priority_classes},
             global_default=self.global_default,

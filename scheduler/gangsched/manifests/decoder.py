@@ -26,6 +26,8 @@ from gangsched.manifests.server import is_from_server, trimmed_pod, wants_pods
 from gangsched.manifests.skipped import skip
 from gangsched.manifests.templates import Templates
 from gangsched.manifests.workload_api import TABLES, KnownWorkloads, check_workload
+from gangsched.manifests.workloads.built_in import BUILT_IN
+from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched.manifests.workloads.workload import Workload
 from gangsched_framework.errors import InputError, path_text
 from gangsched_framework.objects import ClusterObject, CompositePodGroup, Pod, PodGroup, PodSpec, SelectorOwner
@@ -43,8 +45,10 @@ class Decoder:
     amounts are errors. Recorded scenarios need that, since they hold objects that no API server would accept.
     """
 
-    def __init__(self, defaults: Defaults | None = None, *, strict: bool = True) -> None:
-        self._context = Context(defaults or Defaults(), strict)
+    def __init__(
+        self, defaults: Defaults | None = None, *, strict: bool = True, kinds: WorkloadKinds = BUILT_IN
+    ) -> None:
+        self._context = Context(defaults or Defaults(), strict, kinds)
         self._templates = Templates(self._context)
         self._pods = PodReader(self._context, self._templates)
         self.expansions: Expansions | None = None

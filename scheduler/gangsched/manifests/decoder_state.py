@@ -10,12 +10,12 @@ from gangsched_framework.saved_state import State, detached
 _FIELDS = {
     field.name.lstrip("_"): field.name
     for field in fields(Context)
-    if field.name not in ("gates", "where", "label", "manifest")
+    if field.name not in ("kinds", "gates", "where", "label", "manifest")
 }
 """The fields of ``Context`` to save: key in the saved state -> attribute name.
 
-``gates`` is left out because the engine sets it. ``where``, ``label`` and ``manifest`` only describe the object being
-read.
+``kinds`` and ``gates`` are left out because the engine sets them. ``where``, ``label`` and ``manifest`` only describe
+the object being read.
 """
 
 

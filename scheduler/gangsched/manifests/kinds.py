@@ -27,18 +27,10 @@ from gangsched.manifests.queues import read_queue, read_volcano_pod_group
 from gangsched.manifests.releases import DEVICE_TAINT_RULE_VERSIONS, GROUP_VERSIONS, versions_of
 from gangsched.manifests.resource_quota import read_resource_quota
 from gangsched.manifests.skipped import skip
+from gangsched.manifests.workloads.built_in import BUILT_IN
 from gangsched.manifests.workloads.daemon_set import read_daemon_set
-from gangsched.manifests.workloads.deployment import expand_deployment
-from gangsched.manifests.workloads.job import expand_job
-from gangsched.manifests.workloads.job_set import expand_job_set
-from gangsched.manifests.workloads.kubeflow import JOBS, expand_kubeflow_job
-from gangsched.manifests.workloads.leader_worker_set import expand_leader_worker_set
-from gangsched.manifests.workloads.ray import CLUSTER_FIELDS, expand_ray
-from gangsched.manifests.workloads.replica_set import expand_replica_set
-from gangsched.manifests.workloads.spark import expand_spark
-from gangsched.manifests.workloads.stateful_set import expand_stateful_set
-from gangsched.manifests.workloads.train_job import expand_train_job, read_training_runtime
-from gangsched.manifests.workloads.volcano_job import expand_volcano_job
+from gangsched.manifests.workloads.kind import WorkloadKind
+from gangsched.manifests.workloads.train_job.pods import read_training_runtime
 from gangsched.manifests.workloads.workload import Workload
 from gangsched_framework.objects import ClusterObject
 
@@ -86,6 +78,14 @@ def _kind(
     return Kind(group, tuple(versions.split("|")), scope, shape or name, read, expand)
 
 
+def _workload_kind(kind: WorkloadKind) -> Kind:
+    api = "|".join((kind.api, *kind.other_versions))
+    if kind.name == "DaemonSet":
+        return _kind(kind.kind, api, read_daemon_set)
+    has_selector = kind.name in ("ReplicationController", "ReplicaSet", "StatefulSet")
+    return _kind(kind.kind, api, read_selector_owner if has_selector else None, kind.expand, shape=kind.name)
+
+
 def _group_api(kind: str) -> str:
     return f"scheduling.k8s.io/{'|'.join(versions_of(kind))}"
 
@@ -124,23 +124,12 @@ KINDS = (
     _kind("ResourceClaim", _RESOURCE, devices.read_resource_claim, shape="DeviceResourceClaim"),
     _kind("ResourceClaimTemplate", _RESOURCE, devices.read_claim_template),
     _kind("Service", "v1", read_selector_owner, label=True),
-    _kind("ReplicationController", "v1", read_selector_owner, expand_replica_set),
-    _kind("ReplicaSet", "apps/v1", read_selector_owner, expand_replica_set),
-    _kind("StatefulSet", "apps/v1", read_selector_owner, expand_stateful_set),
-    _kind("DaemonSet", "apps/v1", read_daemon_set),
-    _kind("Deployment", "apps/v1", None, expand_deployment),
-    _kind("Job", "batch/v1", None, expand_job),
-    _kind("JobSet", "jobset.x-k8s.io/v1alpha2", None, expand_job_set),
-    _kind("LeaderWorkerSet", "leaderworkerset.x-k8s.io/v1", None, expand_leader_worker_set),
-    _kind("Job", "batch.volcano.sh/v1alpha1", None, expand_volcano_job, shape="VolcanoJob"),
+    *map(_workload_kind, BUILT_IN),
     _kind("HyperNode", "topology.volcano.sh/v1alpha1", read_hypernode, namespaced=False),
     _kind("Queue", "scheduling.volcano.sh/v1beta1", read_queue, namespaced=False),
     _kind("PodGroup", "scheduling.volcano.sh/v1beta1", read_volcano_pod_group, shape="VolcanoPodGroup"),
     _kind("PodGroup", "scheduling.x-k8s.io/v1alpha1", read_coscheduling_pod_group, shape="CoschedulingPodGroup"),
     _kind("PodGroup", "scheduling.sigs.k8s.io/v1alpha1", read_coscheduling_pod_group, shape="CoschedulingPodGroup"),
-    *(_kind(name, "kubeflow.org/v1", None, expand_kubeflow_job) for name in JOBS),
-    _kind("MPIJob", "kubeflow.org/v2beta1", None, expand_kubeflow_job),
-    _kind("TrainJob", "trainer.kubeflow.org/v1alpha1", None, expand_train_job),
     _kind("TrainingRuntime", "trainer.kubeflow.org/v1alpha1", read_training_runtime),
     _kind(
         "ClusterTrainingRuntime",
@@ -149,8 +138,6 @@ KINDS = (
         namespaced=False,
         shape="TrainingRuntime",
     ),
-    _kind("SparkApplication", "sparkoperator.k8s.io/v1beta2", None, expand_spark),
-    *(_kind(name, "ray.io/v1|v1alpha1", None, expand_ray) for name in CLUSTER_FIELDS),
 )
 
 KIND_NAMES = tuple(dict.fromkeys(kind.scope.kind for kind in KINDS))

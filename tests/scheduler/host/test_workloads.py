@@ -8,7 +8,7 @@ from attrs import evolve
 
 from gangsched import Engine, InputError
 from gangsched.manifests.kinds import WORKLOAD_KINDS
-from gangsched.manifests.workloads.kubeflow import JOBS
+from gangsched.manifests.workloads.kubeflow.pods import JOBS
 from gangsched_framework.claims.volumes import StorageClass
 from gangsched_framework.testing import make_node
 

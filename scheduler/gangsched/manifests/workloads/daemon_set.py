@@ -12,6 +12,7 @@ from gangsched.manifests.fields import Raw
 from gangsched.manifests.metadata import Metadata
 from gangsched.manifests.pods import PodReader
 from gangsched.manifests.templates import Templates
+from gangsched.manifests.workloads.kind import WorkloadKind
 from gangsched.manifests.workloads.workload import Member, Workload, require_matching_labels
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import Pod, SelectorOwner
@@ -26,6 +27,10 @@ _ALWAYS_TOLERATED = {
 
 The controller adds these tolerations in AddOrUpdateDaemonPodTolerations.
 """
+
+
+class DaemonSet(WorkloadKind):
+    api, kind = "apps/v1", "DaemonSet"
 
 
 def read_daemon_set(context: Context, manifest: Raw, meta: Metadata) -> SelectorOwner:

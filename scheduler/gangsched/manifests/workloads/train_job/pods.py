@@ -12,7 +12,7 @@ from gangsched.manifests.fields import Raw, texts
 from gangsched.manifests.hypernodes import read_network_topology
 from gangsched.manifests.metadata import Metadata
 from gangsched.manifests.workloads.gangs import VOLCANO, Gang, as_gang, assume_gang
-from gangsched.manifests.workloads.job_set import expand_job_set_spec
+from gangsched.manifests.workloads.job_set.pods import expand_job_set_spec
 from gangsched.manifests.workloads.workload import Workload
 from gangsched_framework.errors import InputError, path_text
 from gangsched_framework.objects import QUEUE_NAME, ClusterObject, Pod

@@ -12,7 +12,7 @@ from gangsched.manifests.fields import Raw, each, need, texts, unique
 from gangsched.manifests.marks import warn_of_marks
 from gangsched.manifests.names import DNS_LABEL
 from gangsched.manifests.workloads.exclusive import exclusive
-from gangsched.manifests.workloads.job import INDEX, job_pods, with_job_group, with_pod_group
+from gangsched.manifests.workloads.job.pods import INDEX, job_pods, with_job_group, with_pod_group
 from gangsched.manifests.workloads.workload import Workload, with_spec
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import ClusterObject, Pod

@@ -1,0 +1,23 @@
+"""The workload kinds that every engine knows."""
+
+from gangsched.manifests.workloads.daemon_set import DaemonSet
+from gangsched.manifests.workloads.deployment import Deployment
+from gangsched.manifests.workloads.job import Job
+from gangsched.manifests.workloads.job_set import JobSet
+from gangsched.manifests.workloads.kubeflow import JAXJob, MPIJob, MXJob, PaddleJob, PyTorchJob, TFJob, XGBoostJob
+from gangsched.manifests.workloads.leader_worker_set import LeaderWorkerSet
+from gangsched.manifests.workloads.ray import RayCluster, RayJob, RayService
+from gangsched.manifests.workloads.registry import WorkloadKinds
+from gangsched.manifests.workloads.replica_set import ReplicaSet, ReplicationController
+from gangsched.manifests.workloads.spark import SparkApplication
+from gangsched.manifests.workloads.stateful_set import StatefulSet
+from gangsched.manifests.workloads.train_job import TrainJob
+from gangsched.manifests.workloads.volcano_job import VolcanoJob
+
+_OF_KUBERNETES = (ReplicationController, ReplicaSet, StatefulSet, DaemonSet, Deployment, Job)
+_OF_KUBEFLOW = (JAXJob, MXJob, PaddleJob, PyTorchJob, TFJob, XGBoostJob, MPIJob, TrainJob)
+_OF_RAY = (RayCluster, RayJob, RayService)
+
+BUILT_IN = WorkloadKinds(
+    kind() for kind in (*_OF_KUBERNETES, VolcanoJob, JobSet, LeaderWorkerSet, *_OF_KUBEFLOW, *_OF_RAY, SparkApplication)
+)
