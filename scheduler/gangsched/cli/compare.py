@@ -149,15 +149,7 @@ def compare(context: click.Context, /, sources: tuple[str, ...], output: str, re
         --require 'queued_p90<=2h'
       gangsched compare before/ after/ --report report.html
     """
-    if not sources:
-        raise click.UsageError("nothing to compare: give a trace, or folders that replay --out wrote")
-    folders = [name for name in sources if _is_run_folder(name)]
-    traces = [name for name in sources if name not in folders]
-    for name in traces:
-        if name != "-" and not os.path.exists(name):
-            raise found("no such file or folder", "a trace or a run folder", where=name)
-    if len(traces) > 1:
-        raise click.UsageError(f"compare takes one trace, not {len(traces)}; gangsched sweep takes several")
+    traces, folders = _traces_and_folders(sources)
     for option in context.command.params:
         typed = context.get_parameter_source(option.name or "") is ParameterSource.COMMANDLINE
         if typed and not traces and option.name in asked.keys() - {"processes", "by", "require"}:
@@ -170,6 +162,24 @@ def compare(context: click.Context, /, sources: tuple[str, ...], output: str, re
         warn([text for text in result.warnings if text not in {*told, *result.seed_warnings}])
         if report is not None:
             write_report(result, report)
+    _print_comparison(result, output)
+    return 0 if result.goals_met else 1
+
+
+def _traces_and_folders(sources: Sequence[str]) -> tuple[list[str], list[str]]:
+    if not sources:
+        raise click.UsageError("nothing to compare: give a trace, or folders that replay --out wrote")
+    folders = [name for name in sources if _is_run_folder(name)]
+    traces = [name for name in sources if name not in folders]
+    for name in traces:
+        if name != "-" and not os.path.exists(name):
+            raise found("no such file or folder", "a trace or a run folder", where=name)
+    if len(traces) > 1:
+        raise click.UsageError(f"compare takes one trace, not {len(traces)}; gangsched sweep takes several")
+    return traces, folders
+
+
+def _print_comparison(result: comparison.Comparison, output: str) -> None:
     if output == "json":
         print_document(result.document(), "json")
     elif output == "csv":
@@ -179,7 +189,6 @@ def compare(context: click.Context, /, sources: tuple[str, ...], output: str, re
     if not result.goals_met and output in ("json", "csv"):
         missed = dict.fromkeys(verdict["goal"] for verdict in result.goals if not verdict["met"])
         print_text(f"missed goals: {', '.join(missed)}", err=True)
-    return 0 if result.goals_met else 1
 
 
 def _factors(_context: click.Context, _option: click.Parameter, texts: tuple[str, ...]) -> list[float]:

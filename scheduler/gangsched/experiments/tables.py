@@ -111,9 +111,12 @@ def by_table(outcome: Outcome, most: int | None, *, ends_only: bool = False) -> 
         lines.append([*cells, *(_verdict_text(verdicts.get((goal.text, value))) for goal in goals)])
     title = f"{METRICS[name].title}, by {outcome.by}"
     title += f" (EFFECT: {outcome.labels[-1]} against {outcome.labels[0]}, in the resamples):" if has_effects else ":"
-    hidden = {"rows": len(outcome.values) - len(values), "runs": len(every_run) - len(runs)}
-    counts = ", ".join(f"{count:,} {what[:-1] if count == 1 else what}" for what, count in hidden.items() if count)
-    return ByTable(title, lines, counts and f"not shown: {counts}")
+    return ByTable(title, lines, _not_shown(row=len(outcome.values) - len(values), run=len(every_run) - len(runs)))
+
+
+def _not_shown(**counts: int) -> str:
+    hidden = [f"{count:,} {what}{'s' * (count > 1)}" for what, count in counts.items() if count]
+    return f"not shown: {', '.join(hidden)}" if hidden else ""
 
 
 def _effect_text(effect: Effect | None) -> str:
