@@ -19,6 +19,9 @@ SUSPENDED_BY_USER = "suspended by its user"
 OF_DUMPED = "-of-dumped"
 """Ends the uid of a dumped pod's replacement."""
 
+_MAPPINGS = (dict, Mapping)
+"""``dict`` comes first, because the check for an abstract class costs several times more."""
+
 
 def key_of(kind: str, namespace: str, name: str) -> str:
     return f"{kind}/{namespace or 'default'}/{name}"
@@ -53,7 +56,7 @@ def stands_for_dumped(obj: Pod | Group) -> bool:
 def dig(value: Any, *path: str) -> Any:
     """The value at ``path`` of an unchecked manifest, or None."""
     for step in path:
-        value = value.get(step) if isinstance(value, Mapping) else None
+        value = value.get(step) if isinstance(value, _MAPPINGS) else None
     return value
 
 
@@ -64,7 +67,7 @@ def text_at(value: Any, *path: str) -> str:
 
 def items_at(value: Any, *path: str) -> list[Raw]:
     found = dig(value, *path)
-    return [each for each in found if isinstance(each, Mapping)] if isinstance(found, list | tuple) else []
+    return [each for each in found if isinstance(each, _MAPPINGS)] if isinstance(found, list | tuple) else []
 
 
 class Facts:

@@ -84,7 +84,7 @@ class Notes(Observer):
     def _admission(self) -> Iterator[str]:
         """The admission rules that a replay ignores, but that could block one of its pods.
 
-        Pods from a real cluster are not checked, because they have passed admission already.
+        A pod that still has its server's uid is not checked, because it has passed admission already.
         """
         facts = Facts(self._decoder.context.facts)
         is_listed = self._engine.api_server.workloads.is_listed

@@ -23,15 +23,17 @@ _WRITTEN_ON_ADMISSION = (
 )
 
 
-def as_new(pod: Pod) -> Pod:
-    """The pod without its server's uid, which would take it past admission. A pod on a node keeps it."""
+def submitted_uid(pod: Pod) -> str:
+    """A uid in place of the server's, which would take the pod past admission. A pod on a node keeps its own."""
     if pod.node_name or belongs_to_node(pod) or not has_server_uid(pod):
-        return pod
-    return evolve(pod, uid=f"{pod.uid}|submitted")  # a suffix, because Volcano breaks ties by uid
+        return pod.uid
+    return f"{pod.uid}|submitted"  # a suffix, because Volcano breaks ties by uid
 
 
 def with_new_pod(event: TraceEvent) -> TraceEvent:
-    return evolve(event, obj=as_new(event.obj)) if isinstance(event.obj, Pod) else event
+    if isinstance(pod := event.obj, Pod) and has_server_uid(pod):
+        return evolve(event, obj=evolve(pod, uid=submitted_uid(pod)))
+    return event
 
 
 def without_kueues_decisions(events: Iterable[TraceEvent]) -> Iterator[TraceEvent]:

@@ -19,7 +19,7 @@ from gangsched.manifests.facts import items_at, text_at
 from gangsched.manifests.fields import Raw
 from gangsched.manifests.own_annotations import DURATION, PREFIX, RECORDED_WAIT
 from gangsched.notes import Tell, as_warning
-from gangsched.traces.admissions import as_new, without_kueues_decisions
+from gangsched.traces.admissions import submitted_uid, without_kueues_decisions
 from gangsched.traces.events import Identity, TraceEvent
 from gangsched.traces.group_restarts import without_restarted_groups
 from gangsched.traces.lives import DELETED, EVICTED, Life, note_interruption, own_annotations, read_lives
@@ -109,7 +109,8 @@ def as_submitted(events: Iterable[TraceEvent], tell: Tell) -> list[TraceEvent]:
     story = without_restarted_groups(story, submission_of)
     for text in _caveats(story, lives, replaced if predates_marks else None):
         tell(as_warning(text))
-    return _with_names_freed(sorted(_submissions(story), key=lambda event: event.time))
+    submissions = _without_phases(_submissions(story), lives)
+    return _with_names_freed(sorted(submissions, key=lambda event: event.time))
 
 
 # --- recordings of 0.2.0 and earlier ----------------------------------------------------------------------------------
@@ -230,13 +231,10 @@ def _submissions(story: Sequence[TraceEvent | Life]) -> Iterator[TraceEvent]:
     groups: dict[EntityKey | None, tuple[int, PodGroup]] = {}
     admitted: dict[str, int] = {}  # group uid -> when its first pod was created
     submitted: dict[str, int] = {}  # controller_key -> when its first pod arrived
-    waiting_groups = _groups_that_wait([each.pod for each in story if isinstance(each, Life)])
     for each in story:
         if isinstance(each, TraceEvent):
-            if isinstance(added := each.obj, PodGroup) and each.verb == "add":
-                groups[added.key] = each.time, added
-                if added.key in waiting_groups and (added.phase or added.conditions):
-                    each = evolve(each, obj=evolve(added, phase="", conditions=()))
+            if isinstance(each.obj, PodGroup) and each.verb == "add":
+                groups[each.obj.key] = each.time, each.obj
             yield each
             continue
         life, pod = each, each.pod
@@ -265,9 +263,13 @@ def _submissions(story: Sequence[TraceEvent | Life]) -> Iterator[TraceEvent]:
             yield evolve(life.withdrawal, identity=life.first.identity)
 
 
-def _groups_that_wait(pods: Sequence[Pod]) -> set[EntityKey | None]:
-    """The groups whose pods all arrive without a node. Their phases are the old scheduler's, so they are dropped."""
-    return {pod.group_key for pod in pods} - {pod.group_key for pod in pods if pod.node_name}
+def _without_phases(events: Iterable[TraceEvent], lives: Sequence[Life]) -> Iterator[TraceEvent]:
+    """Drop the old scheduler's phase from each group whose pods all arrive without a node."""
+    waiting = {life.pod.group_key for life in lives} - {life.pod.group_key for life in lives if life.pod.node_name}
+    for event in events:
+        if isinstance(group := event.obj, PodGroup) and group.key in waiting and (group.phase or group.conditions):
+            event = evolve(event, obj=evolve(group, phase="", conditions=()))
+        yield event
 
 
 def _annotated(pod: Pod, life: Life, arrival: int) -> Pod:
@@ -276,7 +278,7 @@ def _annotated(pod: Pod, life: Life, arrival: int) -> Pod:
         annotations[DURATION] = f"{life.duration}ns"
     if life.bound is not None:
         annotations[RECORDED_WAIT] = str(life.bound - arrival)
-    return as_new(evolve(pod, annotations=annotations))
+    return evolve(pod, uid=submitted_uid(pod), annotations=annotations)
 
 
 def _with_names_freed(events: Sequence[TraceEvent]) -> list[TraceEvent]:

@@ -54,6 +54,8 @@ _CANNOT_SHOW = (
     "them, so the load is too low, and a replaced pod's recorded wait includes its victim's run; gangsched record "
     "sees all of these"
 )
+_SERVICES_ELSEWHERE = "pods of services and DaemonSets are left out, as their nodes are not in the list: {:,}"
+_WITHOUT_TIMES = "finished pods that show no start or no end are left out: {:,}"
 
 
 def is_job_list(text: TraceText) -> bool:
@@ -89,6 +91,7 @@ class JobList:
         except InputError as problem:
             raise self._complaints.at(0, problem) from None
         self._zero = min(work)
+        self._left_out = {_SERVICES_ELSEWHERE: 0, _WITHOUT_TIMES: 0}  # the number of pods, by warning
         start = datetime.fromtimestamp(self._zero // SECOND, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
         self.header = TraceHeader("kubectl", start=start, recorded=True)
         self.decoder = Decoder(Defaults(start=start))
@@ -114,8 +117,6 @@ class JobList:
         return self._text.sha256()
 
     def events(self) -> Iterator[TraceEvent]:
-        for text in self._caveats():
-            self._complaints.tell(as_warning(text))
         context, tell = self.decoder.context, self._complaints.tell
         if self.variation.changes_jobs:
             self._take(varied(self._manifests, self.submissions(), self.variation))
@@ -123,7 +124,7 @@ class JobList:
             tell(as_warning(LONGER_WAITS))
         events = list(self._decoded())
         events = [*self._workloads.events(context), *self._workloads.with_groups(events, context)]
-        for text in self._workloads.caveats():
+        for text in (*self._caveats(), *self._workloads.caveats()):
             tell(as_warning(text))
         submitted = as_submitted(without_unlisted(events, tell), tell)
         return map(_without_recorded_wait, submitted) if self.variation.changes_jobs else iter(submitted)
@@ -183,7 +184,14 @@ class JobList:
         _check_phase(pod)
         arrived, bound = max(self._zero, self._arrivals[_uid(pod)]), _bound(pod)
         ended = _ended(pod) if _has_ended(pod) else None
-        if self._is_left_out(pod) or (ended is not None and ended < self._zero):
+        is_service = _is_service(pod)
+        if is_service and text_at(pod, "spec", "nodeName") not in self._nodes:
+            self._left_out[_SERVICES_ELSEWHERE] += 1
+            return []
+        if _has_ended(pod) and (bound is None or ended is None):  # as when the kubelet has rejected it
+            self._left_out[_WITHOUT_TIMES] += 1
+            return []
+        if ended is not None and ended < self._zero:
             return []
         observed = {}
         if bound is not None:
@@ -191,7 +199,7 @@ class JobList:
             observed[RECORDED_WAIT] = str(started - arrived)
             if ended is not None:
                 observed[DURATION] = f"{max(_SHORTEST_RUN, ended - started)}ns"
-        keeps_node = _is_service(pod) and (_created(pod) <= self._zero or _belongs_to_node(pod))
+        keeps_node = is_service and (_created(pod) <= self._zero or _belongs_to_node(pod))
         pod = pod if keeps_node else self._workloads.without_flavors(pod)
         steps = [_Step(arrived, _as_submitted(pod, observed, keeps_node=keeps_node))]
         if bound is not None and (interruption := interruption_of(pod)):
@@ -200,12 +208,6 @@ class JobList:
             steps.append(_Step(time, _as_submitted(pod, observed, keeps_node=keeps_node), is_update=True))
         return steps
 
-    def _is_left_out(self, pod: Raw) -> bool:
-        return self._is_service_elsewhere(pod) or _lacks_times(pod)
-
-    def _is_service_elsewhere(self, pod: Raw) -> bool:
-        return _is_service(pod) and text_at(pod, "spec", "nodeName") not in self._nodes
-
     def _caveats(self) -> Iterator[str]:
         yield _CANNOT_SHOW
         has_finished = Counter(bool(final_status(job)[0]) for job in self._workloads.jobs_without_pods())
@@ -213,11 +215,7 @@ class JobList:
             yield f"finished Jobs whose pods are gone are left out, as their run times are unknown: {count:,}"
         if count := has_finished[False]:
             yield f"Jobs that have no pods yet are left out: {count:,}"
-        left_out = Counter(self._is_service_elsewhere(pod) for pod in self._pods if self._is_left_out(pod))
-        if count := left_out[True]:
-            yield f"pods of services and DaemonSets are left out, as their nodes are not in the list: {count:,}"
-        if count := left_out[False]:
-            yield f"finished pods that show no start or no end are left out: {count:,}"
+        yield from (text.format(count) for text, count in self._left_out.items() if count)
         if not self._nodes:
             self._complaints.tell(as_advice("the list has no nodes, so only those of --nodes run its jobs"))
 
@@ -331,11 +329,6 @@ def _check_phase(pod: Raw) -> None:
         problem = not_one_of(phase, PHASES, "status", "phase")
         problem.label = _label(pod)
         raise problem
-
-
-def _lacks_times(pod: Raw) -> bool:
-    """True if the pod has ended but lacks a start or end time, as when the kubelet rejected it."""
-    return _has_ended(pod) and (_bound(pod) is None or _ended(pod) is None)
 
 
 def _ended(pod: Raw) -> int | None:

@@ -163,7 +163,7 @@ class ListedWorkloads:
     def _rebuilt(self, pods: Sequence[Pod], context: Context) -> PodGroup | None:
         """The group that the pods' workload asks for. None if it is not listed, or asks for none or several."""
         workload = self._by_uid.get(submission_of(pods[0]))
-        if workload is None:
+        if workload is None or not is_listed_workload(workload):
             return None
         submitted = _as_submitted(workload)
         submitted["metadata"]["creationTimestamp"] = dig(workload, "metadata", "creationTimestamp")

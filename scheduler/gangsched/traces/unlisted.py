@@ -41,7 +41,7 @@ def without_unlisted(events: Sequence[TraceEvent], tell: Tell) -> Iterator[Trace
         if devices := _devices(pod) - listed:
             missing[_NO_DEVICES] |= devices
             pod = evolve(pod, spec=without_devices(pod.spec))
-        yield evolve(event, obj=pod)
+        yield event if pod is event.obj else evolve(event, obj=pod)
     for warning, objects in missing.items():
         if objects:
             tell(as_warning(warning.format(len(objects))))
