@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 
 from attrs import evolve
 
@@ -15,7 +15,7 @@ from gangsched.manifests.observations import last_seen
 from gangsched.manifests.server import is_from_server
 from gangsched.manifests.times import SECOND, epoch_nanoseconds, rfc_3339
 from gangsched_framework.errors import InputError
-from gangsched_framework.objects import Pod
+from gangsched_framework.objects import Condition, Pod, PodStatus
 
 _EPOCH = "1970-01-01T00:00:00Z"
 _LAST = epoch_nanoseconds("9999-01-01T00:00:00Z")
@@ -39,17 +39,20 @@ class Present:
     def note(self, manifest: Raw) -> None:
         if not self._is_heeded:
             return
-        kind, texts = text_at(manifest, "kind"), [last_seen(manifest)]
+        texts: list[object] = [last_seen(manifest)]
         if is_from_server(manifest):
-            texts.append(text_at(manifest, "metadata", "creationTimestamp"))
-            is_workload = (text_at(manifest, "apiVersion"), kind) in WORKLOAD_KINDS
-            self._has_jobs |= is_workload or kind in ("Pod", "PodGroup", "CompositePodGroup", "Workload")
-            if kind == "Pod":
-                texts.append(text_at(manifest, "status", "startTime"))
-                texts += (text_at(each, "lastTransitionTime") for each in items_at(manifest, "status", "conditions"))
-        for text in filter(None, texts):
-            with suppress(InputError):  # decoding reports it
-                if self._newest < (time := epoch_nanoseconds(text)) < _LAST:
+            self._has_jobs = self._has_jobs or _is_of_job(manifest)
+            texts.append(manifest["metadata"].get("creationTimestamp"))
+            if manifest.get("kind") == "Pod" and isinstance(status := manifest.get("status"), dict):
+                texts.append(status.get("startTime"))
+                texts += [each.get("lastTransitionTime") for each in items_at(status, "conditions")]
+        for text in texts:
+            if text and isinstance(text, str):
+                try:
+                    time = epoch_nanoseconds(text)
+                except InputError:
+                    continue  # decoding reports it
+                if self._newest < time < _LAST:
                     self._newest = time
 
     @contextmanager
@@ -85,8 +88,18 @@ class Present:
         def moved(time: int) -> int:
             return time if time in unset else time - start
 
+        # A dump may hold 100,000 pods, so this avoids ``evolve``, which is slow.
         old = pod.status
-        conditions = (evolve(each, last_transition_time=moved(each.last_transition_time)) for each in old.conditions)
-        status = evolve(old, start_time=old.start_time and moved(old.start_time), conditions=tuple(conditions))
-        deleted = pod.deletion_timestamp and moved(pod.deletion_timestamp)
-        return evolve(pod, creation_timestamp=moved(pod.creation_timestamp), deletion_timestamp=deleted, status=status)
+        conditions = tuple(
+            Condition(c.type, c.status, c.reason, c.message, moved(c.last_transition_time), c.observed_generation)
+            for c in old.conditions
+        )
+        started = old.start_time and moved(old.start_time)
+        copy = pod.with_status(PodStatus(old.phase, old.nominated_node_name, started, conditions, old.allocated))
+        object.__setattr__(copy, "creation_timestamp", moved(pod.creation_timestamp))
+        return evolve(copy, deletion_timestamp=moved(pod.deletion_timestamp)) if pod.deletion_timestamp else copy
+
+
+def _is_of_job(manifest: Raw) -> bool:
+    api, kind = text_at(manifest, "apiVersion"), text_at(manifest, "kind")
+    return kind in ("Pod", "PodGroup", "CompositePodGroup", "Workload") or (api, kind) in WORKLOAD_KINDS
